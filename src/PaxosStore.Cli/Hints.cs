@@ -53,6 +53,8 @@ internal static class Hints
             KvErrorCode.VotersNotCaughtUp or KvErrorCode.ChangeNotDone =>
                 "'paxosctl doctor' shows which members are behind",
             KvErrorCode.MemberIsReplica => "remove it, and add it again without --replica and with an empty directory",
+            KvErrorCode.MemberDoesNotFit =>
+                "restart it with the options, the version, the memory and the disk of a voter",
             KvErrorCode.FeatureLevelTooLow => "upgrade all members, and start them without --max-feature-level",
             KvErrorCode.MemberAlreadyVoting => "the member is already a voting member; see 'paxosctl member list'",
             KvErrorCode.TooManyNonVoting =>

@@ -60,7 +60,7 @@ public interface IStoreAdmin
     /// <summary>Promotes a non-voting member to a voting member.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.MemberNotFound"/>, <see cref="KvErrorCode.MemberAlreadyVoting"/>,
-    /// <see cref="KvErrorCode.MemberIsReplica"/>,
+    /// <see cref="KvErrorCode.MemberIsReplica"/>, <see cref="KvErrorCode.MemberDoesNotFit"/>,
     /// <see cref="KvErrorCode.NonVotingNotReady"/> (it has not caught up with the leader's log), …
     /// </exception>
     ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null);

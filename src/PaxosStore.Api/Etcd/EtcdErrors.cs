@@ -237,6 +237,10 @@ internal static class EtcdErrors
             KvErrorCode.TooManyNonVoting => TooManyLearners,
             KvErrorCode.MemberAlreadyVoting => MemberNotLearner,
             KvErrorCode.MemberIsReplica => CreateError(StatusCode.FailedPrecondition, "cannot promote a read replica"),
+            KvErrorCode.MemberDoesNotFit => CreateError(
+                StatusCode.FailedPrecondition,
+                "cannot promote a member whose quota, retention or version does not fit the cluster; see its log"
+            ),
             KvErrorCode.AwaitsPromotion => NotForLearner(atLeast36: true),
             KvErrorCode.NonVotingNotReady => LearnerNotReady,
             KvErrorCode.UnhealthyCluster => MemberNotEnoughStarted,

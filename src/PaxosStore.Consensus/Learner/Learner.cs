@@ -522,10 +522,13 @@ public sealed class Learner
         return max;
     }
 
-    /// <summary>Moves on to the next peer. Only a sole member asks itself.</summary>
+    /// <summary>
+    /// Moves on to the next voter. Any other member may be slow, dead or corrupt without an alarm, so nobody waits for
+    /// it or copies its state. Only a sole voter asks itself.
+    /// </summary>
     private void ChangeSource()
     {
-        var peers = WithContact(_activeConfigurations.MemberIds());
+        var peers = WithContact(_activeConfigurations.Voters());
         _source = peers.IsEmpty ? _self : peers[(peers.IndexOf(_source) + 1) % peers.Length];
     }
 

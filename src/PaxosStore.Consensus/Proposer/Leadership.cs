@@ -313,7 +313,7 @@ internal sealed class Leadership
         return _chosenSlot >= boundary && _rules.StandsAlone(holders, LatestConfiguration);
     }
 
-    public void Tick(Instant now, Effects effects)
+    public void Tick(Instant now, Func<MemberId, bool> mayPromote, Effects effects)
     {
         ReadStopwatch(now.Elapsed);
         if (now.Elapsed >= _heartbeatAt + (_options.HeartbeatInterval * EarlyHeartbeat))
@@ -321,7 +321,7 @@ internal sealed class Leadership
             SendHeartbeat(now, effects);
             CheckFollowers(now.Elapsed, effects);
             HandOverIfBehind(effects);
-            PromoteCandidates(now, effects);
+            PromoteCandidates(now, mayPromote, effects);
         }
 
         Flush(now, effects);
@@ -389,11 +389,11 @@ internal sealed class Leadership
         return null;
     }
 
-    private void PromoteCandidates(Instant now, Effects effects)
+    private void PromoteCandidates(Instant now, Func<MemberId, bool> mayPromote, Effects effects)
     {
         foreach (var member in LatestConfiguration.Members)
         {
-            if (member.Kind != MemberKind.Candidate || !HasCaughtUp(member.Id, now.Elapsed))
+            if (member.Kind != MemberKind.Candidate || !HasCaughtUp(member.Id, now.Elapsed) || !mayPromote(member.Id))
             {
                 continue;
             }

@@ -123,6 +123,9 @@ public sealed class Proposer
     /// <summary>Gets whether this member leads and hands over, because its disk or its applied state lags.</summary>
     public bool IsLagging => _leadership?.IsLagging ?? false;
 
+    /// <summary>Gets or sets the host's consent to the promotion of a candidate that has caught up.</summary>
+    public Func<MemberId, bool> MayPromote { get; set; } = static _ => true;
+
     /// <summary>Gets the chosen watermark, or null if this member is not the leader.</summary>
     public Slot? Chosen => _leadership?.Chosen;
 
@@ -224,7 +227,7 @@ public sealed class Proposer
         _effects.Clear();
         if (_leadership is { } leadership)
         {
-            leadership.Tick(now, _effects);
+            leadership.Tick(now, MayPromote, _effects);
             if (leadership.HasLostQuorum)
             {
                 StepDown(now);

@@ -25,8 +25,8 @@ public sealed record PublishSettingsCommand(ulong MemberId, PublishedSettings Se
 /// <summary>
 /// Derives the cluster's settings from the published ones; see <see cref="ClusterMetadata.Combine"/>.
 /// </summary>
-/// <param name="Members">The IDs of the current members, which only the consensus layer knows.</param>
-public sealed record ConfigureCommand(ImmutableArray<ulong> Members) : KvCommand
+/// <param name="Voters">The IDs of the current voters, which only the consensus layer knows.</param>
+public sealed record ConfigureCommand(ImmutableArray<ulong> Voters) : KvCommand
 {
     internal const byte Tag = 51;
 
@@ -36,11 +36,11 @@ public sealed record ConfigureCommand(ImmutableArray<ulong> Members) : KvCommand
         new(reader.List(static (ref reader) => reader.Fixed64()));
 
     internal override void Write(ByteWriter writer) =>
-        writer.Byte(Tag).List(Members, static (writer, id) => writer.Fixed64(id));
+        writer.Byte(Tag).List(Voters, static (writer, id) => writer.Fixed64(id));
 
     internal override KvResult Apply(KvState state)
     {
-        state.Cluster = state.Cluster with { Settings = state.Cluster.Combine(Members) };
+        state.Cluster = state.Cluster with { Settings = state.Cluster.Combine(Voters) };
         return new DoneResult();
     }
 }

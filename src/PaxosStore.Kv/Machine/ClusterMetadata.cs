@@ -27,9 +27,9 @@ public readonly record struct PublishedSettings(
 
 /// <summary>The settings that are in effect on all members.</summary>
 /// <param name="FeatureLevel">The cluster uses no command or format above this level. It never decreases.</param>
-/// <param name="QuotaBytes">The smallest quota of the members; 0 for none.</param>
-/// <param name="QuotaMember">The member with the smallest quota, which the NOSPACE alarm reports.</param>
-/// <param name="Retention">The longest retention that a member has set, or the default.</param>
+/// <param name="QuotaBytes">The smallest quota of the voters; 0 for none.</param>
+/// <param name="QuotaMember">The voter with the smallest quota, which the NOSPACE alarm reports.</param>
+/// <param name="Retention">The longest retention that a voter has set, or the default.</param>
 public readonly record struct ClusterSettings(int FeatureLevel, long QuotaBytes, ulong QuotaMember, Retention Retention)
 {
     internal static ClusterSettings Read(ref ByteReader reader) =>

@@ -136,7 +136,7 @@ public sealed class KvView
     internal StagedRestore? Restore { get; }
 
     /// <summary>The memory of the state, and of the pieces and the state of an unfinished restore.</summary>
-    internal long MemoryBytes => UsedBytes + (Restore is { Offer: var offer } ? offer.Length + offer.StateBytes : 0);
+    public long MemoryBytes => UsedBytes + (Restore is { Offer: var offer } ? offer.Length + offer.StateBytes : 0);
 
     internal MvccReader Reader => _reader;
 

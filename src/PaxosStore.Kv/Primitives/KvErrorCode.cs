@@ -61,6 +61,9 @@ public enum KvErrorCode
     /// <summary>The member is a read replica, which cannot be promoted.</summary>
     MemberIsReplica = 92,
 
+    /// <summary>The quota, retention or feature level of the member would harm the cluster if it had a vote.</summary>
+    MemberDoesNotFit = 122,
+
     /// <summary>The member that got the request waits for its promotion, and does not serve it.</summary>
     AwaitsPromotion = 93,
 

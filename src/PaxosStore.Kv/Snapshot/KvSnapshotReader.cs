@@ -41,8 +41,15 @@ public sealed class KvSnapshotReader : IDisposable
     /// <summary>The state as far as it has been read; null before the header.</summary>
     internal KvState? PartialState => _state ?? _builder?.State;
 
-    /// <summary>The size of the users and roles as far as they have been read.</summary>
-    internal long AuthBytes => _state?.Auth.Bytes ?? _builder?.AuthBytes ?? 0;
+    /// <summary>The memory of the keys, leases, users and roles as far as they have been read.</summary>
+    public long StateBytes =>
+        PartialState is { Store: var store }
+            ? RestoreLoader.SizeOf(
+                store.HistoryBytes + store.Authors.Bytes,
+                store.Leases.Table.Count,
+                _state?.Auth.Bytes ?? _builder!.AuthBytes
+            )
+            : 0;
 
     /// <summary>Verifies that a snapshot can be loaded, without keeping its keys in memory.</summary>
     /// <param name="source">The pinned view that the snapshot was written from.</param>

@@ -11,14 +11,7 @@ internal sealed class RestoreLoader(RestoreOffer offer) : IRestoreLoader
     public KvState? State => _reader.IsComplete ? _reader.PartialState : null;
 
     /// <inheritdoc/>
-    public long StateBytes =>
-        _reader.PartialState is { } state
-            ? SizeOf(
-                state.Store.HistoryBytes + state.Store.Authors.Bytes,
-                state.Store.Leases.Table.Count,
-                _reader.AuthBytes
-            )
-            : 0;
+    public long StateBytes => _reader.StateBytes;
 
     /// <summary>The sender and the receiver of a restore measure its state with this function.</summary>
     public static long SizeOf(long versionBytes, long leases, long authBytes) =>

@@ -5,6 +5,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Integrity;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
@@ -126,7 +127,8 @@ internal sealed class LearnerActor : UntypedActor
                 }
 
                 break;
-            case SnapshotPieceStored:
+            case SnapshotPieceStored m:
+                RequireMemory(MemoryLimit.MayLoad(_state.Memory, m.StateBytes));
                 Dispatch(_roles.OnPieceStored(_context.Elapsed));
                 break;
             case SnapshotReceived m:
@@ -223,6 +225,7 @@ internal sealed class LearnerActor : UntypedActor
         _progress.Watchdog.End(_context.Elapsed, _log);
         var view = _state.View;
         RequireSupportedLevel(view);
+        RequireMemory(MemoryLimit.Holds(_state.Memory, view));
         _progress.RecordApplied(view, _context.Elapsed);
         _snapshotTrigger.OnApplied(value.Size, view.Work - workBefore);
         _facade.Tell(new AppliedBatch(view, commands), ActorRefs.NoSender);
@@ -293,6 +296,7 @@ internal sealed class LearnerActor : UntypedActor
         if (received.Base.Through > Learner.LastDeliveredSlot)
         {
             RequireSupportedLevel(received.State.View);
+            RequireMemory(MemoryLimit.Holds(_state.Memory, received.State.View));
             _state.Install(received.State);
             _appliedConfiguration = received.Base.Configurations[^1].Configuration;
             _checksums.Record(received.Base.Through, received.Base.Hash, _state.View.Checksum);
@@ -306,8 +310,8 @@ internal sealed class LearnerActor : UntypedActor
     }
 
     /// <summary>
-    /// Stops a member that joined with a version too old for the cluster's feature level. Only a new member can fail
-    /// here, because the level is raised only when all members support it.
+    /// Stops a member whose version is too old for the cluster's feature level. Only a member without a vote can fail
+    /// here, because the level is raised only when all voters support it.
     /// </summary>
     private void RequireSupportedLevel(KvView view)
     {
@@ -318,6 +322,15 @@ internal sealed class LearnerActor : UntypedActor
                 $"the cluster is at feature level {level}, but this member supports only level "
                     + $"{_context.Settings.MaxFeatureLevel}: run a newer version, or remove --max-feature-level"
             );
+        }
+    }
+
+    /// <summary>Stops a member without a vote before it runs out of memory. No quota protects it.</summary>
+    private void RequireMemory(bool suffices)
+    {
+        if (!suffices && !_context.Newest.IsVoter(_context.Self))
+        {
+            throw new MemberStartupException(MemberFailures.TooLittleMemory(_context, _state.Memory.LimitBytes).Reason);
         }
     }
 
@@ -364,7 +377,7 @@ internal sealed class LearnerActor : UntypedActor
         Context.System.Scheduler.ScheduleTellOnce(_context.Settings.ElectionTimeout, _parent, failure, Self);
 }
 
-/// <summary>The log or state of another member differs from that of a quorum.</summary>
+/// <summary>The log or state of another voter differs from that of a quorum.</summary>
 internal sealed record PeerDiffers(MemberId Member) : INoSerializationVerificationNeeded;
 
 /// <summary><see cref="ChecksumLedger.MayServe"/> has changed.</summary>

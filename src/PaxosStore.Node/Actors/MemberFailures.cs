@@ -44,6 +44,14 @@ internal static class MemberFailures
                 + $"at slot {slot}, so it stops. Keep {context.Settings.DataDirectory}: it may hold the only copy of "
                 + "acknowledged writes. Save them with 'paxosctl offline export FILE --data-dir "
                 + $"{context.Settings.DataDirectory}', and compare them with the cluster's data. Then start the member on "
-                + "a new directory, where it replaces itself, and run 'paxosctl alarm disarm'"
+                + "a new directory, where it replaces itself"
+                + (context.Newest.IsVoter(context.Self) ? ", and run 'paxosctl alarm disarm'" : "")
+        );
+
+    public static MemberFailure TooLittleMemory(MemberContext context, long heapBytes) =>
+        new(
+            $"the cluster's data and history do not fit into the heap limit of {Units.Size(heapBytes)}, so member "
+                + $"{context.Self} ('{context.Settings.Name}') stops. It has no vote, and the cluster continues "
+                + "without it. Give it as much memory as a voter and start it again, or remove it"
         );
 }

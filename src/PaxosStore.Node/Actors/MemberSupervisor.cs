@@ -97,7 +97,7 @@ internal sealed class MemberSupervisor : UntypedActor
             case MemberFailure m:
                 _services.Fail(m.Reason);
                 break;
-            case PeerDiffers m when _context.Newest.Find(m.Member) is not null:
+            case PeerDiffers m when _context.Newest.IsVoter(m.Member):
                 RaiseCorrupt(m);
                 break;
             case JournalOutdated:
@@ -247,7 +247,7 @@ internal sealed class MemberSupervisor : UntypedActor
     private void Register(Role role, Props props) =>
         _context.Routes.Register(role, Context.ActorOf(props, Routes.GetActorName(role)));
 
-    /// <summary>Raises the cluster-wide CORRUPT alarm for a member, and tries again until that succeeds.</summary>
+    /// <summary>Raises the cluster-wide CORRUPT alarm for a voter, and tries again until that succeeds.</summary>
     private void RaiseCorrupt(PeerDiffers difference)
     {
         var alarm = new AlarmCommand(true, difference.Member.Value, AlarmKind.Corrupt) { Caller = Caller.Member };

@@ -1,6 +1,7 @@
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Maintenance;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
@@ -36,6 +37,7 @@ internal sealed class ProposerActor : UntypedActor
         _facade = facade;
         _log = log;
         _deadlineTimer = context.CreateTickTimer(Self);
+        Proposer.MayPromote = member => Promotion.FindObstacle(progress.View, context.Newest, member) is null;
     }
 
     private Proposer Proposer => _roles.Proposer;

@@ -25,7 +25,8 @@ internal sealed record ServeSnapshotPiece(MemberId To, SnapshotRequest Request) 
 internal sealed record ReceiveSnapshotPiece(SnapshotPiece Piece) : INoSerializationVerificationNeeded;
 
 /// <summary>The piece is stored; the learner may hand over the next one.</summary>
-internal sealed record SnapshotPieceStored : INoSerializationVerificationNeeded;
+/// <param name="StateBytes">The memory of the state that the pieces so far have built.</param>
+internal sealed record SnapshotPieceStored(long StateBytes) : INoSerializationVerificationNeeded;
 
 /// <summary>All pieces are stored; the snapshot is verified and durable.</summary>
 internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes)
@@ -333,7 +334,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 _log.SnapshotPiece(slot, m.Piece.Index + 1, count);
             }
 
-            m.Learner.Tell(new SnapshotPieceStored());
+            m.Learner.Tell(new SnapshotPieceStored(receiver.StateBytes));
             if (m.Piece.Index + 1 < count)
             {
                 return;
@@ -374,6 +375,9 @@ internal sealed class SnapshotReceiver(SnapshotFiles files, SnapshotPiece first)
 {
     private readonly KvSnapshotReader _reader = new();
     private readonly SnapshotWriter _writer = files.Create(first.Base.Through.Number);
+
+    /// <inheritdoc cref="KvSnapshotReader.StateBytes"/>
+    public long StateBytes => _reader.StateBytes;
 
     /// <summary>Stores a piece on one thread, and decodes it on another.</summary>
     /// <exception cref="FormatException">The pieces are not a snapshot.</exception>

@@ -4,6 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
+using PaxosStore.Node.Maintenance;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Facade;
@@ -158,6 +159,11 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, Memb
                 if (member.Kind == MemberKind.ReadReplica)
                 {
                     throw new KvException(KvErrorCode.MemberIsReplica);
+                }
+
+                if (Promotion.FindObstacle(progress.View, current, member.Id) is { } obstacle)
+                {
+                    throw new KvException(obstacle.Code);
                 }
 
                 return current.Members.Select(m => m.Id == member.Id ? m with { Kind = MemberKind.Voter } : m);

@@ -51,7 +51,7 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
     /// <summary>The members that were just found to differ from this one. The caller clears the list.</summary>
     public List<(MemberId Member, Slot Slot)> Differences { get; } = [];
 
-    /// <summary>The members that were just found to differ from a quorum. The caller clears the list.</summary>
+    /// <summary>The voters that were just found to differ from a quorum. The caller clears the list.</summary>
     public List<MemberId> CorruptPeers { get; } = [];
 
     /// <summary>Records the log and the state after an applied slot or a snapshot.</summary>
@@ -147,7 +147,7 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
                 CorruptSlot ??= slot;
             }
 
-            if (!peer.IsCorrupt && members.Find(id) is not null && QuorumMatches(members, slot))
+            if (!peer.IsCorrupt && members.IsVoter(id) && QuorumMatches(members, slot))
             {
                 peer.IsCorrupt = true;
                 CorruptPeers.Add(id);

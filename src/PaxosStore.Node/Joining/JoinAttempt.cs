@@ -276,13 +276,13 @@ internal sealed class JoinAttempt
         );
 
     /// <summary>
-    /// Returns the recent answers of the members that know the newest configuration. Survivors of a former cluster may
+    /// Returns the recent answers of the voters that know the newest configuration. Survivors of a former cluster may
     /// answer too, and another cluster may run at a stale address. A cluster of the configured peers comes first, then
     /// one that lists this joiner, and then one that has a leader.
     /// </summary>
     private List<JoinAnswer> GetCurrentAnswers(TimeSpan now) =>
         Answers
-            .Where(a => a.Cluster is not null && IsRecent(a, now))
+            .Where(a => a.Cluster is { } cluster && cluster.Newest.IsVoter(cluster.Sender) && IsRecent(a, now))
             .GroupBy(a => a.Cluster!.Id)
             .MaxBy(cluster =>
                 (
@@ -304,7 +304,7 @@ internal sealed class JoinAttempt
     private bool IsRecent(JoinAnswer answer, TimeSpan now) =>
         now - answer.SentAt <= AnswerAgeInElections * _options.ElectionTimeout;
 
-    /// <summary>Returns whether a majority of the voters has a place for this joiner, and no member objects.</summary>
+    /// <summary>Returns whether a majority of the voters has a place for this joiner, and no voter objects.</summary>
     private static bool HasConsent(List<JoinAnswer> answers)
     {
         if (answers is not [{ Cluster.Newest: var members }, ..])
@@ -312,7 +312,7 @@ internal sealed class JoinAttempt
             return false;
         }
 
-        var consenting = answers.Count(a => a.Verdict == JoinVerdict.Agreed && members.IsVoter(a.Cluster!.Sender));
+        var consenting = answers.Count(a => a.Verdict == JoinVerdict.Agreed);
         return consenting >= members.QuorumSize && !answers.Exists(a => a.Verdict == JoinVerdict.Occupied);
     }
 

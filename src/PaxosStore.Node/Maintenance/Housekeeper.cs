@@ -16,9 +16,12 @@ namespace PaxosStore.Node.Maintenance;
 /// Proposes background commands that publish this member, update the cluster settings and compact the history.
 /// </summary>
 /// <remarks>
-/// The feature level rises in two phases. Each member first records in its data directory the level that all members
-/// support. The cluster then moves to the level that all members have recorded. An older version therefore either
-/// starts and prevents the increase, or rejects the directory.
+/// Only the settings of the voters count. Any other member publishes its own for <see cref="Promotion"/>.
+/// <para>
+/// The feature level rises in two phases. Each voter first records in its data directory the level that all voters
+/// support. The cluster then moves to the level that all voters have recorded. An older version of a voter therefore
+/// either starts and prevents the increase, or rejects the directory.
+/// </para>
 /// </remarks>
 internal sealed partial class Housekeeper(
     MemberContext context,
@@ -37,10 +40,9 @@ internal sealed partial class Housekeeper(
     private ClusterSettings _loggedSettings;
     private bool _hasLoggedFull;
     private string? _loggedRemedy;
+    private PromotionObstacle? _loggedObstacle;
     private long _loggedEarlyCompaction;
     private TimeSpan _nextEarlyCompactionLog;
-
-    private ImmutableArray<ulong> MemberIds => [.. context.Newest.Members.Select(member => member.Id.Value)];
 
     private bool IsLeader => progress.Leader == context.Self.Value;
 
@@ -72,6 +74,7 @@ internal sealed partial class Housekeeper(
             var view = progress.View;
             LogChanges(view);
             CheckFounders();
+            LogObstacle(view);
             try
             {
                 if (GetNextCommand(view) is not null)
@@ -134,7 +137,9 @@ internal sealed partial class Housekeeper(
     private static long GetRequestedQuota(MemberSettings settings) =>
         settings.QuotaBytes > 0 ? settings.QuotaBytes : long.MaxValue;
 
-    /// <summary>Adjusts a derived quota to the data that the member finds at its start.</summary>
+    /// <summary>
+    /// Adjusts a derived quota to the data that a voter finds at its start. Any other member reports what it can hold.
+    /// </summary>
     private void CoverStoredData(KvView view)
     {
         if (_hasSeenData || _quotaBytes == context.Settings.QuotaBytes)
@@ -143,6 +148,11 @@ internal sealed partial class Housekeeper(
         }
 
         _hasSeenData = true;
+        if (!context.Newest.IsVoter(context.Self))
+        {
+            return;
+        }
+
         var covering = MemoryLimit.CoverStoredData(_quotaBytes, view.ChargedBytes, view.Cluster.Settings.QuotaBytes);
         if (covering > _quotaBytes)
         {
@@ -154,7 +164,8 @@ internal sealed partial class Housekeeper(
     private PublishedSettings GetOwnSettings(KvView view)
     {
         var settings = context.Settings;
-        var common = Math.Min(view.Cluster.SupportedLevel(MemberIds), settings.MaxFeatureLevel);
+        var voters = Promotion.GetVoterIds(context.Newest);
+        var common = Math.Min(view.Cluster.SupportedLevel(voters), settings.MaxFeatureLevel);
         var stored = Math.Max(common, directory.FeatureLevel);
         return new PublishedSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention);
     }
@@ -162,8 +173,8 @@ internal sealed partial class Housekeeper(
     private KvCommand? GetNextCommand(KvView view)
     {
         var self = context.Self.Value;
-        var members = MemberIds;
-        if (!members.Contains(self))
+        var members = context.Newest;
+        if (members.Find(context.Self) is null)
         {
             return null;
         }
@@ -184,14 +195,17 @@ internal sealed partial class Housekeeper(
             return new PublishSettingsCommand(self, settings);
         }
 
-        if (view.Cluster.Combine(members) != view.Cluster.Settings)
+        var voters = Promotion.GetVoterIds(members);
+        if (voters.Contains(self) && view.Cluster.Combine(voters) != view.Cluster.Settings)
         {
-            return new ConfigureCommand(members);
+            return new ConfigureCommand(voters);
         }
 
         if (IsLeader)
         {
-            var removed = view.Members.Keys.Concat(view.Cluster.Published.Keys).Except(members);
+            var removed = view
+                .Members.Keys.Concat(view.Cluster.Published.Keys)
+                .Except(members.MemberIds.Select(id => id.Value));
             return removed.Select(id => new ForgetMemberCommand(id)).FirstOrDefault();
         }
 
@@ -253,6 +267,23 @@ internal sealed partial class Housekeeper(
         }
     }
 
+    private void LogObstacle(KvView view)
+    {
+        var members = context.Newest;
+        var obstacle = members.Find(context.Self)?.Kind is MemberKind.Candidate or MemberKind.NonVoting
+            ? Promotion.FindObstacle(view, members, context.Self)
+            : null;
+        if (obstacle is not null && obstacle != _loggedObstacle)
+        {
+            LogNotPromoted(log, obstacle.Advice);
+        }
+
+        _loggedObstacle = obstacle;
+    }
+
+    [LoggerMessage(119, LogLevel.Warning, "this member gets no vote, because {Advice}")]
+    private static partial void LogNotPromoted(ILogger log, string advice);
+
     [LoggerMessage(
         110,
         LogLevel.Information,
@@ -264,7 +295,7 @@ internal sealed partial class Housekeeper(
         111,
         LogLevel.Warning,
         "this member's quota={QuotaBytes} retention={Retention} differ from the cluster's, which uses the smallest "
-            + "quota and the longest retention that its members set: give all members the same options"
+            + "quota and the longest retention that its voters set: give all members the same options"
     )]
     private static partial void LogSettingsDiffer(ILogger log, long quotaBytes, Retention retention);
 

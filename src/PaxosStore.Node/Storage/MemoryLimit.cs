@@ -1,3 +1,6 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
+
 namespace PaxosStore.Node.Storage;
 
 /// <summary>Relates the quota to the memory of the process, so that the store is full before the memory is.</summary>
@@ -5,6 +8,20 @@ internal static class MemoryLimit
 {
     /// <summary>The runtime's limit: three quarters of a container's memory limit, or the machine's memory.</summary>
     public static long HeapBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+
+    /// <summary>
+    /// Returns whether a member can hold a state that its own quota does not bound. Beyond half as much again, it could
+    /// not install a second copy. A restore takes the room of the connections too.
+    /// </summary>
+    public static bool Holds(MemoryAccount memory, KvView view) =>
+        (view.Cluster.Settings.QuotaBytes is > 0 and var quota && quota <= memory.MaxQuotaBytes)
+        || (view.UsedBytes <= memory.MaxQuotaBytes / 2 * 3 && view.MemoryBytes <= memory.MaxQuotaBytes * 3);
+
+    /// <summary>
+    /// Returns whether a member can go on loading a snapshot, whose quota comes last. A store that is within its quota
+    /// can be twice as large after a delete of all keys.
+    /// </summary>
+    public static bool MayLoad(MemoryAccount memory, long loadedBytes) => loadedBytes <= memory.MaxQuotaBytes / 2 * 5;
 
     /// <summary>
     /// Raises a derived quota that is below the stored data to a quarter above it, so that one small member does not

@@ -104,6 +104,18 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
+    public void A_learner_turns_only_to_voters()
+    {
+        var members = Three.With([.. Three.Members, new(new MemberId(4), MemberKind.ReadReplica)], change: 0);
+        _learner = new Learner(N1, LogBase.Initial(members), new PaxosOptions());
+        Step(N2, new ChosenUpTo(Leader, new Slot(3)));
+
+        var asked = Enumerable.Range(1, 100).SelectMany(tick => Fetches(Tick(tick * Heartbeat)));
+
+        Assert.Equal([N1, N2, N3], asked.Select(fetch => fetch.To).Distinct().Order());
+    }
+
+    [Fact]
     public void A_learner_fetches_no_value_that_may_be_on_its_way()
     {
         Step(N1, new ChosenUpTo(Leader, new Slot(9)));

@@ -115,6 +115,7 @@ public sealed class ChecksumLedgerTests
         Start("a", "X");
         Exchange();
         Assert.Equal((true, new Slot(1)), (this[1].MayServe, this[2].CorruptSlot));
+        Assert.Empty(this[1].CorruptPeers);
     }
 
     [Fact]

@@ -130,6 +130,22 @@ public sealed class JoinTests
         Assert.Equal(isReplaced, _changes.Count > 0);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_member_without_a_vote_cannot_prevent_a_replacement(bool autoJoins)
+    {
+        var voters = Voters("a", "b", "c");
+        var members = voters.With([.. voters.Members, new Member(Id("d"), MemberKind.ReadReplica, "url-d", 1)], 1);
+        RunMembers(members, "ab");
+        RunMembers(members, "d", policy => policy with { SilenceOf = _ => TimeSpan.Zero, AllowsChange = autoJoins });
+        Assert.Equal(autoJoins ? JoinVerdict.Occupied : JoinVerdict.Refused, _peers["d"](Founder).Verdict);
+
+        Assert.IsType<JoinStep.Ask>(Run(Attempt(Founder)));
+
+        Assert.Equal(Id("c"), _changes.FirstOrDefault()?.Previous?.Id);
+    }
+
     [Fact]
     public void A_node_at_another_address_replaces_nobody()
     {

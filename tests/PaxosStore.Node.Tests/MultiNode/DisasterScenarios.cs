@@ -247,6 +247,26 @@ public sealed class DisasterScenarios
         Assert.False(cluster["a"].Failed.IsCompleted || cluster["b"].Failed.IsCompleted);
     }
 
+    [Fact]
+    public async Task A_member_without_a_vote_whose_state_differs_stops_only_itself()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.JoinAsync("b", via: "a", nonVoting: true);
+        await cluster.ReadyAsync("b");
+        await cluster.PutAsync("a", "victim", "original");
+        await cluster.FillAsync("a", "w", 20);
+        await cluster.EventuallyAsync("b has applied the write", () => cluster.Local("b", "w19") == "19");
+        await cluster.StopAsync("b");
+        Tamper(cluster, "b", "original", "tampered");
+        cluster.Start("b", ["a", "b"], existing: true);
+
+        // The member fails an election timeout after the voter has seen the difference.
+        Assert.Contains("differs from that of the other", await cluster.FailureAsync("b"), StringComparison.Ordinal);
+        await cluster.LogsAsync("a", "differs from that of member");
+        await cluster.PutAsync("a", "k", "v");
+        Assert.Empty(cluster["a"].Store.View.Alarms);
+    }
+
     /// <summary>
     /// Only a and b hold a write, and b's disk goes back in time while a is down. No protocol can keep b and c from
     /// continuing without the write, but a must not serve its own history beside theirs.

@@ -149,7 +149,8 @@ internal static class ConsensusChecks
             ),
             { Role: Role.NonVoting } when hasQuorum => (
                 $"member {member.Name} waits for its promotion",
-                "A replacement, or a member from 'member add' without --learner, gets its vote once it has caught up. "
+                "A replacement, or a member from 'member add' without --learner, gets its vote once it has caught up, "
+                    + "unless its log says why not. "
                     + $"Promote any other with 'paxosctl member promote {member.Name}', or remove it."
             ),
 

@@ -1,0 +1,71 @@
+using System.Collections.Immutable;
+using PaxosStore.Consensus;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Node.Maintenance;
+
+/// <summary>Why a member must not get a vote yet.</summary>
+/// <param name="Code">The error for an administrator who promotes it.</param>
+/// <param name="Advice">What the member's log tells the operator.</param>
+internal sealed record PromotionObstacle(KvErrorCode Code, string Advice);
+
+/// <summary>
+/// Decides whether the cluster can bear a member's settings. They count only from its promotion on, so that is the
+/// moment at which a small member could stop the writes.
+/// </summary>
+internal static class Promotion
+{
+    private const long MinFreeBytes = 4 << 20;
+
+    /// <summary>Returns what speaks against a vote for a member that has none, or null.</summary>
+    public static PromotionObstacle? FindObstacle(KvView view, Configuration members, MemberId member)
+    {
+        var cluster = view.Cluster;
+        if (!cluster.Published.TryGetValue(member.Value, out var own))
+        {
+            return new(KvErrorCode.NonVotingNotReady, "it has not published its settings yet");
+        }
+
+        var voters = GetVoterIds(members);
+        if (own.SupportedLevel < cluster.SupportedLevel(voters))
+        {
+            return new(
+                KvErrorCode.MemberDoesNotFit,
+                "it supports a lower feature level than the voters: run a newer version, or remove --max-feature-level"
+            );
+        }
+
+        var before = cluster.Combine(voters);
+        var after = cluster.Combine(voters.Add(member.Value));
+        var chargesHistory = before.Retention.IsAutomatic && !after.Retention.IsAutomatic;
+        if (chargesHistory && WithRoom(view.UsedBytes) > GetLimit(after))
+        {
+            return new(
+                KvErrorCode.MemberDoesNotFit,
+                "its --auto-compaction-retention of 0 would count the history against the quota, and fill the store: "
+                    + "give it the retention of the voters"
+            );
+        }
+
+        // The history of a busy store fills the quota, and equal machines derive slightly different quotas.
+        var mostHistory = view.UsedBytes - (view.UsedBytes / 8);
+        var required = Math.Min(GetLimit(before), Math.Max(WithRoom(view.ChargedBytes), mostHistory));
+        return GetLimit(after) < required
+            ? new(
+                KvErrorCode.MemberDoesNotFit,
+                $"its quota of {Units.Size(own.QuotaBytes)} is too small for the cluster's data and history: give it "
+                    + "the --quota-backend-bytes, the memory and the disk of a voter"
+            )
+            : null;
+    }
+
+    /// <summary>Returns the members whose settings count.</summary>
+    public static ImmutableArray<ulong> GetVoterIds(Configuration members) =>
+        [.. members.Voters.Select(voter => voter.Value)];
+
+    private static long WithRoom(long bytes) => bytes + Math.Max(bytes / 4, MinFreeBytes);
+
+    private static long GetLimit(ClusterSettings settings) =>
+        settings.QuotaBytes > 0 ? settings.QuotaBytes : long.MaxValue;
+}
