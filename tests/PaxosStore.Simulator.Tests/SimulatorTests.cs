@@ -53,6 +53,16 @@ public class SimulatorTests
     }
 
     [Fact]
+    public void Clusters_serve_and_elect_while_disks_and_links_stay_slow()
+    {
+        var batch = new Batch(SlowPlans.First, 60, 2);
+        batch.Run();
+
+        Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));
+        Assert.True(batch.Totals().Changes > 0, $"too tame a run:\n{batch.Totals()}");
+    }
+
+    [Fact]
     public void Equal_seeds_give_equal_traces_in_another_process()
     {
         var seeds = Enumerable.Range(500, 40).Select(i => (ulong)i).ToArray();

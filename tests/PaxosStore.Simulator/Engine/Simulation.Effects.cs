@@ -8,6 +8,8 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal sealed partial class Simulation
 {
+    private readonly Dictionary<Ballot, long> _ballotSeenAt = [];
+
     public void Perform(SimMember node, Role role, RoleOutput ready)
     {
         if (node.HasOldImage)
@@ -150,6 +152,11 @@ internal sealed partial class Simulation
             : records;
         var latency = 20 + (long)(-Math.Log(1 - _diskRandom.NextUnit()) * _plan.DiskMean);
         latency = (long)(latency * _plan.Extras.DiskFactors[node.Index]);
+        if (node.SlowFlush > 0)
+        {
+            latency += node.SlowFlush + _diskRandom.Below((int)node.SlowFlush / 4);
+        }
+
         if (_now < node.DiskSlowUntil && !End.HasBegun)
         {
             latency += node.DiskSlowUntil - _now;
@@ -300,9 +307,24 @@ internal sealed partial class Simulation
     private bool IsDroppedByDefect(Message message) =>
         (Defects.Flow, message)
             is
-                (FlowDefect.ElectionHasDeadline, Confirm { Number: 0 })
+                (
+                    FlowDefect.ElectionHasDeadline,
+                    Confirm { Number: 0 }
+                        or Ping { ReplyTo: Role.Proposer, IsOrdered: false }
+                )
                 or
                 (FlowDefect.NeverHandsOver, TakeOver);
+
+    /// <summary>Makes a proposer give up a ballot whose phase 1 has lasted four election timeouts.</summary>
+    private void CapElection(SimMember node)
+    {
+        var ballot = node.Proposer.Ballot;
+        _ballotSeenAt.TryAdd(ballot, _now);
+        if (node.Proposer.Phase == ProposerPhase.Preparing && _now - _ballotSeenAt[ballot] > 4 * Plan.ElectionTimeout)
+        {
+            SendLocally(node, Role.Acceptor, Role.Proposer, new PrepareRejected(ballot, ballot));
+        }
+    }
 
     /// <summary>Tells a node's proposer that the process of a peer has ended, as its transport does.</summary>
     private void ReportDown(SimMember node, MemberId peer, long delay)

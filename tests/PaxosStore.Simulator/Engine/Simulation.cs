@@ -110,6 +110,11 @@ internal sealed partial class Simulation : IRun
         Operator?.Begin();
         RunUntil(_plan.FaultsEnd);
         _loadChecker?.Finish();
+        if (_plan.Slowness is { } slowness)
+        {
+            new SlowRun(this, slowness, _nodes, _checker).Run();
+        }
+
         End.HealCore();
         End.CheckProgress();
         Counters.Chosen = _checker.Chosen;
@@ -333,6 +338,11 @@ internal sealed partial class Simulation : IRun
 
     private void Tick(SimMember node, in Event e)
     {
+        if (Defects.Flow == FlowDefect.ElectionTimeoutIsCapped)
+        {
+            CapElection(node);
+        }
+
         if (HasStarted(node, Role.Proposer))
         {
             node.TickDeadline = TimeSpan.MaxValue;

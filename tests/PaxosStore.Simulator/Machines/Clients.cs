@@ -38,10 +38,10 @@ internal sealed class Clients : IWorkload
 
     private Client Probe => _clients[^1];
 
-    /// <summary>Picks a random node. In runs with membership changes, picks a running node if there is one.</summary>
+    /// <summary>Picks a random node. Runs with changes or slowness pick a running node if there is one.</summary>
     private int PickHome()
     {
-        if (_plan.Extras.Churn == Churn.None && _plan.Hosts == 0)
+        if (_plan.Extras.Churn == Churn.None && _plan.Hosts == 0 && _plan.Slowness is null)
         {
             return _random.Below(_plan.Nodes);
         }
@@ -158,7 +158,10 @@ internal sealed class Clients : IWorkload
         client.Barrier = -1;
         client.SentTo = null;
         client.HomeIncarnation = node.Incarnation;
-        Schedule(client, MaxWait << Math.Min(client.Attempts++, 3));
+
+        // A writer that backs off would hide how soon a slow cluster serves again.
+        var backsOff = _plan.Slowness is null || client == Probe;
+        Schedule(client, backsOff ? MaxWait << Math.Min(client.Attempts++, 3) : MaxWait);
         if (!node.Up || node.Paused)
         {
             return;

@@ -128,6 +128,9 @@ internal sealed class SimMember
     /// <summary>Gets or sets the time until which the node's disk is slow.</summary>
     public long DiskSlowUntil { get; set; }
 
+    /// <summary>Gets or sets the time that each flush takes at least, in microseconds.</summary>
+    public long SlowFlush { get; set; }
+
     /// <summary>Gets the true time at which each role of this process begins to receive input.</summary>
     public long[] RoleStartsAt { get; } = new long[3];
 

@@ -9,6 +9,7 @@ internal enum FlowDefect
     HeartbeatsWaitForData,
     NoWindow,
     ElectionHasDeadline,
+    ElectionTimeoutIsCapped,
     NeverHandsOver,
     FalseAlarmSkipsProbe,
     PiecesWaitForTick,
@@ -35,6 +36,11 @@ internal sealed partial record Mutant
                 "election-has-deadline",
                 "phase 1 must end within a timeout",
                 FlowDefect.ElectionHasDeadline
+            ),
+            CreateFlowMutant(
+                "election-timeout-is-capped",
+                "phase 1 ends after four election timeouts, however slow the disks are",
+                FlowDefect.ElectionTimeoutIsCapped
             ),
             CreateFlowMutant(
                 "never-hands-over",

@@ -8,7 +8,7 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal static class HealingPlans
 {
-    /// <summary>All seeds from here on give such runs.</summary>
+    /// <summary>All seeds from here to <see cref="SlowPlans.First"/> give such runs.</summary>
     public const ulong First = 1UL << 41;
 
     // The lower seeds are those of the other mutants.

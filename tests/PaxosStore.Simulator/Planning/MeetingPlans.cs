@@ -25,13 +25,13 @@ internal enum Story
 internal static class MeetingPlans
 {
     /// <summary>All seeds from here on give such runs.</summary>
-    public const ulong First = 1UL << 42;
+    public const ulong First = 1UL << 43;
 
     // The lower seeds are those of the other mutants.
     private const ulong FirstMixed = 1_000_000;
 
     public static bool Includes(ulong seed) =>
-        seed >= First || (seed is >= FirstMixed and < RarePlans.First && Plan.Mix(seed, 90) % 32 == 0);
+        seed >= First || (seed is >= FirstMixed and < RarePlans.First && Plan.Mix(seed, 93) % 32 == 0);
 
     public static Plan From(Plan usual) =>
         usual with

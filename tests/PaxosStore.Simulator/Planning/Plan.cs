@@ -44,6 +44,9 @@ internal sealed record Plan
 
     public Story Story { get; init; }
 
+    /// <summary>Gets what is slow in a run of <see cref="SlowPlans"/>, and null in any other.</summary>
+    public Slowness? Slowness { get; init; }
+
     /// <summary>Gets the number of hosts in a run of <see cref="HealingPlans"/>, and 0 in any other.</summary>
     public int Hosts { get; init; }
 
@@ -60,6 +63,11 @@ internal sealed record Plan
         if (MeetingPlans.Includes(seed))
         {
             return MeetingPlans.From(DrawUsual(seed));
+        }
+
+        if (SlowPlans.Includes(seed))
+        {
+            return SlowPlans.From(DrawUsual(seed));
         }
 
         if (HealingPlans.Includes(seed))
@@ -271,6 +279,11 @@ internal sealed record Plan
                 + $"{Options.BacklogBytes} B"
         );
         text.AppendLine(Extras.ToString());
+        if (Slowness is not null)
+        {
+            text.AppendLine($"  {Slowness}");
+        }
+
         foreach (var fault in Faults)
         {
             text.AppendLine($"  {fault}");
