@@ -227,6 +227,9 @@ public sealed record Configured(ImmutableArray<EffectiveConfiguration> ActiveCon
 /// <param name="To">The successor, or null for the most up-to-date voter.</param>
 public sealed record HandOver(MemberId? To) : Message;
 
+/// <summary>Leader to its facade: it keeps its role, because the successor is down, lags or can't write.</summary>
+public sealed record HandOverRejected(MemberId To) : Message;
+
 /// <summary>
 /// Acceptor to its learner: votes just cast. They need not be durable locally, because only the durable votes of a
 /// quorum make a value chosen.
@@ -242,7 +245,7 @@ public sealed record Learned(Slot First, Slot Through, ImmutableArray<(Slot Slot
 /// <summary>Acceptor to its proposer: a leader with this ballot is alive.</summary>
 public sealed record LeaderSeen(Ballot Ballot) : Message;
 
-/// <summary>Acceptor to its proposer: the proposer of the promised ballot is alive and still runs phase 1.</summary>
+/// <summary>Acceptor to its proposer: the proposer of a ballot that can still win is alive and runs phase 1.</summary>
 public sealed record ElectionSeen(Ballot Ballot) : Message;
 
 /// <summary>Host to proposer: the process of a peer seems to have ended. A wrong report is safe.</summary>

@@ -150,7 +150,8 @@ public sealed partial class Acceptor
     internal bool ShouldDropWhileDiskIsBehind(MemberId from, Message message) =>
         message switch
         {
-            Prepare or Accept or Confirm { Number: 0 } or Ping { ReplyTo: Role.Proposer } => true,
+            Prepare or Accept or Confirm { Number: 0 } => true,
+            Ping { ReplyTo: Role.Proposer, IsOrdered: true } => true,
             Fetch m => from != _self && m.From > _log.Base && HasLeft(from, m),
             _ => false,
         };
@@ -253,7 +254,7 @@ public sealed partial class Acceptor
         var size = 0;
         var sent = 0L;
 
-        // The local promise crosses no link, and no heartbeat extends the election's deadline until it is complete.
+        // The local promise crosses no link.
         var window = from == _self ? long.MaxValue : _options.PipelineBytes;
         foreach (var (slot, ballot, value) in _log.GetVotesAfter(held))
         {
@@ -419,14 +420,18 @@ public sealed partial class Acceptor
     }
 
     /// <summary>
-    /// Answers a heartbeat of phase 1. The answer waits for the disk like the promise, so a proposer keeps its ballot
-    /// only while a quorum can promise it.
+    /// Answers a heartbeat of phase 1. The answer waits for the disk like the promise, so it shows that the promise is
+    /// on its way. The heartbeats begin before the <see cref="Prepare"/>, while the proposer writes its own promise.
     /// </summary>
     private void OnConfirmElection(MemberId from, Ballot ballot)
     {
         if (ballot == _promisedBallot)
         {
             _effects.AfterDurable.Add(new Outgoing(from, Role.Proposer, new Confirmed(ballot, 0, _log.Chosen)));
+        }
+
+        if (ballot >= _promisedBallot)
+        {
             RelayElection(from, ballot);
         }
     }
@@ -440,15 +445,15 @@ public sealed partial class Acceptor
     }
 
     /// <summary>
-    /// Answers behind the replies that the asking role waits for. A leader gets no answer while the acceptor drops
-    /// its values, because it would send them again. A higher ballot may need the answer to complete phase 1.
+    /// Answers an ordered ping behind the replies that the asking role waits for. A leader gets no answer while the
+    /// acceptor drops its values, because it would send them again. A higher ballot may need it to complete phase 1.
     /// </summary>
     private void OnPing(MemberId from, Ping m)
     {
         var pong = new Pong(m.SentAt, m.ReplyTo, m.IsOrdered);
-        if (m.ReplyTo != Role.Proposer)
+        if (m.ReplyTo != Role.Proposer || !m.IsOrdered)
         {
-            _effects.Send(from, Role.Learner, pong);
+            _effects.Send(from, m.ReplyTo == Role.Proposer ? Role.Proposer : Role.Learner, pong);
         }
         else if (from != _dropped.Ballot.Member || _promisedBallot > _dropped.Ballot || !MustCatchUpTo(_dropped.Chosen))
         {

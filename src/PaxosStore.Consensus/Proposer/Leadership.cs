@@ -38,6 +38,7 @@ internal sealed class Leadership
     private int _inFlightBytes;
     private Slot _chosenSlot;
     private Slot _announcedSlot;
+    private readonly Slot _chosenAtStart;
 
     // The slot that each member's latest commands will probably get. The member waits for its watermark.
     private readonly Dictionary<MemberId, Slot> _awaitedSlot = [];
@@ -67,6 +68,10 @@ internal sealed class Leadership
     private bool _isNoOpRequested;
 
     private readonly LeaderStopwatch _stopwatch;
+    private readonly SlotTimes _slotTimes = new();
+
+    // A requested successor, the slot that it must vote in first, and the time of the request.
+    private (MemberId To, Slot Slot, TimeSpan AskedAt)? _handOver;
 
     // When the leader began to wait for the oldest slot in flight.
     private TimeSpan _waitsSince;
@@ -92,7 +97,7 @@ internal sealed class Leadership
         _stopwatch = new LeaderStopwatch(options.ElectionTimeout);
         _followers = new Followers(HeartbeatsInElectionTimeout);
         _queue = new CommandQueue(options);
-        _chosenSlot = _announcedSlot = preparation.ChosenThrough;
+        _chosenSlot = _announcedSlot = _chosenAtStart = preparation.ChosenThrough;
         _adoptedValues = [.. preparation.Adopted(now.WallClock)];
         FirstOwnSlot = _chosenSlot + _adoptedValues.Length + 1;
         _configurations = new ConfigurationHistory(preparation.InitialConfigurations);
@@ -120,7 +125,12 @@ internal sealed class Leadership
     /// <summary>Whether this member has lagged for an election timeout while a quorum kept up.</summary>
     public bool IsLagging => _heartbeatsBehind > HeartbeatsInElectionTimeout;
 
-    private int HeartbeatsInElectionTimeout => (int)(_options.ElectionTimeout / _options.HeartbeatInterval);
+    private int HeartbeatsInElectionTimeout => CountHeartbeats(_options.ElectionTimeout);
+
+    /// <summary>Gets how much longer than a quorum a sound member may take to vote: it may wait for a flush.</summary>
+    private TimeSpan VoteAllowance => 2 * _slotTimes.Latest;
+
+    private int CountHeartbeats(TimeSpan time) => (int)(time / _options.HeartbeatInterval);
 
     /// <summary>Gets the newest configuration in the log, which may not be in effect yet.</summary>
     public Configuration LatestConfiguration => _configurations.LatestConfiguration;
@@ -138,8 +148,13 @@ internal sealed class Leadership
     /// <summary>Returns when a waiting batch or watermark must be sent, or null if none waits.</summary>
     public TimeSpan? GetDeadline(Instant now) => _queue.GetBatchDeadline(now.Elapsed) ?? _announceAt;
 
-    public void Start(Instant now, Effects effects)
+    /// <summary>Proposes the first slots and sends the first heartbeat.</summary>
+    /// <param name="now">The current time.</param>
+    /// <param name="roundTrip">The time before which no quorum can answer.</param>
+    /// <param name="effects">Receives the messages.</param>
+    public void Start(Instant now, TimeSpan roundTrip, Effects effects)
     {
+        _heartbeatsWithoutQuorum = -CountHeartbeats(roundTrip);
         foreach (var value in _adoptedValues)
         {
             Track(value, now);
@@ -212,6 +227,50 @@ internal sealed class Leadership
         _windows.GetValueOrDefault(from)?.OnAccepted(m.First);
         CountVotes(now, effects);
         Replicate(from, now.Elapsed, effects);
+        ContinueHandOver(now.Elapsed, effects);
+    }
+
+    /// <summary>
+    /// Begins to transfer leadership. The successor's ballot deposes this leader even if the successor can't lead, so
+    /// it must first vote in a new slot.
+    /// </summary>
+    public void BeginHandOver(MemberId to, Instant now, Effects effects)
+    {
+        if (to == _self || _handOver?.To == to)
+        {
+            return;
+        }
+
+        var isBehind = _followers.HasFullWindow && !_rules.HasCaughtUp(_followers.Lag(to));
+        if (isBehind || !LatestConfiguration.IsVoter(to))
+        {
+            effects.Send(_self, Role.Facade, new HandOverRejected(to));
+            return;
+        }
+
+        _handOver = (to, NextSlot, now.Elapsed);
+        _isNoOpRequested = true;
+        Flush(now, effects);
+    }
+
+    private void ContinueHandOver(TimeSpan now, Effects effects)
+    {
+        if (_handOver is not var (to, slot, askedAt))
+        {
+            return;
+        }
+
+        if (HasVoted(to, slot) && HasApplied(to) && HasCaughtUp(to, now))
+        {
+            _handOver = null;
+            effects.Send(to, Role.Proposer, new TakeOver(Ballot));
+        }
+        else if (now - askedAt > GetVoteTimeout(to) + VoteAllowance)
+        {
+            // The second allowance covers the slot that was in flight at the request.
+            _handOver = null;
+            effects.Send(_self, Role.Facade, new HandOverRejected(to));
+        }
     }
 
     private void CountVotes(Instant now, Effects effects)
@@ -321,6 +380,7 @@ internal sealed class Leadership
             SendHeartbeat(now, effects);
             CheckFollowers(now.Elapsed, effects);
             HandOverIfBehind(effects);
+            ContinueHandOver(now.Elapsed, effects);
             PromoteCandidates(now, mayPromote, effects);
         }
 
@@ -405,13 +465,16 @@ internal sealed class Leadership
 
     /// <summary>
     /// Returns whether a member is close to the leader and can write. It learns and answers heartbeats even while its
-    /// disk is full or stalled, so it must also owe no vote for an election timeout.
+    /// disk is full or stalled, so it must also owe no vote for too long.
     /// </summary>
     private bool HasCaughtUp(MemberId member, TimeSpan now) =>
         member == _self
             ? KeepsUp(member)
             : _rules.HasCaughtUp(_followers.Lag(member))
-                && !(now - _windows.GetValueOrDefault(member)?.WaitsSince > _options.ElectionTimeout);
+                && !(now - _windows.GetValueOrDefault(member)?.WaitsSince > GetVoteTimeout(member));
+
+    private TimeSpan GetVoteTimeout(MemberId member) =>
+        (_followers.GetWindow(member) * _options.HeartbeatInterval) + VoteAllowance;
 
     /// <summary>
     /// Rejects the pending reads. Queued and in-flight commands have an unknown outcome, and their senders retry.
@@ -455,6 +518,7 @@ internal sealed class Leadership
         {
             ReadStopwatch(now);
             _waitsSince = now;
+            _slotTimes.Add(sentAt, now);
         }
 
         _inFlight.RemoveRange(0, done);
@@ -481,8 +545,11 @@ internal sealed class Leadership
     }
 
     /// <summary>Heartbeats need no disk, so a quorum may answer them although it can't write.</summary>
-    private TimeSpan ReadStopwatch(TimeSpan now) =>
-        _stopwatch.Advance(now, isStalled: _inFlight.Count > 0 && now - _waitsSince > _options.ElectionTimeout);
+    private TimeSpan ReadStopwatch(TimeSpan now)
+    {
+        var isOverdue = now - _waitsSince > _options.ElectionTimeout + (2 * _slotTimes.Usual);
+        return _stopwatch.Advance(now, isStalled: _inFlight.Count > 0 && isOverdue);
+    }
 
     private Value CreateValue(ImmutableArray<ReadOnlyMemory<byte>> commands, Instant now, Configuration? next = null) =>
         new(Ballot, ReadStopwatch(now.Elapsed), now.WallClock, commands, next);
@@ -732,11 +799,18 @@ internal sealed class Leadership
     private bool HasQuorumKeptUp =>
         _activeConfigurations.All(g => g.Configuration.Voters.Count(KeepsUp) >= g.Configuration.QuorumSize);
 
-    /// <summary>Returns whether a member has stored and applied what was chosen an election timeout ago.</summary>
-    private bool KeepsUp(MemberId member) =>
-        _followers.IsAlive(member) && HasVoted(member, _followers.OldestChosen) && HasApplied(member);
+    /// <summary>
+    /// Returns whether a member has stored and applied what was chosen an election timeout ago, or earlier if its link
+    /// or the quorum's disks are slow.
+    /// </summary>
+    private bool KeepsUp(MemberId member)
+    {
+        var due = _followers.GetOldestChosen(member, CountHeartbeats(VoteAllowance));
+        var hasStored = HasVoted(member, due) || (member == _self && due == _chosenAtStart);
+        return _followers.IsAlive(member) && hasStored && HasApplied(member);
+    }
 
-    private bool HasApplied(MemberId member) => _followers.GetChosenSlot(member) >= _followers.OldestChosen;
+    private bool HasApplied(MemberId member) => _followers.GetChosenSlot(member) >= _followers.GetOldestChosen(member);
 
     private sealed class InFlight(Value value, Configuration configuration)
     {

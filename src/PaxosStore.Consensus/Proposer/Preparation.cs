@@ -15,6 +15,7 @@ internal sealed class Preparation(
 {
     private readonly HashSet<MemberId> _promised = [];
     private readonly HashSet<MemberId> _confirmed = [];
+    private readonly HashSet<MemberId> _heard = [];
     private readonly Dictionary<MemberId, TimeSpan> _askedAt = [];
     private readonly Dictionary<MemberId, SortedDictionary<long, long>> _covered = [];
     private readonly SortedDictionary<long, AcceptedEntry> _votes = [];
@@ -77,15 +78,20 @@ internal sealed class Preparation(
     }
 
     /// <summary>Records an answer to a heartbeat. Returns true each time that a quorum has answered anew.</summary>
-    public bool Confirm(MemberId from)
+    public bool Confirm(MemberId from) => CompletesQuorum(_confirmed, from);
+
+    /// <summary>Records an answer that needs no disk. Returns true each time that a quorum has answered anew.</summary>
+    public bool Hear(MemberId from) => CompletesQuorum(_heard, from);
+
+    private bool CompletesQuorum(HashSet<MemberId> answered, MemberId from)
     {
-        _confirmed.Add(from);
-        if (!_activeConfigurations.All(g => rules.IsQuorum(g.Configuration.SetOf(_confirmed).Count, g.Configuration)))
+        answered.Add(from);
+        if (!_activeConfigurations.All(g => rules.IsQuorum(g.Configuration.SetOf(answered).Count, g.Configuration)))
         {
             return false;
         }
 
-        _confirmed.Clear();
+        answered.Clear();
         return true;
     }
 

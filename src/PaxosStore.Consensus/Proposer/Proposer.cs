@@ -33,6 +33,11 @@ public sealed class Proposer
     // The part of a heartbeat interval that the other voters get to notice the end of the leader too.
     private const double PeerDownDelay = 0.1;
 
+    // The election timeouts that the first ballot allows for the own promise, and then for those of a quorum. The first
+    // is short, because other voters may have faster disks. The second ends only a wait for a disk that has stalled.
+    private const int OwnPromiseInElections = 2;
+    private const int PromisesInElections = 16;
+
     private readonly MemberId _self;
     private readonly PaxosOptions _options;
     private readonly SafetyRules _rules;
@@ -60,9 +65,22 @@ public sealed class Proposer
     private TimeSpan _heartbeatAt;
     private int _failedAttempts;
 
-    private long _probe;
-    private readonly HashSet<MemberId> _probeGrants = [];
+    private readonly Probes _probes = new();
     private Preparation _preparation;
+
+    // What elections have shown since the last leader: the round trip to a quorum, the time of the own promise, and the
+    // time that the other promises may take.
+    private TimeSpan _roundTrip;
+    private TimeSpan _ownPromiseTime;
+    private TimeSpan? _ownPromiseAskedAt;
+    private TimeSpan _promisesTimeout;
+
+    // The highest ballot seen in phase 1, and the number of such ballots since the last leader.
+    private Ballot _electionBallot;
+    private int _ballotsWithoutLeader;
+
+    // Until this time the current step of phase 1 keeps the voters from starting another election.
+    private TimeSpan _holdsUntil;
 
     // Invariant: non-null if and only if the phase is Leading. Its ballot is _ballot.
     private Leadership? _leadership;
@@ -100,6 +118,7 @@ public sealed class Proposer
         _random = new SplitMix(seed);
         _promisedAtStart = promised.Round;
         _preparation = new Preparation(self, configurations, rules);
+        ResetTimeouts();
     }
 
     /// <summary>Gets the current phase.</summary>
@@ -139,7 +158,8 @@ public sealed class Proposer
             return _leadership.GetDeadline(now);
         }
 
-        return _deadline < now.Elapsed + _options.HeartbeatInterval ? _deadline : null;
+        var deadline = _phase == ProposerPhase.Preparing ? _heartbeatAt : _deadline;
+        return deadline < now.Elapsed + _options.HeartbeatInterval ? deadline : null;
     }
 
     /// <summary>Handles one input and returns all its effects.</summary>
@@ -167,13 +187,16 @@ public sealed class Proposer
             case Promise m:
                 OnPromise(from, m, now);
                 break;
+            case Pong { IsOrdered: false }:
+                OnAlive(from, now.Elapsed);
+                break;
             case Pong m:
                 OnPong(from, m, now);
                 break;
             case PrepareRejected m
                 when m.Ballot == _ballot && m.Promised <= _ballot && _phase == ProposerPhase.Preparing:
                 // This member is too far behind. It must not hold off the others while it catches up.
-                GiveUp(now.Elapsed);
+                GiveUp(now.Elapsed + (2 * _options.ElectionTimeout));
                 break;
             case PrepareRejected m:
                 OnRejected(m.Ballot, m.Promised, now);
@@ -209,8 +232,11 @@ public sealed class Proposer
             case Configured m:
                 _activeConfigurations = m.ActiveConfigurations;
                 break;
-            case HandOver m:
-                HandOver(m.To);
+            case HandOver { To: { } to }:
+                _leadership?.BeginHandOver(to, now, _effects);
+                break;
+            case HandOver:
+                HandOverToBest();
                 break;
             case TakeOver m:
                 OnTakeOver(m.Ballot, now);
@@ -268,20 +294,53 @@ public sealed class Proposer
 
     private void TickElection(TimeSpan now)
     {
+        if (_phase == ProposerPhase.Preparing)
+        {
+            TickPreparation(now);
+            return;
+        }
+
         _deadline ??= _activeConfigurations.Voters() is [_] ? now : now + GetRandomTimeout();
         if (now >= _deadline)
         {
-            if (_phase == ProposerPhase.Preparing)
-            {
-                _failedAttempts++;
-            }
-
             StartProbe(now);
         }
-        else if (_phase == ProposerPhase.Preparing && now >= _heartbeatAt)
+    }
+
+    /// <summary>Phase 1 has no deadline before the own promise, because another ballot would queue behind it.</summary>
+    private void TickPreparation(TimeSpan now)
+    {
+        if (_preparation.HasPromised(_self) && (now >= _deadline || now >= _holdsUntil))
+        {
+            _failedAttempts++;
+            _promisesTimeout *= now >= _holdsUntil ? 2 : 1;
+            StartProbe(now);
+        }
+        else if (now >= _heartbeatAt)
         {
             SendHeartbeat(now);
         }
+    }
+
+    /// <summary>Returns the timeouts to normal, because a leader exists.</summary>
+    private void ResetTimeouts()
+    {
+        _failedAttempts = 0;
+        _ballotsWithoutLeader = 0;
+        _roundTrip = TimeSpan.Zero;
+        _ownPromiseTime = TimeSpan.Zero;
+        _ownPromiseAskedAt = null;
+        _promisesTimeout = PromisesInElections * _options.ElectionTimeout;
+    }
+
+    /// <summary>Gives a quorum time to show that it is alive.</summary>
+    private void AwaitQuorum(TimeSpan now) => _deadline = now + _roundTrip + _options.ElectionTimeout + BackOff();
+
+    /// <summary>Gives a quorum time to show that it has written its promises.</summary>
+    private void AwaitPromises(TimeSpan now)
+    {
+        _holdsUntil = now + _roundTrip + _promisesTimeout + (2 * _ownPromiseTime);
+        AwaitQuorum(now);
     }
 
     private TimeSpan GetRandomTimeout() => _options.ElectionTimeout * (1 + _random.NextUnit());
@@ -292,15 +351,15 @@ public sealed class Proposer
 
     private void StartProbe(TimeSpan now)
     {
+        if (_phase != ProposerPhase.Probing)
+        {
+            _probes.Clear();
+        }
+
         _phase = ProposerPhase.Probing;
         _isLeaderAlive = false;
-        _probe++;
-        _probeGrants.Clear();
         _deadline = now + (_options.ElectionTimeout / 2) + BackOff();
-        foreach (var voter in _activeConfigurations.Voters())
-        {
-            _effects.Send(voter, Role.Proposer, new Probe(_probe));
-        }
+        _effects.SendTo(_activeConfigurations.Voters(), Role.Proposer, _probes.Next(now));
     }
 
     private void OnProbe(MemberId from, Probe m, Instant now)
@@ -314,14 +373,15 @@ public sealed class Proposer
     private void OnProbeAnswer(MemberId from, ProbeAnswer m, Instant now)
     {
         _highestRound = Math.Max(_highestRound, m.Round);
-        if (_phase != ProposerPhase.Probing || m.Number != _probe || !m.Granted)
+        if (_phase != ProposerPhase.Probing || _probes.Add(from, m) is not { } sentAt)
         {
             return;
         }
 
-        _probeGrants.Add(from);
-        if (_activeConfigurations.All(g => _rules.IsQuorum(g.Configuration.SetOf(_probeGrants).Count, g.Configuration)))
+        var grants = _probes.GetGrants(m.Number);
+        if (_activeConfigurations.All(g => _rules.IsQuorum(g.Configuration.SetOf(grants).Count, g.Configuration)))
         {
+            _roundTrip = now.Elapsed - sentAt;
             Prepare(now.Elapsed);
         }
     }
@@ -332,9 +392,30 @@ public sealed class Proposer
         _ballot = new Ballot(_highestRound, _self);
         _phase = ProposerPhase.Preparing;
         _preparation = new Preparation(_self, _activeConfigurations, _rules);
-        _deadline = now + _options.ElectionTimeout + BackOff();
-        _heartbeatAt = now + _options.HeartbeatInterval;
+        _ownPromiseAskedAt ??= now;
+        _holdsUntil = now + GetOwnPromiseTimeout();
+        CountBallot(_ballot);
+
+        // The first heartbeat comes before the next voter probes; see OnPeerDown.
+        _heartbeatAt = now + (_options.HeartbeatInterval / 2);
         AskNewVoters(now);
+    }
+
+    /// <summary>
+    /// Returns a guess that doubles with each ballot that has failed, plus the measured time. Only the guess has a
+    /// limit, because a member whose disk has stalled holds up the others for that long.
+    /// </summary>
+    private TimeSpan GetOwnPromiseTimeout() =>
+        ((OwnPromiseInElections << Math.Min(_ballotsWithoutLeader, 3)) * _options.ElectionTimeout)
+        + (2 * _ownPromiseTime);
+
+    private void CountBallot(Ballot ballot)
+    {
+        if (ballot > _electionBallot)
+        {
+            _electionBallot = ballot;
+            _ballotsWithoutLeader++;
+        }
     }
 
     private void AskNewVoters(TimeSpan now)
@@ -358,7 +439,7 @@ public sealed class Proposer
         _effects.Send(voter, Role.Acceptor, new Prepare(_ballot, isFirst ? Slot.End : held));
     }
 
-    /// <summary>Keeps the voters from starting another election while their promises are on the way.</summary>
+    /// <summary>Keeps the voters from starting another election while the promises are on the way.</summary>
     private void SendHeartbeat(TimeSpan now)
     {
         _heartbeatAt = now + _options.HeartbeatInterval;
@@ -367,18 +448,29 @@ public sealed class Proposer
             _effects.Send(voter, Role.Acceptor, new Ping(now, Role.Proposer));
         }
 
-        if (_preparation.HasPromised(_self))
+        _effects.SendTo(_preparation.Voters, Role.Acceptor, new Ping(now, Role.Proposer, IsOrdered: false));
+        if (now < _holdsUntil)
         {
             _effects.SendTo(_preparation.Voters, Role.Acceptor, new Confirm(_ballot, 0, _preparation.ChosenThrough));
         }
     }
 
-    /// <summary>Keeps the ballot while a quorum answers, however long the promises take.</summary>
+    /// <summary>Keeps the ballot while a quorum has written its promises, however long they travel.</summary>
     private void OnElectionConfirmed(MemberId from, Ballot ballot, TimeSpan now)
     {
-        if (_phase == ProposerPhase.Preparing && ballot == _ballot && _preparation.Confirm(from))
+        var isAsking = _phase == ProposerPhase.Preparing && _preparation.HasPromised(_self);
+        if (isAsking && ballot == _ballot && _preparation.Confirm(from))
         {
-            _deadline = now + _options.ElectionTimeout + BackOff();
+            AwaitPromises(now);
+        }
+    }
+
+    /// <summary>Keeps the ballot while a quorum is alive, although its promises wait for the disks.</summary>
+    private void OnAlive(MemberId from, TimeSpan now)
+    {
+        if (_phase == ProposerPhase.Preparing && _preparation.Hear(from))
+        {
+            AwaitQuorum(now);
         }
     }
 
@@ -398,12 +490,25 @@ public sealed class Proposer
     private void OnPromise(MemberId from, Promise m, Instant now)
     {
         _highestRound = Math.Max(_highestRound, m.Ballot.Round);
+        if (from == _self && _ownPromiseAskedAt is { } askedAt)
+        {
+            // The promise of a ballot that has lost shows the speed of the disk too.
+            _ownPromiseTime = now.Elapsed - askedAt;
+            _ownPromiseAskedAt = null;
+        }
+
         if (!_rules.PromiseCounts(_ballot, _phase == ProposerPhase.Preparing, m.Ballot))
         {
             return;
         }
 
+        var hadOwnPromise = _preparation.HasPromised(_self);
         _preparation.Add(from, m);
+        if (!hadOwnPromise && _preparation.HasPromised(_self))
+        {
+            AwaitPromises(now.Elapsed);
+        }
+
         if (_preparation.HasQuorum && _preparation.MayLead)
         {
             Lead(now);
@@ -421,10 +526,10 @@ public sealed class Proposer
     private void Lead(Instant now)
     {
         _phase = ProposerPhase.Leading;
-        _failedAttempts = 0;
         _deadline = null;
         _leadership = new Leadership(_self, _ballot, _options, _rules, _preparation, now);
-        _leadership.Start(now, _effects);
+        _leadership.Start(now, _roundTrip, _effects);
+        ResetTimeouts();
     }
 
     /// <summary>
@@ -444,7 +549,10 @@ public sealed class Proposer
     private void OnLeaderSeen(Ballot ballot, Instant now)
     {
         _highestRound = Math.Max(_highestRound, ballot.Round);
-        if (ballot < _leaderBallot || (_phase == ProposerPhase.Preparing && ballot < _ballot))
+
+        // An acceptor whose disk is behind drops its own member's Prepare, and goes on with the former leader.
+        var outbids = _phase == ProposerPhase.Preparing && ballot < _ballot && now.Elapsed < _holdsUntil;
+        if (ballot < _leaderBallot || outbids)
         {
             return;
         }
@@ -461,7 +569,7 @@ public sealed class Proposer
         }
 
         // Another proposer completed phase 1, so follow it.
-        _failedAttempts = 0;
+        ResetTimeouts();
         _isLeaderAlive = true;
         _leaderSeenAt = now.Elapsed;
         Follow(now.Elapsed);
@@ -472,6 +580,7 @@ public sealed class Proposer
         _highestRound = Math.Max(_highestRound, ballot.Round);
         if (ballot > _ballot && _phase != ProposerPhase.Leading)
         {
+            CountBallot(ballot);
             Follow(now);
         }
     }
@@ -517,24 +626,20 @@ public sealed class Proposer
         }
     }
 
-    private void GiveUp(TimeSpan now)
+    private void GiveUp(TimeSpan until)
     {
         _failedAttempts++;
         _phase = ProposerPhase.Idle;
-        _deadline = now + BackOff();
+        _deadline = until + BackOff();
     }
 
     /// <summary>
-    /// Asks another voter to take over. This member leads until it sees the higher ballot, so the cluster does not
+    /// Asks the best voter to take over. This member leads until it sees the higher ballot, so the cluster does not
     /// pause.
     /// </summary>
-    private void HandOver(MemberId? to)
+    private void HandOverToBest()
     {
-        if (
-            _leadership is { } leadership
-            && (to ?? leadership.FindBestSuccessor()) is { } successor
-            && successor != _self
-        )
+        if (_leadership?.FindBestSuccessor() is { } successor)
         {
             _effects.Send(successor, Role.Proposer, new TakeOver(_ballot));
         }
@@ -603,7 +708,7 @@ public sealed class Proposer
 
         if (reason == Rejection.NotLeader)
         {
-            HandOver(null);
+            HandOverToBest();
         }
 
         _effects.Send(from, Role.Facade, new ReconfigureRejected(m.Number, reason));

@@ -36,6 +36,21 @@ public sealed class FollowersTests
     }
 
     [Fact]
+    public void A_follower_on_a_slow_link_is_alive_while_its_responses_arrive_steadily()
+    {
+        for (var number = 1; number <= 20; number++)
+        {
+            Ask(number);
+            _followers.Acknowledge(Node, Slot.Zero, Slot.Zero, Math.Max(0, number - 10));
+        }
+
+        Ask(21, 22);
+        Assert.True(_followers.IsAlive(Node));
+        Ask(23);
+        Assert.False(_followers.IsAlive(Node));
+    }
+
+    [Fact]
     public void A_late_response_does_not_lower_a_followers_position()
     {
         Assert.Equal(Slot.Zero, _followers.GetChosenSlot(Node));

@@ -468,6 +468,50 @@ public class LeaderTests
         Assert.Equal(handsOver, _all.Any(o => o.Message is TakeOver));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_requested_successor_takes_over_only_if_it_votes_in_a_new_slot(bool votes)
+    {
+        Lead(new PaxosOptions());
+        Choose(1);
+        Step(N3, new Accepted(_leader.Ballot, new Slot(1), 1));
+        Run(heartbeats: 8, answer: _ => new Slot(1));
+
+        Step(N1, new HandOver(N3));
+        Choose(2);
+        if (votes)
+        {
+            Step(N3, new Accepted(_leader.Ballot, new Slot(2), 1));
+        }
+
+        Run(heartbeats: 7, answer: _ => new Slot(2));
+        Assert.Equal(votes, _all.Any(o => o.Message is TakeOver));
+        Assert.Equal(!votes, _toClients.Contains(new HandOverRejected(N3)));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_requested_successor_that_is_down_or_lags_is_rejected_at_once(bool isDown)
+    {
+        const int Slots = 100;
+        Lead(new PaxosOptions { MaxBatchDelay = TimeSpan.Zero });
+        for (var slot = 1; slot <= Slots; slot++)
+        {
+            Choose(slot);
+            Propose(1);
+        }
+
+        Slot? successor = isDown ? null : Slot.Zero;
+        Run(heartbeats: 8, answer: member => member == N3 ? successor : new Slot(Slots));
+
+        Step(N1, new HandOver(N3));
+
+        Assert.Equal<Message>([new HandOverRejected(N3)], _toClients);
+        Assert.DoesNotContain(_all, o => o.Message is TakeOver);
+    }
+
     [Fact]
     public void A_batch_is_known_only_to_the_leadership_that_took_it()
     {

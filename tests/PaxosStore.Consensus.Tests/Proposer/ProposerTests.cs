@@ -209,7 +209,7 @@ public class ProposerTests
         _sent.Clear();
         TickAt(_ms + Heartbeat);
         Assert.DoesNotContain(_sent, o => o.Message is Prepare);
-        var (_, ping) = Sent<Ping>().Single(p => p.To == N2);
+        var (_, ping) = Sent<Ping>().Single(p => p.To == N2 && p.Message.IsOrdered);
 
         Step(N2, new Pong(ping.SentAt, ping.ReplyTo));
         Step(N2, new Pong(ping.SentAt, ping.ReplyTo));
@@ -235,6 +235,54 @@ public class ProposerTests
         Assert.Equal((ProposerPhase.Preparing, ballot), (_proposer.Phase, _proposer.Ballot));
         Assert.False(Answer(N3).Granted);
         UntilPhase(ProposerPhase.Probing, 2 * Timeout);
+    }
+
+    [Fact]
+    public void A_proposer_waits_for_its_own_disk_but_holds_the_voters_only_for_two_election_timeouts()
+    {
+        Prepares();
+        var ballot = _proposer.Ballot;
+        var heartbeats = 0;
+        for (var i = 0; i < 100; i++)
+        {
+            TickAt(_ms + Heartbeat);
+            heartbeats += Sent<Confirm>().Count(c => c.To == N2);
+        }
+
+        Assert.Equal((2 * Timeout / Heartbeat) - 1, heartbeats);
+        Promises(N1);
+        Promises(N2);
+        Assert.Equal((ProposerPhase.Leading, ballot), (_proposer.Phase, _proposer.Ballot));
+    }
+
+    [Fact]
+    public void The_wait_for_the_disks_of_a_live_quorum_doubles_until_there_is_a_leader()
+    {
+        Assert.Equal([16, 32, 64, 128], Enumerable.Range(0, 4).Select(_ => WaitForStalledDisks()).ToArray());
+
+        Step(N1, new LeaderSeen(new Ballot(100, N2)));
+        _sent.Clear();
+
+        Assert.Equal(16, WaitForStalledDisks());
+    }
+
+    /// <summary>Returns for how many election timeouts a ballot lasts whose voters answer only pings.</summary>
+    private long WaitForStalledDisks()
+    {
+        Prepares();
+        Promises(N1);
+        var begin = _ms;
+        while (_proposer.Phase == ProposerPhase.Preparing)
+        {
+            foreach (var (to, ping) in Sent<Ping>().Where(p => !p.Message.IsOrdered))
+            {
+                Step(to, new Pong(ping.SentAt, ping.ReplyTo, IsOrdered: false));
+            }
+
+            TickAt(_ms + Heartbeat);
+        }
+
+        return (_ms - begin) / Timeout;
     }
 
     [Fact]
@@ -287,6 +335,7 @@ public class ProposerTests
         for (var attempt = 0; attempt < 8; attempt++)
         {
             Prepares();
+            Promises(N1);
             var begin = _ms;
             UntilPhase(ProposerPhase.Probing, Timeout + (17 * Heartbeat));
             Assert.InRange(
