@@ -45,6 +45,9 @@ internal sealed class JoinAttempt
     // The latest answer of each peer, or null before its first.
     private readonly SortedDictionary<string, JoinAnswer?> _answers = new(StringComparer.Ordinal);
 
+    // The round trip of each peer's latest answer, and the shorter of its last two, which one late answer can't raise.
+    private readonly Dictionary<string, (TimeSpan Latest, TimeSpan Usual)> _roundTrips = [];
+
     // The clusters that this joiner may belong to; see IsRelated.
     private readonly HashSet<ulong> _clusters = [];
     private TimeSpan? _startedAt;
@@ -138,6 +141,12 @@ internal sealed class JoinAttempt
         }
 
         _answers[answer.PeerUrl] = answer;
+        if (answer.SentAt != previous?.SentAt)
+        {
+            var (before, latest) = (_roundTrips.GetValueOrDefault(answer.PeerUrl).Latest, now - answer.SentAt);
+            _roundTrips[answer.PeerUrl] = (latest, latest < before ? latest : before);
+        }
+
         if (answer.Cluster is not { } cluster)
         {
             return;
@@ -259,7 +268,8 @@ internal sealed class JoinAttempt
         }
 
         // A peer that has just become known gets time to object: it may hear the member that this joiner would replace.
-        return HasConsent(answers) && now - _lastPeerAddedAt >= _options.ElectionTimeout
+        var roundTrip = _roundTrips.Values.Select(trip => trip.Usual).DefaultIfEmpty().Max();
+        return HasConsent(answers) && now - _lastPeerAddedAt >= _options.ElectionTimeout + roundTrip
             ? RequestChange(answers[0].Cluster!, now)
             : Ask(now);
     }
@@ -302,7 +312,7 @@ internal sealed class JoinAttempt
         answer.Cluster!.Newest.Members.FirstOrDefault(member => member.Address == _request.PeerUrl);
 
     private bool IsRecent(JoinAnswer answer, TimeSpan now) =>
-        now - answer.SentAt <= AnswerAgeInElections * _options.ElectionTimeout;
+        now - answer.SentAt <= (AnswerAgeInElections * _options.ElectionTimeout) + _roundTrips[answer.PeerUrl].Usual;
 
     /// <summary>Returns whether a majority of the voters has a place for this joiner, and no voter objects.</summary>
     private static bool HasConsent(List<JoinAnswer> answers)

@@ -26,6 +26,7 @@ public sealed class JoinTests
     private readonly Dictionary<string, Func<JoinRequest, JoinAnswer>> _peers = [];
     private readonly List<JoinChange> _changes = [];
     private TimeSpan _now;
+    private TimeSpan _roundTrip;
 
     [Fact]
     public void The_first_founder_founds_a_cluster_of_all_directories_after_it_has_listened()
@@ -50,6 +51,26 @@ public sealed class JoinTests
 
         Assert.Equal(Id("c"), Assert.IsType<JoinStep.Enter>(Run(attempt)).Member);
         Assert.Empty(_changes);
+    }
+
+    [Fact]
+    public void Founders_found_a_cluster_over_links_that_take_several_election_timeouts()
+    {
+        _roundTrip = 4 * Options.ElectionTimeout;
+        RunEmpty("b", "c");
+
+        Assert.IsType<JoinStep.Found>(Run(Attempt(First, "b", "c")));
+    }
+
+    [Fact]
+    public void A_member_is_replaced_over_links_that_take_several_election_timeouts()
+    {
+        _roundTrip = 4 * Options.ElectionTimeout;
+        RunMembers(Voters("a", "b", "c"), "ab");
+
+        Run(Attempt(Founder));
+
+        Assert.NotEmpty(_changes);
     }
 
     [Fact]
@@ -419,6 +440,7 @@ public sealed class JoinTests
     /// <summary>Runs the attempt until it ends, or for ten seconds. Returns the last step.</summary>
     private JoinStep Run(JoinAttempt attempt)
     {
+        var inTransit = new Queue<JoinAnswer>();
         for (var end = _now + TimeSpan.FromSeconds(10); ; _now += Options.HeartbeatInterval)
         {
             var step = attempt.Tick(_now);
@@ -429,7 +451,12 @@ public sealed class JoinTests
 
             foreach (var (_, answer) in _peers.Where(peer => ask.Peers.Contains($"url-{peer.Key}")))
             {
-                attempt.OnAnswer(answer(ask.Request), _now);
+                inTransit.Enqueue(answer(ask.Request));
+            }
+
+            while (inTransit.TryPeek(out var next) && next.SentAt + _roundTrip <= _now)
+            {
+                attempt.OnAnswer(inTransit.Dequeue(), _now);
             }
         }
     }
