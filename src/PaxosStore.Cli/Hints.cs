@@ -50,7 +50,7 @@ internal static class Hints
                 "start the members that are down ('paxosctl doctor' shows which) or add a member before removing one",
             KvErrorCode.NonVotingNotReady =>
                 "make sure that the member is running, and wait until 'paxosctl status' shows that it has caught up",
-            KvErrorCode.VotersNotCaughtUp or KvErrorCode.ChangeNotDone =>
+            KvErrorCode.VotersNotCaughtUp or KvErrorCode.ChangeNotDone or KvErrorCode.LeaderTargetNotReady =>
                 "'paxosctl doctor' shows which members are behind",
             KvErrorCode.MemberIsReplica => "remove it, and add it again without --replica and with an empty directory",
             KvErrorCode.MemberDoesNotFit =>

@@ -68,8 +68,9 @@ public interface IStoreAdmin
     /// <summary>Transfers leadership to another voting member, and waits for the transfer to complete.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.NotLeader"/> when this member is not the leader,
-    /// <see cref="KvErrorCode.BadLeaderTarget"/> when the target is non-voting, <see cref="KvErrorCode.Timeout"/>
-    /// when the target did not take over.
+    /// <see cref="KvErrorCode.BadLeaderTarget"/> when the target is non-voting,
+    /// <see cref="KvErrorCode.LeaderTargetNotReady"/> when it is down, lags or can't write,
+    /// <see cref="KvErrorCode.Timeout"/> when it did not take over.
     /// </exception>
     ValueTask MoveLeaderAsync(ulong target, CancellationToken cancellationToken);
 

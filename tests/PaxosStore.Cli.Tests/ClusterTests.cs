@@ -109,6 +109,7 @@ public sealed class ClusterTests : IAsyncLifetime
 
     [Theory]
     [InlineData(KvErrorCode.VotersNotCaughtUp, "have caught up, try again when they have: 'paxosctl doctor'")]
+    [InlineData(KvErrorCode.LeaderTargetNotReady, "try again when it has caught up: 'paxosctl doctor'")]
     [InlineData(KvErrorCode.ChangeNotDone, "keep all members running: 'paxosctl doctor'")]
     public async Task A_change_that_waits_for_lagging_voters_says_so(KvErrorCode error, string advice)
     {

@@ -246,6 +246,10 @@ internal static class EtcdErrors
             KvErrorCode.UnhealthyCluster => MemberNotEnoughStarted,
             KvErrorCode.NotLeader => NotLeader,
             KvErrorCode.BadLeaderTarget => BadLeaderTransferee,
+            KvErrorCode.LeaderTargetNotReady => CreateError(
+                StatusCode.FailedPrecondition,
+                "the new leader is down, lags or can't write, choose another or try again when it has caught up"
+            ),
             KvErrorCode.ReconfigurationInProgress => Reconfiguring,
             KvErrorCode.InvalidPeerUrl => MemberBadUrls,
             KvErrorCode.VotersNotCaughtUp => CreateError(

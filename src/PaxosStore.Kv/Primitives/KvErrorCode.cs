@@ -91,6 +91,9 @@ public enum KvErrorCode
     /// <summary>The membership change is chosen, but a majority of the new voters still lacks earlier writes.</summary>
     ChangeNotDone = 42,
 
+    /// <summary>The target of the leadership transfer is down, lags or can't write. The leader is unchanged.</summary>
+    LeaderTargetNotReady = 43,
+
     // Authentication and authorization errors. The request had no effect.
     /// <summary>Credentials are required but missing, or a user name is empty.</summary>
     UserEmpty = 60,

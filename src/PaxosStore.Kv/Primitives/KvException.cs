@@ -56,6 +56,7 @@ public sealed class KvException : Exception
             KvErrorCode.UnhealthyCluster => "The change would leave too few running voters.",
             KvErrorCode.NotLeader => "This member is not the leader.",
             KvErrorCode.BadLeaderTarget => "The new leader must be a voter.",
+            KvErrorCode.LeaderTargetNotReady => "The new leader is down, lags or can't write.",
             KvErrorCode.ReconfigurationInProgress => "Another membership change is in progress.",
             KvErrorCode.InvalidPeerUrl => "The peer URL is invalid.",
             KvErrorCode.VotersNotCaughtUp => "Too few of the remaining voters have caught up.",

@@ -10,6 +10,7 @@ internal sealed class MemberHealth
     private readonly ConcurrentDictionary<MemberId, bool> _unreachable = new();
     private readonly ConcurrentDictionary<MemberId, bool> _diskFull = new();
     private readonly ConcurrentDictionary<MemberId, (MemberReport Report, TimeSpan At)> _reports = new();
+    private readonly ConcurrentDictionary<MemberId, TimeSpan> _handOverRejectedAt = new();
     private volatile bool _isDatabaseDown;
 
     /// <summary>Whether the database of this member's journal refuses writes.</summary>
@@ -26,6 +27,12 @@ internal sealed class MemberHealth
     public void SetUnreachable(MemberId member, bool value) => _unreachable[member] = value;
 
     public void SetDiskFull(MemberId member, bool value) => _diskFull[member] = value;
+
+    public void SetHandOverRejected(MemberId member, TimeSpan now) => _handOverRejectedAt[member] = now;
+
+    /// <summary>Returns whether this member has refused to hand over to a peer since a given time.</summary>
+    public bool IsHandOverRejected(MemberId member, TimeSpan since) =>
+        _handOverRejectedAt.TryGetValue(member, out var at) && at >= since;
 
     public void SetReport(MemberId member, MemberReport report, TimeSpan now) => _reports[member] = (report, now);
 

@@ -85,6 +85,9 @@ internal sealed class KvFacadeActor : UntypedActor
             case PeerMessage { Message: ReconfigureRejected rejected } m when _context.Routes.Accepts(m):
                 _changes.Step(rejected);
                 break;
+            case PeerMessage { Message: HandOverRejected rejected }:
+                _context.Health.SetHandOverRejected(rejected.To, now);
+                break;
             case PeerMessage { Message: MemberStatus status } m
                 when _context.Routes.Accepts(m) && _context.IsMember(m.From):
                 _context.Health.SetDiskFull(m.From, status.IsDiskFull);

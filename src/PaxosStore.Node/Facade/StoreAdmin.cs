@@ -179,18 +179,25 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, Memb
             throw new KvException(KvErrorCode.NotLeader);
         }
 
-        if (!context.Newest.IsVoter(new MemberId(target)))
+        var successor = new MemberId(target);
+        if (!context.Newest.IsVoter(successor))
         {
             throw new KvException(KvErrorCode.BadLeaderTarget);
         }
 
-        var deadline = context.Elapsed + context.Settings.RequestTimeout;
+        var began = context.Elapsed;
+        var deadline = began + context.Settings.RequestTimeout;
         for (
             var asked = TimeSpan.MinValue;
             progress.Leader != target;
             await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false)
         )
         {
+            if (context.Health.IsHandOverRejected(successor, began))
+            {
+                throw new KvException(KvErrorCode.LeaderTargetNotReady);
+            }
+
             if (context.Elapsed > deadline)
             {
                 throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
@@ -205,7 +212,7 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, Memb
             }
 
             asked = context.Elapsed;
-            context.Routes.Send(new Outgoing(context.Self, Role.Proposer, new HandOver(new MemberId(target))));
+            context.Routes.Send(new Outgoing(context.Self, Role.Proposer, new HandOver(successor)));
         }
     }
 
