@@ -210,6 +210,12 @@ public sealed class BlackboxRun
 
         await InjectAsync(context);
         await HealAsync(context);
+        if (await LastingSlowness.FindStallAsync(context, _plan, _options.RecoveryTimeout) is { } stall)
+        {
+            _findings.Add($"liveness: {stall}");
+        }
+
+        await WaitServingAsync(context);
         var healed = _recorder.Acknowledged;
         await Task.Delay(TimeSpan.FromSeconds(_plan.After));
         if (!await Poll.TryUntilAsync(() => _recorder.Acknowledged > healed, _options.RecoveryTimeout))
@@ -255,12 +261,16 @@ public sealed class BlackboxRun
             await AdminFaults.DisableAuthAsync(context);
         }
 
+        await WaitServingAsync(context);
+        context.Mark("healing", "", from);
+    }
+
+    private async Task WaitServingAsync(FaultContext context)
+    {
         foreach (var node in context.Cluster.Nodes)
         {
             await context.Cluster.WaitServingAsync(node, _options.RecoveryTimeout);
         }
-
-        context.Mark("healing", "", from);
     }
 
     /// <summary>Periodically compacts the revisions that the log recorder already has.</summary>
