@@ -212,7 +212,7 @@ public sealed class Roles
         return role switch
         {
             Role.Proposer => Dispatch(output, Proposer.Tick(now)),
-            Role.Acceptor => Persist(output, Acceptor.Tick(now.Elapsed, _isDiskBehind)),
+            Role.Acceptor => Persist(output, Acceptor.Tick(now.Elapsed, _journal.IsWriting)),
             _ => Learn(output, Learner.Tick(now.Elapsed)),
         };
     }

@@ -27,6 +27,36 @@ public class RolesTests
         Assert.Equal([2L, 3L, 4L], Votes(_roles.OnWritten()));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Positions_start_no_write_of_their_own_behind_another_or_in_an_election(bool isWriting)
+    {
+        var now = new Instant(TimeSpan.Zero, 0);
+        if (isWriting)
+        {
+            Accept(1);
+        }
+        else
+        {
+            _roles.Step(Role.Acceptor, Leader, new Confirm(Ballot, 0, Slot.Zero), now);
+        }
+
+        _roles.Step(Role.Acceptor, Leader, new JournalReport(Run: 1, Start: 0, Current: 7), now);
+        for (var i = 0; i < 3; i++)
+        {
+            Assert.Empty(_roles.Tick(Role.Acceptor, now).RecordsToWrite);
+        }
+
+        if (isWriting)
+        {
+            Assert.Empty(_roles.OnWritten().RecordsToWrite);
+        }
+
+        var promise = _roles.Step(Role.Acceptor, Leader, new Prepare(new Ballot(6, Leader), Slot.Zero), now);
+        Assert.Contains(new PeerPositionRecord(Leader, 1, 7), promise.RecordsToWrite);
+    }
+
     /// <summary>A leader that needs this member's votes can keep a slow disk behind forever.</summary>
     [Fact]
     public void A_backlog_of_votes_blocks_new_votes_but_not_catch_up()

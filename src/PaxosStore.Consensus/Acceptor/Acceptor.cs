@@ -25,6 +25,8 @@ public sealed partial class Acceptor
     // The last request that the acceptor has dropped because it lags.
     private (Ballot Ballot, Slot Chosen) _dropped;
 
+    private TimeSpan _electionRunsUntil = TimeSpan.MinValue;
+
     private Ballot _leaderRelayed;
     private TimeSpan _leaderRelayedAt = TimeSpan.MinValue;
 
@@ -109,7 +111,7 @@ public sealed partial class Acceptor
                 OnAccept(from, m, now);
                 break;
             case Confirm { Number: 0 } m:
-                OnConfirmElection(from, m.Ballot);
+                OnConfirmElection(from, m.Ballot, now);
                 break;
             case Confirm m:
                 OnConfirm(from, m, now);
@@ -140,6 +142,11 @@ public sealed partial class Acceptor
                 break;
         }
 
+        if (_effects.Records.Count > 0)
+        {
+            Positions.Record(_effects);
+        }
+
         return _effects;
     }
 
@@ -158,11 +165,13 @@ public sealed partial class Acceptor
 
     /// <summary>Advances the timers, and exchanges the positions of the journals with the other members.</summary>
     /// <param name="now">The elapsed time.</param>
-    /// <param name="isDiskBehind">Whether the positions of the peers must wait in memory.</param>
-    public Effects Tick(TimeSpan now, bool isDiskBehind = false)
+    /// <param name="isWriting">Whether a journal write is in progress.</param>
+    public Effects Tick(TimeSpan now, bool isWriting = false)
     {
         _effects.Clear();
-        if (!isDiskBehind)
+
+        // A promise or a vote is about to follow. It takes the positions along, instead of waiting for their flush.
+        if (!isWriting && now >= _electionRunsUntil)
         {
             Positions.Tick(_effects);
         }
@@ -326,7 +335,6 @@ public sealed partial class Acceptor
         if (_effects.Records.Count > 0)
         {
             RecordChosen();
-            Positions.Record(_effects);
         }
 
         var outbox = _rules.VoteWaitsForDisk ? _effects.AfterDurable : _effects.ImmediateMessages;
@@ -423,7 +431,7 @@ public sealed partial class Acceptor
     /// Answers a heartbeat of phase 1. The answer waits for the disk like the promise, so it shows that the promise is
     /// on its way. The heartbeats begin before the <see cref="Prepare"/>, while the proposer writes its own promise.
     /// </summary>
-    private void OnConfirmElection(MemberId from, Ballot ballot)
+    private void OnConfirmElection(MemberId from, Ballot ballot, TimeSpan now)
     {
         if (ballot == _promisedBallot)
         {
@@ -432,6 +440,7 @@ public sealed partial class Acceptor
 
         if (ballot >= _promisedBallot)
         {
+            _electionRunsUntil = now + _options.ElectionTimeout;
             RelayElection(from, ballot);
         }
     }

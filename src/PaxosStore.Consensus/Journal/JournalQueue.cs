@@ -27,6 +27,9 @@ internal sealed class JournalQueue(SafetyRules rules)
     /// <summary>The part of <see cref="Bytes"/> that consists of values fetched from peers.</summary>
     public long FetchedBytes { get; private set; }
 
+    /// <summary>Whether a write is in progress.</summary>
+    public bool IsWriting => _inProgress.Length > 0;
+
     /// <summary>Queues the records of a step and the messages that wait for them.</summary>
     public void Add(List<JournalRecord> records, List<Outgoing> messages)
     {
@@ -48,7 +51,7 @@ internal sealed class JournalQueue(SafetyRules rules)
     /// <summary>Returns the records of the next write, or an empty array while a write is in progress.</summary>
     public ImmutableArray<JournalRecord> Next()
     {
-        if (_inProgress.Length > 0 || _records.Count == 0)
+        if (IsWriting || _records.Count == 0)
         {
             return [];
         }

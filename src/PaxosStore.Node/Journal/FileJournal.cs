@@ -22,12 +22,18 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         null!
     );
 
-    private static readonly TimeSpan MarkDelay = TimeSpan.FromMilliseconds(100);
+    // A write that arrives during the mark's flush waits for it. So the journal counts as idle only after two of its
+    // own flush times, in which a peer with the same disk can answer.
+    private const int MarkDelayInFlushes = 2;
+    private static readonly TimeSpan MinMarkDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxMarkDelay = TimeSpan.FromSeconds(5);
 
     private readonly DataDirectory _directory = Context.System.Settings.Setup.Get<FileJournalSetup>().Value.Directory;
     private readonly int _fileBytes = (int)config.GetByteSize("file-size")!;
     private SegmentLog? _log;
     private ITimer? _idleTimer;
+    private long _writtenAt;
+    private TimeSpan _markDelay = MinMarkDelay;
     private IOException? _flushError;
 
     public override Task<long> ReadHighestSequenceNrAsync(
@@ -37,7 +43,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
     )
     {
         _log ??= SegmentLog.Open(new SegmentDirectory(DataDirectory.GetJournalPath(_directory.Path)), _fileBytes);
-        _idleTimer!.Change(MarkDelay, Timeout.InfiniteTimeSpan);
+        _idleTimer!.Change(_markDelay, Timeout.InfiniteTimeSpan);
         return Task.FromResult(_log.Last);
     }
 
@@ -72,6 +78,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
             throw _flushError;
         }
 
+        var began = TimeProvider.System.GetTimestamp();
         foreach (var write in messages)
         {
             foreach (var @event in (IImmutableList<IPersistentRepresentation>)write.Payload)
@@ -80,7 +87,10 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
             }
         }
 
-        _idleTimer!.Change(MarkDelay, Timeout.InfiniteTimeSpan);
+        _writtenAt = TimeProvider.System.GetTimestamp();
+        var delay = MarkDelayInFlushes * TimeProvider.System.GetElapsedTime(began, _writtenAt);
+        _markDelay = TimeSpan.FromTicks(Math.Clamp(delay.Ticks, MinMarkDelay.Ticks, MaxMarkDelay.Ticks));
+        _idleTimer!.Change(_markDelay, Timeout.InfiniteTimeSpan);
         return NoneRejected;
     }
 
@@ -102,6 +112,14 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         if (message is not Idle)
         {
             return false;
+        }
+
+        // The timer of an earlier write may have fired during a slow one.
+        var remaining = _markDelay - TimeProvider.System.GetElapsedTime(_writtenAt);
+        if (remaining > TimeSpan.Zero)
+        {
+            _idleTimer!.Change(remaining, Timeout.InfiniteTimeSpan);
+            return true;
         }
 
         try

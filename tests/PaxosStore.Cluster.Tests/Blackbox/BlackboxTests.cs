@@ -52,6 +52,30 @@ public class BlackboxTests(ITestOutputHelper output)
     }
 
     [SkippableFact]
+    public async Task A_cluster_replaces_its_leader_while_disks_and_links_stay_slow()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "the runs compare hashes and logs that differ in etcd");
+        Programs.Require("strace");
+        var plan = new RunPlan
+        {
+            Seed = 1,
+            Nodes = 3,
+            Before = 2,
+            Faulty = 2,
+            After = 1,
+            Faults =
+            [
+                new PlannedFault(0, "slow-disk", "follower", 1, Amount: 800),
+                new PlannedFault(0, "delay", "leader", 1, Amount: 300),
+            ],
+        };
+
+        var outcome = await RunAsync(plan, "slow disks and links");
+
+        Assert.Contains(outcome.Faults, f => f is { Key: "progress checked while slow", Value: 1 });
+    }
+
+    [SkippableFact]
     public async Task An_old_cluster_is_restored_while_each_member_in_turn_loses_its_directory()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd needs an operator");
