@@ -60,6 +60,7 @@ public class BlackboxTests(ITestOutputHelper output)
         {
             Seed = 1,
             Nodes = 3,
+            Flags = ["--snapshot-count", "500"],
             Before = 2,
             Faulty = 2,
             After = 1,
