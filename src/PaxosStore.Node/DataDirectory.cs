@@ -126,13 +126,20 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>Reads the file <see cref="DisplacedName"/>. Returns null if it is missing.</summary>
     public string? ReadDisplacement() => Has(DisplacedName) ? File.ReadAllText(PathOf(DisplacedName)).Trim() : null;
 
-    /// <summary>Writes the file <see cref="DisplacedName"/> durably.</summary>
-    public void WriteDisplacement(string reason)
+    /// <summary>Durably writes the file <see cref="DisplacedName"/>, or deletes it if there is no reason.</summary>
+    public void SetDisplacement(string? reason)
     {
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_lock is null, this);
-            Durable.WriteFile(PathOf(DisplacedName), reason + "\n");
+            if (reason is null)
+            {
+                DeleteMarkerFiles(DisplacedName);
+            }
+            else
+            {
+                Durable.WriteFile(PathOf(DisplacedName), reason + "\n");
+            }
         }
     }
 

@@ -226,6 +226,17 @@ internal static partial class Log
     )]
     public static partial void OtherAddress(this ILogger log, string senderUrl, string member, string peerUrl);
 
+    [LoggerMessage(
+        185,
+        LogLevel.Error,
+        "this member serves nothing, because cluster={Cluster:x} at {PeerUrl} has replaced its cluster; it stops in a "
+            + "few seconds, unless its cluster has removed the member at that address"
+    )]
+    public static partial void Suspended(this ILogger log, ulong cluster, string peerUrl);
+
+    [LoggerMessage(186, LogLevel.Warning, "this member serves again: the other cluster runs at no member's address")]
+    public static partial void NoLongerSuspended(this ILogger log);
+
     [LoggerMessage(66, LogLevel.Warning, "a connection to the peer port could not be accepted: {Reason}")]
     public static partial void NotAccepted(this ILogger log, string reason);
 

@@ -3,15 +3,17 @@
  * again.
  *
  * A running member claims the address of each peer that has a directory. Of two clusters of one lineage, the member of
- * the earlier one stops. Of two unrelated ones, a founder stops when the other cluster claims its address. A stopped
- * member stays stopped. An installed founder founds only with a permit, which the founding uses up.
+ * the earlier one stops. Of two unrelated ones, a founder stops when the other cluster claims its address. A claim
+ * stops its receiver only if the sender's cluster serves, or if an unrelated receiver began empty. A stopped member
+ * stays stopped. An installed founder founds only with a permit, which the founding uses up.
  *
  * Once all claims have had their effect, no two clusters serve of which one lists an address of the other. A copy at
  * another address and a mistyped "member add" stop nobody, a successor never stops for its predecessor, and an
  * installed founder founds once.
  *
  * A claim may take any time, so the founder's wait for callers is no step. A peer's notice has the effect of the
- * receiver's own claim. Only address 0 has the flags of a founder, and names follow from addresses.
+ * receiver's own claim. All members vote and know the current list; the simulator's stories cover stale ones. Only
+ * address 0 has the flags of a founder, and names follow from addresses.
  *
  * WEAK_NO_LINEAGE          a successor does not know its predecessors
  * WEAK_ADDRESS_WINS        the caller stops, whichever cluster is the later one
@@ -72,7 +74,9 @@ byte shelf, shelfAddress;
 #define IS_FOUNDER(b) HAS(clusters[at[b]].founder, b)
 #endif
 
-#define CALLEE_STOPS(a, b) (CLAIMS(a, b) && ((RELATED(a, b) && at[a] > at[b]) || (!RELATED(a, b) && IS_FOUNDER(b))))
+#define GIVES_WAY(a, b) (RELATED(a, b) -> at[a] > at[b] : IS_FOUNDER(b))
+#define BEGAN_EMPTY(b) (clusters[at[b]].root == at[b])
+#define CALLEE_STOPS(a, b) (CLAIMS(a, b) && GIVES_WAY(a, b) && (SERVES(at[a]) || (!RELATED(a, b) && BEGAN_EMPTY(b))))
 
 inline found(a, lineage)
 {

@@ -49,7 +49,7 @@ public class SimulatorTests
 
         Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));
         var totals = batch.Totals();
-        Assert.True(totals.Displaced > totals.Seeds / 4 && totals.Outdated > 0, $"too tame a run:\n{totals}");
+        Assert.True(totals.Displaced > totals.Seeds / 8 && totals.Outdated > 0, $"too tame a run:\n{totals}");
     }
 
     [Fact]

@@ -103,10 +103,6 @@ internal sealed class MemberSupervisor : UntypedActor
             case JournalOutdated:
                 Task.Run(MarkOutdated).PipeTo(Self, failure: StartFailed);
                 break;
-            case Displaced m:
-                StopServing();
-                Task.Run(() => MarkDisplaced(m)).PipeTo(Self, failure: StartFailed);
-                break;
             case JoinRequest m when _responder is not null:
                 _responder.Answer(m, Sender);
                 break;
@@ -130,36 +126,6 @@ internal sealed class MemberSupervisor : UntypedActor
         return MemberFailures.Outdated(_context);
     }
 
-    /// <summary>Stops the roles before the slow work of a stop, so that they neither vote nor serve meanwhile.</summary>
-    private void StopServing()
-    {
-        _responder = null;
-        Context.Unwatch(_acceptor);
-        foreach (var role in (Role[])[Role.Proposer, Role.Acceptor, Role.Learner])
-        {
-            Context.Stop(Context.Child(Routes.GetActorName(role)));
-        }
-
-        _services.Progress.Leader = 0;
-        _facade.Tell(new LeaderChange(null), ActorRefs.NoSender);
-    }
-
-    private MemberFailure MarkDisplaced(Displaced verdict)
-    {
-        var failure = MemberFailures.Displaced(_context, verdict);
-        try
-        {
-            _services.Directory.WriteDisplacement(failure.Reason);
-            return failure;
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return new MemberFailure(
-                $"{failure.Reason}. That file can't be written ({e.Message}), so keep the member stopped yourself"
-            );
-        }
-    }
-
     private static MemberFailure StartFailed(Exception error) =>
         new(
             error switch
@@ -177,6 +143,7 @@ internal sealed class MemberSupervisor : UntypedActor
         var log = _services.Log;
         var self = Self;
         var acceptor = roles.Acceptor;
+        var members = acceptor.Configurations[^1].Configuration;
         log.Recovered(
             acceptor.Chosen.Number,
             acceptor.Last.Number,
@@ -186,7 +153,7 @@ internal sealed class MemberSupervisor : UntypedActor
         log.Identity(
             _context.Self.ToString(),
             _context.ClusterId.ToString("x"),
-            acceptor.Configurations[^1].Configuration.Members.Length,
+            members.Members.Length,
             _context.Settings.DataDirectory
         );
         _services.Progress.RecordChosen(acceptor.Chosen.Number);
@@ -235,11 +202,7 @@ internal sealed class MemberSupervisor : UntypedActor
                 )
             )
         );
-        var identity = _services.Directory.Identity;
-        Context.ActorOf(
-            Props.Create(() => new MeetingActor(_context, identity, _services.Progress)),
-            MeetingActor.Name
-        );
+        Context.ActorOf(Props.Create(() => new MeetingActor(_context, _services, members)), MeetingActor.Name);
         _responder = new JoinResponder(_context, _services.Progress, log);
         _context.Status.HasStarted = true;
     }

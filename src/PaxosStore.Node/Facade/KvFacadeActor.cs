@@ -6,6 +6,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Actors;
+using PaxosStore.Node.Meeting;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Facade;
@@ -34,6 +35,7 @@ internal sealed class KvFacadeActor : UntypedActor
     private readonly ChangeTracker _changes;
     private MemberId? _leader;
     private bool _mayServe;
+    private bool _isSuspended;
 
     public KvFacadeActor(MemberContext context, PaxosKvStore store)
     {
@@ -104,6 +106,10 @@ internal sealed class KvFacadeActor : UntypedActor
                 _mayServe = m.MayServe;
                 UpdateLeader(now);
                 break;
+            case SuspensionChange m:
+                _isSuspended = m.IsSuspended;
+                UpdateLeader(now);
+                break;
             case Tick:
                 _requests.Tick(now);
                 _changes.Tick(now, _context.Newest);
@@ -116,10 +122,13 @@ internal sealed class KvFacadeActor : UntypedActor
         Send(_changes.Outbox);
     }
 
-    /// <summary>Hides the leader while this member's log may differ from the others', so that requests wait.</summary>
+    /// <summary>
+    /// Hides the leader while this member's log may differ from the others', or another cluster may have replaced its
+    /// own. Requests then wait.
+    /// </summary>
     private void UpdateLeader(TimeSpan now)
     {
-        var leader = _mayServe ? _leader : null;
+        var leader = _mayServe && !_isSuspended ? _leader : null;
         _requests.OnLeaderChanged(leader, now);
         _changes.OnLeaderChanged(leader, now);
     }

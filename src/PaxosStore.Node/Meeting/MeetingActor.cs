@@ -1,18 +1,33 @@
 using Akka.Actor;
+using PaxosStore.Consensus;
 using PaxosStore.Node.Actors;
-using PaxosStore.Node.Startup;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Meeting;
 
-/// <summary>Drives a <see cref="MeetingPolicy"/>. If the member must stop, it tells its parent and stops.</summary>
-internal sealed class MeetingActor(MemberContext context, DirectoryIdentity identity, MemberProgress progress)
+/// <summary>The facade must hold back all requests, or may serve them again.</summary>
+internal sealed record SuspensionChange(bool IsSuspended) : INoSerializationVerificationNeeded;
+
+/// <summary>
+/// Drives a <see cref="ClusterMeeting"/>. It suspends the facade during a verdict, keeps the verdict in the data
+/// directory, and then tells its parent if the verdict is final.
+/// </summary>
+/// <param name="context">The member's context.</param>
+/// <param name="services">The member's directory, progress and log.</param>
+/// <param name="members">The newest configuration in the journal.</param>
+internal sealed class MeetingActor(MemberContext context, MemberServices services, Configuration members)
     : UntypedActor,
         IWithTimers
 {
     public const string Name = "meeting";
 
     private static readonly TimeSpan ClaimInterval = TimeSpan.FromSeconds(1);
+
+    private readonly ClusterMeeting _meeting = new(context.Settings.Paxos);
+    private Displaced? _verdict;
+
+    // The writes of the directory follow each other.
+    private Task _stored = Task.CompletedTask;
 
     public ITimerScheduler Timers { get; set; } = null!;
 
@@ -28,45 +43,75 @@ internal sealed class MeetingActor(MemberContext context, DirectoryIdentity iden
         switch (message)
         {
             case Tick:
-                foreach (var claim in CreatePolicy().Claims)
-                {
-                    Send(claim.Address, claim);
-                }
-
+                _meeting.Tick(GetFacts(), context.Elapsed);
                 break;
             case AddressClaim m:
-                Take(CreatePolicy().OnClaim(m));
+                _meeting.OnClaim(GetFacts(), m);
                 break;
             case Superseded m:
-                Take(CreatePolicy().OnSuperseded(m));
+                _meeting.OnSuperseded(GetFacts(), m, context.Elapsed);
                 break;
         }
+
+        if (_meeting.Verdict != _verdict && _verdict is not { IsFinal: true })
+        {
+            _verdict = _meeting.Verdict;
+            context.Routes.Forward(new SuspensionChange(_verdict is not null), Role.Facade);
+            _stored = StoreAsync(_stored, _verdict, Context.Parent);
+        }
+
+        foreach (var (to, outgoing) in _meeting.Outbox)
+        {
+            if (OptionValue.ParseUrl(to) is { } url)
+            {
+                context.Routes.ActorAt(url, Name).Tell(outgoing, ActorRefs.NoSender);
+            }
+        }
+
+        _meeting.Outbox.Clear();
     }
 
-    private void Take(MeetingStep step)
+    private async Task StoreAsync(Task previous, Displaced? verdict, IActorRef parent)
     {
-        foreach (var (to, notice) in step.Notices)
+        await previous.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        var reason = verdict is null ? null : MemberFailures.Displaced(context, verdict).Reason;
+        try
         {
-            Send(to, notice);
+            services.Directory.SetDisplacement(reason);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            parent.Tell(
+                new MemberFailure(
+                    $"the file '{DataDirectory.DisplacedName}' can't be written or deleted ({e.Message}), so check "
+                        + $"the disk{(reason is null ? "" : $", and keep the member stopped: {reason}")}"
+                )
+            );
+            return;
         }
 
-        if (step.Stop is { } verdict)
+        if (verdict is null)
         {
-            Context.Parent.Tell(verdict);
-            Context.Stop(Self);
+            services.Log.NoLongerSuspended();
+        }
+        else if (verdict.IsFinal)
+        {
+            parent.Tell(new MemberFailure(reason!));
+        }
+        else
+        {
+            services.Log.Suspended(verdict.ClusterId, verdict.PeerUrl);
         }
     }
 
-    private void Send(string peerUrl, object message)
+    private MeetingFacts GetFacts()
     {
-        if (OptionValue.ParseUrl(peerUrl) is { } url)
-        {
-            context.Routes.ActorAt(url, Name).Tell(message, ActorRefs.NoSender);
-        }
-    }
+        var identity = services.Directory.Identity;
+        var progress = services.Progress;
 
-    private MeetingPolicy CreatePolicy() =>
-        new()
+        // The learner passes through older configurations while it replays the journal or follows a snapshot.
+        members = context.Newest is var newest && newest.Version > members.Version ? newest : members;
+        return new MeetingFacts
         {
             ClusterId = context.ClusterId,
             Lineage = identity.Lineage,
@@ -74,12 +119,16 @@ internal sealed class MeetingActor(MemberContext context, DirectoryIdentity iden
             Name = identity.Name,
             PeerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl),
             IsFounder = identity.JoinedAt == 0,
+            IsVoter = members.IsVoter(context.Self),
+            HasLeader = progress.Leader != 0,
+            IsBehind = progress.View.AppliedSlot < progress.ChosenSlot,
             Peers =
             [
-                .. context
-                    .Newest.Members.Where(member => member.Id != context.Self)
+                .. members
+                    .Members.Where(member => member.Id != context.Self)
                     .Select(member => member with { Address = context.Routes.Moved.AddressOf(member) }),
             ],
             NameOf = member => progress.View.Members.GetValueOrDefault(member.Value)?.Name,
         };
+    }
 }

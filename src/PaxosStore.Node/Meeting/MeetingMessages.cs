@@ -11,15 +11,17 @@ namespace PaxosStore.Node.Meeting;
 /// <param name="Token">That cluster's token.</param>
 /// <param name="SenderUrl">The sender's peer URL.</param>
 /// <param name="Address">The claimed peer URL.</param>
-/// <param name="VoterName">The name of the member there; empty if it has no vote or has published no name.</param>
-internal sealed record AddressClaim(
-    ulong ClusterId,
-    Lineage Lineage,
-    string Token,
-    string SenderUrl,
-    string Address,
-    string VoterName
-);
+internal sealed record AddressClaim(ulong ClusterId, Lineage Lineage, string Token, string SenderUrl, string Address)
+{
+    /// <summary>The name of the member at the address; empty if it has no vote or has published no name.</summary>
+    public string VoterName { get; init; } = "";
+
+    /// <summary>Whether the sender votes.</summary>
+    public bool IsFromVoter { get; init; }
+
+    /// <summary>Whether the sender knows a leader, so that its cluster runs and its member list is recent.</summary>
+    public bool HasLeader { get; init; }
+}
 
 /// <summary>Tells a member that a successor of its cluster runs at one of that cluster's addresses.</summary>
 /// <param name="ClusterId">The cluster that must stop.</param>

@@ -98,9 +98,10 @@ internal static class StartDecision
             new Configuration(listed.Version, listed.Alpha, members)
         );
         var self = plan.Identity.Owner.Self;
+        var own = new Lineage(clusterId);
         var cluster = new ClusterOutline(clusterId, self, new LogBase(Slot.Zero, default, [first]))
         {
-            Lineage = plan.Backup?.Lineage?.Next(unixMs) ?? new Lineage(clusterId),
+            Lineage = plan.Backup is { } backup ? (backup.Lineage ?? own).Next(unixMs) : own,
         };
         return new JoinStep.Enter(cluster, self);
     }

@@ -16,10 +16,17 @@ internal static class MeetingCodec
             SenderUrl = m.SenderUrl,
             Address = m.Address,
             VoterName = m.VoterName,
+            IsFromVoter = m.IsFromVoter,
+            HasLeader = m.HasLeader,
         };
 
     public static AddressClaim FromWire(WireAddressClaim m) =>
-        new(m.Cluster, new Lineage(m.LineageRoot, m.LineageOrder), m.Token, m.SenderUrl, m.Address, m.VoterName);
+        new(m.Cluster, new Lineage(m.LineageRoot, m.LineageOrder), m.Token, m.SenderUrl, m.Address)
+        {
+            VoterName = m.VoterName,
+            IsFromVoter = m.IsFromVoter,
+            HasLeader = m.HasLeader,
+        };
 
     public static WireSuperseded ToWire(Superseded m) =>
         new()

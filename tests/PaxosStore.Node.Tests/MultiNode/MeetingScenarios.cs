@@ -1,5 +1,6 @@
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Tests.Startup;
 
@@ -37,6 +38,7 @@ public sealed class MeetingScenarios
             var reason = await cluster.FailureAsync(name);
             Assert.Contains("has replaced this member's cluster", reason, StringComparison.Ordinal);
             Assert.Contains($"--join {cluster.PeerUrl("c")}", reason, StringComparison.Ordinal);
+            await Assert.ThrowsAsync<KvException>(() => cluster.GetOnceAsync(name, "color"));
             await cluster.StopAsync(name);
 
             var refusal = Assert.Throws<MemberStartupException>(() => cluster.Start(name, Three));
@@ -121,6 +123,30 @@ public sealed class MeetingScenarios
         Assert.Equal("original", await cluster.GetAsync("a", "color"));
         Assert.Equal("copy", await cluster.GetAsync("copy", "color"));
         Assert.DoesNotContain(cluster.Nodes, member => member.Failed.IsCompleted);
+    }
+
+    [Fact]
+    public async Task A_voter_that_missed_a_removal_catches_up_although_a_copy_runs_at_that_address()
+    {
+        string[] four = [.. Three, "d"];
+        await using var cluster = await InProcessCluster.FormAsync("", four);
+        var backup = cluster.Backup("a");
+        await cluster.StopAsync("c");
+        await cluster.FillAsync("a", "k", 5);
+        await cluster["a"].Admin.RemoveMemberAsync(cluster["d"].Store.Status.MemberId, cluster.End);
+        await cluster.StopAsync("d");
+        cluster.Wipe("d");
+        await cluster.RequestRestoreAsync("d", backup);
+        cluster.Start("d", ["d"]);
+        await cluster.ReadyAsync("d");
+
+        cluster.Start("c", four);
+
+        await cluster.VotesAsync("c", voters: 3);
+        await cluster.PutAsync("c", "k", "v");
+        await cluster.EventuallyAsync("c may start again", () =>
+            !File.Exists(Path.Combine(cluster.DirectoryOf("c"), "displaced"))
+        );
     }
 
     [Fact]

@@ -201,7 +201,15 @@ internal static class Samples
                     Cluster = new ClusterOutline(0xAB, new MemberId(0x3344), Base) { Lineage = new Lineage(0xCD, 5) },
                 }
             ),
-            ("AddressClaim", new AddressClaim(0xAB, new Lineage(0xCD, 5), "t", "a", "b", "n")),
+            (
+                "AddressClaim",
+                new AddressClaim(0xAB, new Lineage(0xCD, 5), "t", "a", "b")
+                {
+                    VoterName = "n",
+                    IsFromVoter = true,
+                    HasLeader = true,
+                }
+            ),
             ("Superseded", new Superseded(0xAB, 0xCD, "a")),
             (
                 "JoinAnswer+Empty",

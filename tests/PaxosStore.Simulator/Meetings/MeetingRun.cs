@@ -41,6 +41,12 @@ internal sealed class MeetingRun(Plan plan, Defects defects, Trace trace) : IRun
             case Story.CopyRunsElsewhere:
                 CopyRunsElsewhere();
                 break;
+            case Story.CopyGetsFormerAddress:
+                CopyGetsFormerAddress();
+                break;
+            case Story.OriginalGetsHostsOfCopy:
+                OriginalGetsHostsOfCopy();
+                break;
             case Story.FounderIsWiped:
                 FounderIsWiped();
                 break;
@@ -113,6 +119,32 @@ internal sealed class MeetingRun(Plan plan, Defects defects, Trace trace) : IRun
         Pause(8);
         ExpectOnly(original, []);
         ExpectOnly(copy, []);
+    }
+
+    private void CopyGetsFormerAddress()
+    {
+        var original = Form(4);
+        var backup = original[0].Member!.Backup;
+        var stale = original[2];
+        var removed = original[3];
+        stale.Stop();
+        Remove(original[0], removed);
+        Await(() => IsSettled(original[0], 3), "the removal is not done");
+        Restore([removed], backup);
+        stale.Start();
+        ExpectOnly(original[..3], []);
+        ExpectOnly([removed], []);
+    }
+
+    private void OriginalGetsHostsOfCopy()
+    {
+        var original = Form(1)[0];
+        var copy = Machines[1..4];
+        Restore(copy, original.Member!.Backup);
+        Array.ForEach(copy, machine => machine.Stop());
+        Grow(original, copy[..2]);
+        copy[2].Start();
+        ExpectOnly([original, .. copy[..2]], [copy[2]]);
     }
 
     private void FounderIsWiped()
@@ -203,19 +235,34 @@ internal sealed class MeetingRun(Plan plan, Defects defects, Trace trace) : IRun
 
     private void Add(Machine via, Machine machine)
     {
-        var cluster = via.Member!;
-        for (var end = Now + MaxWait; cluster.Newest.Members.All(member => member.Address != machine.Address); )
-        {
-            Check(Now < end && via.IsRunning, "no progress", $"{via.Name} can't add {machine.Name}");
-            var leader = Machines.FirstOrDefault(m =>
-                m.Member is { Leads: true } l && l.ClusterId == cluster.ClusterId
-            );
-            if (leader?.Member!.Newest.Members.All(member => member.Address != machine.Address) == true)
-            {
-                leader.Member.Add(machine);
-            }
+        var added = new Member(new MemberId(_site.CreateId()), MemberKind.Candidate, machine.Address);
+        Change(via, members => members.Contains(added) ? null : members.Append(added));
+    }
 
-            _site.Run(Plan.Heartbeat);
+    private void Remove(Machine via, Machine machine) =>
+        Change(via, members =>
+            members.Any(member => member.Address == machine.Address)
+                ? members.Where(member => member.Address != machine.Address)
+                : null
+        );
+
+    /// <summary>Asks the leader for a change until a member knows of it.</summary>
+    /// <param name="via">That member.</param>
+    /// <param name="change">Returns the new members, or null if the given ones have the change.</param>
+    private void Change(Machine via, Func<IReadOnlyList<Member>, IEnumerable<Member>?> change)
+    {
+        var asked = via.Member!;
+        for (var end = Now + MaxWait; change(asked.Newest.Members) is not null; _site.Run(Plan.Heartbeat))
+        {
+            Check(via.IsRunning, "stopped without need", via.Name);
+            Check(Now < end, "no progress", $"{via.Name} can't change the members");
+            var leader = Machines
+                .Select(machine => machine.Member)
+                .FirstOrDefault(member => member is { Leads: true } && member.ClusterId == asked.ClusterId);
+            if (leader is not null && change(leader.Newest.Members) is { } members)
+            {
+                leader.Change(members);
+            }
         }
     }
 

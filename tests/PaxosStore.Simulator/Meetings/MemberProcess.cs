@@ -20,6 +20,7 @@ internal sealed class MemberProcess
     private readonly DirectoryIdentity _identity;
     private readonly Roles _roles;
     private readonly ChecksumLedger _checksums;
+    private readonly ClusterMeeting _meeting;
     private readonly Dictionary<MemberId, string> _routes = [];
     private readonly Dictionary<MemberId, long> _heardAt = [];
     private readonly Dictionary<Slot, LogHash> _hashes = [];
@@ -31,6 +32,7 @@ internal sealed class MemberProcess
         _identity = machine.Disk.Identity!;
         _roles = new Roles(start with { Seed = site.Random.Next() }, site.Plan.Options, site.Defects.Rules);
         _checksums = new ChecksumLedger(Self, site.Plan.Options.HeartbeatInterval);
+        _meeting = new ClusterMeeting(site.Plan.Options);
     }
 
     public ulong ClusterId => _identity.Owner.ClusterId;
@@ -57,7 +59,7 @@ internal sealed class MemberProcess
 
     private bool HasStopped => _machine.Member != this;
 
-    private MemberId? Leader => _checksums.MayServe ? _roles.Proposer.Leader : null;
+    private MemberId? Leader => _checksums.MayServe && _meeting.Verdict is null ? _roles.Proposer.Leader : null;
 
     public void Begin()
     {
@@ -71,18 +73,15 @@ internal sealed class MemberProcess
 
         Repeat(Plan.Heartbeat, Tick);
         Repeat(WriteInterval, Write);
-        Repeat(Machine.Second, SendClaims);
+        Repeat(Machine.Second, () => Meet(facts => _meeting.Tick(facts, Now.Elapsed)));
     }
 
     /// <summary>Returns the hash of the log through a slot that this process has applied, or null.</summary>
     public LogHash? FindHash(Slot slot) => _hashes.TryGetValue(slot, out var hash) ? hash : null;
 
-    /// <summary>Asks this member's proposer to add a member, as <c>member add</c> does.</summary>
-    public void Add(Machine machine)
-    {
-        var member = new Member(new MemberId(_site.CreateId()), MemberKind.Candidate, machine.Address);
-        Step(Role.Proposer, Self, new Reconfigure(0, Newest.With(Newest.Members.Add(member), _site.CreateId())));
-    }
+    /// <summary>Asks this member's proposer for other members.</summary>
+    public void Change(IEnumerable<Member> members) =>
+        Step(Role.Proposer, Self, new Reconfigure(0, Newest.With(members, _site.CreateId())));
 
     public void Receive(Machine from, object content)
     {
@@ -101,10 +100,10 @@ internal sealed class MemberProcess
                 Answer(from, m);
                 break;
             case AddressClaim m:
-                Take(CreateMeetingPolicy().OnClaim(m));
+                Meet(facts => _meeting.OnClaim(facts, m));
                 break;
             case Superseded m:
-                Take(CreateMeetingPolicy().OnSuperseded(m));
+                Meet(facts => _meeting.OnSuperseded(facts, m, Now.Elapsed));
                 break;
         }
     }
@@ -317,15 +316,42 @@ internal sealed class MemberProcess
             ? Array.Find(_site.Machines, machine => machine.Address == known.Address)!.Name
             : null;
 
-    private void SendClaims()
+    private void Meet(Action<MeetingFacts> step)
     {
-        foreach (var claim in CreateMeetingPolicy().Claims)
+        var before = _meeting.Verdict;
+        step(GetMeetingFacts());
+        foreach (var (to, message) in _meeting.Outbox)
         {
-            _site.Send(_machine, claim.Address, claim);
+            if (
+                message is not Superseded notice
+                || notice.ClusterId != ClusterId
+                || Defect != MeetingDefect.TellsNoPeer
+            )
+            {
+                _site.Send(_machine, to, message);
+            }
+        }
+
+        _meeting.Outbox.Clear();
+        var verdict = _meeting.Verdict;
+        if (verdict == before)
+        {
+            return;
+        }
+
+        if (Defect != MeetingDefect.StartsAgain)
+        {
+            _machine.Disk = _machine.Disk with { Displacement = verdict?.ToString() };
+        }
+
+        if (verdict is not null && (verdict.IsFinal || Defect == MeetingDefect.StaleMemberStops))
+        {
+            _site.Counters.Displaced++;
+            _machine.Stop($"stops: {verdict}");
         }
     }
 
-    private MeetingPolicy CreateMeetingPolicy() =>
+    private MeetingFacts GetMeetingFacts() =>
         new()
         {
             ClusterId = ClusterId,
@@ -334,6 +360,9 @@ internal sealed class MemberProcess
             Name = _machine.Name,
             PeerUrl = _machine.Address,
             IsFounder = _identity.JoinedAt == 0 && Defect != MeetingDefect.FounderStays,
+            IsVoter = Newest.IsVoter(Self),
+            HasLeader = _roles.Proposer.Leader is not null || Defect == MeetingDefect.LeftoverStopsOthers,
+            IsBehind = _roles.Learner.LastDeliveredSlot < _roles.Learner.HighestChosenSlot,
             Peers =
             [
                 .. Newest
@@ -344,24 +373,4 @@ internal sealed class MemberProcess
             ],
             NameOf = GetName,
         };
-
-    private void Take(MeetingStep step)
-    {
-        foreach (var (to, notice) in step.Stop is not null && Defect == MeetingDefect.TellsNoPeer ? [] : step.Notices)
-        {
-            _site.Send(_machine, to, notice);
-        }
-
-        if (step.Stop is not { } verdict)
-        {
-            return;
-        }
-
-        _site.Counters.Displaced++;
-        _machine.Stop($"stops: {verdict}");
-        if (Defect != MeetingDefect.StartsAgain)
-        {
-            _machine.Disk = _machine.Disk with { Displacement = verdict.ToString() };
-        }
-    }
 }

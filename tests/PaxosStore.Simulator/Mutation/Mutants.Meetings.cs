@@ -10,6 +10,8 @@ internal enum MeetingDefect
     TellsNoPeer,
     StartsAgain,
     ClaimsEmptyPlaces,
+    StaleMemberStops,
+    LeftoverStopsOthers,
     FounderStays,
     FoundsAgain,
     TrustsOwnList,
@@ -36,6 +38,16 @@ internal sealed partial record Mutant
                 "claims-empty-places",
                 "a mistyped 'member add' stops a cluster",
                 MeetingDefect.ClaimsEmptyPlaces
+            ),
+            CreateMeetingMutant(
+                "stale-member-stops",
+                "a member that has missed a removal stops for a copy at that address",
+                MeetingDefect.StaleMemberStops
+            ),
+            CreateMeetingMutant(
+                "leftover-stops-others",
+                "the last member of an abandoned copy stops the original",
+                MeetingDefect.LeftoverStopsOthers
             ),
             CreateMeetingMutant(
                 "second-founder-stays",

@@ -14,6 +14,12 @@ internal enum Story
     /// <summary>A restored or recovered copy runs at other addresses, and somebody adds the wrong member.</summary>
     CopyRunsElsewhere,
 
+    /// <summary>A copy runs at the address of a removed member, and a voter returns that has missed the removal.</summary>
+    CopyGetsFormerAddress,
+
+    /// <summary>The original takes over most hosts of an abandoned copy, whose last member then starts.</summary>
+    OriginalGetsHostsOfCopy,
+
     /// <summary>The sole founder of a grown cluster loses its disk, and its peers reach it late.</summary>
     FounderIsWiped,
 
@@ -36,7 +42,7 @@ internal static class MeetingPlans
     public static Plan From(Plan usual) =>
         usual with
         {
-            Story = (Story)(1 + new SplitMix(Plan.Mix(usual.Seed, 92)).Below(4)),
+            Story = (Story)(1 + new SplitMix(Plan.Mix(usual.Seed, 92)).Below(6)),
             Faults = [],
             Options = new PaxosOptions
             {

@@ -1,0 +1,145 @@
+using PaxosStore.Consensus;
+using PaxosStore.Formats;
+using PaxosStore.Node.Meeting;
+
+namespace PaxosStore.Node.Tests.Meeting;
+
+/// <summary>The member "a" of cluster 10 has the peers "b" and "c", and a place at "x" that nobody has taken.</summary>
+public sealed class ClusterMeetingTests
+{
+    private static readonly Lineage Own = new(Root: 1, Order: 5);
+    private static readonly TimeSpan Later = TimeSpan.FromMinutes(1);
+    private static readonly Superseded Notice = new(10, 20, "b");
+
+    private static readonly MeetingFacts Member = new()
+    {
+        ClusterId = 10,
+        Lineage = Own,
+        Token = "token",
+        Name = "a",
+        PeerUrl = "a",
+        IsFounder = true,
+        IsVoter = true,
+        HasLeader = true,
+        IsBehind = false,
+        Peers =
+        [
+            new Member(new MemberId(2), MemberKind.Voter, "b", Directory: 2),
+            new Member(new MemberId(3), MemberKind.ReadReplica, "c", Directory: 3),
+            new Member(new MemberId(4), MemberKind.Candidate, "x"),
+        ],
+        NameOf = member => $"m{member}",
+    };
+
+    private static readonly AddressClaim Stranger = new(20, new Lineage(Root: 2), "token", "s", "a")
+    {
+        VoterName = "a",
+        IsFromVoter = true,
+        HasLeader = true,
+    };
+
+    private static readonly AddressClaim Successor = Stranger with { Lineage = Own.Next(unixMs: -1) };
+
+    private readonly ClusterMeeting _meeting = new(new PaxosOptions());
+
+    [Fact]
+    public void A_member_claims_the_places_that_have_a_directory_and_names_only_voters()
+    {
+        _meeting.Tick(Member, TimeSpan.Zero);
+
+        Assert.Equal(
+            [("b", "m2"), ("c", "")],
+            _meeting.Outbox.Select(sent => (sent.To, ((AddressClaim)sent.Message).VoterName))
+        );
+    }
+
+    [Theory]
+    [InlineData(20, 4)]
+    [InlineData(9, 5)]
+    public void A_predecessor_that_calls_is_told(ulong cluster, long order)
+    {
+        _meeting.OnClaim(Member, Stranger with { ClusterId = cluster, Lineage = Own with { Order = order } });
+
+        Assert.Equal(("s", new Superseded(cluster, 10, "a")), Assert.Single(_meeting.Outbox));
+        Assert.Null(_meeting.Verdict);
+    }
+
+    [Fact]
+    public void The_claim_of_a_successor_stops_only_the_member_at_that_address()
+    {
+        _meeting.OnClaim(Member, Successor);
+
+        Assert.Empty(_meeting.Outbox);
+        Assert.Equal(new Displaced(Displacement.Superseded, 20, "s"), _meeting.Verdict);
+    }
+
+    [Fact]
+    public void A_member_without_a_vote_or_a_leader_stops_no_cluster_that_began_with_data()
+    {
+        foreach (var claim in new[] { Stranger, Successor })
+        {
+            Assert.Null(Judge(Member, claim with { IsFromVoter = false }));
+            Assert.Null(Judge(Member, claim with { HasLeader = false }));
+        }
+    }
+
+    [Fact]
+    public void A_founder_that_began_empty_gives_way_to_a_voter_without_a_leader()
+    {
+        var empty = Member with { Lineage = new Lineage(Root: 10) };
+
+        Assert.NotNull(Judge(empty, Stranger with { HasLeader = false }));
+        Assert.Null(Judge(empty, Stranger with { IsFromVoter = false }));
+    }
+
+    [Fact]
+    public void An_unrelated_cluster_stops_only_a_founder_with_the_token_and_the_name_of_its_voter()
+    {
+        Assert.Equal(new Displaced(Displacement.FoundedTwice, 20, "s"), Judge(Member, Stranger));
+        Assert.Null(Judge(Member with { IsFounder = false }, Stranger));
+        Assert.Null(Judge(Member, Stranger with { Token = "other" }));
+        Assert.Null(Judge(Member, Stranger with { VoterName = "" }));
+    }
+
+    [Fact]
+    public void A_superseded_member_tells_its_other_peers_at_once_and_stops_when_it_has_caught_up()
+    {
+        _meeting.OnSuperseded(Member, Notice, TimeSpan.Zero);
+        Assert.Equal(("c", Notice), Assert.Single(_meeting.Outbox));
+        Assert.Equal(new Displaced(Displacement.Superseded, 20, "b", IsFinal: false), _meeting.Verdict);
+
+        _meeting.Tick(Member with { IsBehind = true }, Later);
+        Assert.False(_meeting.Verdict!.IsFinal);
+
+        _meeting.Tick(Member, Later);
+        Assert.True(_meeting.Verdict!.IsFinal);
+    }
+
+    [Fact]
+    public void A_member_that_learns_of_the_removal_at_that_address_serves_again()
+    {
+        _meeting.OnSuperseded(Member, Notice, TimeSpan.Zero);
+
+        _meeting.Tick(Member with { Peers = Member.Peers[1..] }, Later);
+
+        Assert.Null(_meeting.Verdict);
+    }
+
+    [Theory]
+    [InlineData(10, "given away")]
+    [InlineData(10, "x")]
+    [InlineData(11, "b")]
+    public void A_notice_about_another_cluster_or_an_address_without_a_member_stops_nobody(ulong id, string address)
+    {
+        _meeting.OnSuperseded(Member, new Superseded(id, 20, address), TimeSpan.Zero);
+
+        Assert.Null(_meeting.Verdict);
+    }
+
+    private static Displaced? Judge(MeetingFacts member, AddressClaim claim)
+    {
+        var meeting = new ClusterMeeting(new PaxosOptions());
+        meeting.OnClaim(member, claim);
+        return meeting.Verdict;
+    }
+}
