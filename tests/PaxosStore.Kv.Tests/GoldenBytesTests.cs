@@ -102,7 +102,7 @@ public class GoldenBytesTests
         ("030A78", new LeaseGrantCommand(5, 60)),
         ("040A", new LeaseRevokeCommand(5)),
         ("05020204", new LeaseKeepAliveCommand([1, 2])),
-        ("060300000000000000026E31010475726C31", new PublishMemberCommand(3, "n1", ["url1"])),
+        ("060300000000000000026E31010475726C310170", new PublishMemberCommand(3, "n1", ["url1"], "p")),
         ("07", new OpenClientSessionCommand()),
         ("0A01030000000000000001", new AlarmCommand(true, 3, AlarmKind.NoSpace)),
         (

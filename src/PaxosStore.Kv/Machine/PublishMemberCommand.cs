@@ -7,20 +7,27 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="MemberId">The member.</param>
 /// <param name="Name">The human-readable name.</param>
 /// <param name="ClientUrls">The client URLs.</param>
-public sealed record PublishMemberCommand(ulong MemberId, string Name, ImmutableArray<string> ClientUrls) : KvCommand
+/// <param name="PeerUrl">The peer URL at which the member runs.</param>
+public sealed record PublishMemberCommand(
+    ulong MemberId,
+    string Name,
+    ImmutableArray<string> ClientUrls,
+    string PeerUrl = ""
+) : KvCommand
 {
     internal const byte Tag = 6;
 
     internal override bool RunsWhenCorrupt => true;
 
     internal static PublishMemberCommand Read(ref ByteReader reader) =>
-        new(reader.Fixed64(), reader.Text(), reader.Texts());
+        new(reader.Fixed64(), reader.Text(), reader.Texts(), reader.Text());
 
-    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(MemberId).Text(Name).Texts(ClientUrls);
+    internal override void Write(ByteWriter writer) =>
+        writer.Byte(Tag).Fixed64(MemberId).Text(Name).Texts(ClientUrls).Text(PeerUrl);
 
     internal override KvResult Apply(KvState state)
     {
-        state.Members = state.Members.SetItem(MemberId, new MemberAttributes(Name, ClientUrls));
+        state.Members = state.Members.SetItem(MemberId, new MemberAttributes(Name, ClientUrls, PeerUrl));
         return new DoneResult();
     }
 }

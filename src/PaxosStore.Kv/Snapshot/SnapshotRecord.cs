@@ -245,12 +245,13 @@ internal static class SnapshotRecord
         writer.Fixed64(id);
         writer.Text(member.Name);
         writer.Texts(member.ClientUrls);
+        writer.Text(member.PeerUrl);
     }
 
     public static (ulong Id, MemberAttributes Member) ReadMember(ref ByteReader reader)
     {
         var id = reader.Fixed64();
-        return (id, new MemberAttributes(reader.Text(), reader.Texts()));
+        return (id, new MemberAttributes(reader.Text(), reader.Texts(), reader.Text()));
     }
 }
 

@@ -31,7 +31,7 @@ internal static class MemberFailures
                     + $"add {url}' in that cluster unless it lists this address, move {directory} away, and start the "
                     + $"member with --join {verdict.PeerUrl}. To take the recovery back instead, stop all members of "
                     + $"that cluster and move their directories away, then delete {marker} on each old member"
-                : $"'{context.Settings.Name}' has founded cluster {context.ClusterId:x}, but {other} has a voter with "
+                : $"'{context.Settings.Name}' has founded cluster {context.ClusterId:x}, but {other} has a member with "
                     + "the same name and address, so this member stops and keeps its data. To return to that cluster, "
                     + $"move {directory} away, and start the member with --join {verdict.PeerUrl}. If that cluster "
                     + $"is obsolete, stop its members or remove this one from it, then delete {marker}"

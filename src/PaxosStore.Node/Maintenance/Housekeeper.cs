@@ -180,13 +180,10 @@ internal sealed partial class Housekeeper(
         }
 
         ImmutableArray<string> urls = [.. context.Settings.AdvertiseClientUrls.Select(MemberSettings.FormatUrl)];
-        var isPublished =
-            view.Members.TryGetValue(self, out var knownMember)
-            && knownMember.Name == context.Settings.Name
-            && knownMember.ClientUrls.SequenceEqual(urls);
-        if (!isPublished)
+        var peerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
+        if (view.Members.GetValueOrDefault(self) != new MemberAttributes(context.Settings.Name, urls, peerUrl))
         {
-            return new PublishMemberCommand(self, context.Settings.Name, urls);
+            return new PublishMemberCommand(self, context.Settings.Name, urls, peerUrl);
         }
 
         var settings = GetOwnSettings(view);

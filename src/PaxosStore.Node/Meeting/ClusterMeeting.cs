@@ -8,7 +8,7 @@ internal enum Displacement
     /// <summary>A recovery or an offline restore has made a successor of its cluster.</summary>
     Superseded,
 
-    /// <summary>It has founded a cluster under the name and the address of another cluster's voter.</summary>
+    /// <summary>It has founded a cluster under the name and the address of another cluster's member.</summary>
     FoundedTwice,
 }
 
@@ -24,7 +24,7 @@ internal sealed record Displaced(Displacement Cause, ulong ClusterId, string Pee
 /// does no I/O.
 /// <para>
 /// Every member keeps claiming the addresses of its peers. Of two clusters of one lineage, the earlier one stops. Of
-/// two unrelated ones, a founder stops whose name and address belong to a voter of the other.
+/// two unrelated ones, a founder stops whose name and address belong to a member of the other.
 /// </para>
 /// </summary>
 /// <param name="options">The timeouts.</param>
@@ -48,7 +48,7 @@ internal sealed class ClusterMeeting(PaxosOptions options)
         {
             var claim = new AddressClaim(member.ClusterId, member.Lineage, member.Token, member.PeerUrl, peer.Address)
             {
-                VoterName = peer.Kind == MemberKind.Voter ? member.NameOf(peer.Id) ?? "" : "",
+                MemberName = member.AttributesOf(peer.Id)?.Name ?? "",
                 IsFromVoter = member.IsVoter,
                 HasLeader = member.HasLeader,
             };
@@ -124,12 +124,15 @@ internal sealed class ClusterMeeting(PaxosOptions options)
             return claim.HasLeader ? Displacement.Superseded : null;
         }
 
-        var isNamesake = member.IsFounder && claim.Token == member.Token && claim.VoterName == member.Name;
+        var isNamesake = member.IsFounder && claim.Token == member.Token && claim.MemberName == member.Name;
         return isNamesake && (claim.HasLeader || member.Lineage.BeganEmpty) ? Displacement.FoundedTwice : null;
     }
 
+    /// <summary>An address that an operator has added or updated may be a typing error, until a member runs there.</summary>
     private static IEnumerable<Member> GetClaimedPeers(MeetingFacts member) =>
-        member.Peers.Where(peer => peer.Directory is not null);
+        member.Peers.Where(peer =>
+            peer.Directory is not null && (member.AttributesOf(peer.Id)?.PeerUrl ?? peer.Address) == peer.Address
+        );
 
     private static bool Claims(MeetingFacts member, string address) =>
         GetClaimedPeers(member).Any(peer => peer.Address == address);

@@ -122,13 +122,8 @@ internal sealed class MeetingActor(MemberContext context, MemberServices service
             IsVoter = members.IsVoter(context.Self),
             HasLeader = progress.Leader != 0,
             IsBehind = progress.View.AppliedSlot < progress.ChosenSlot,
-            Peers =
-            [
-                .. members
-                    .Members.Where(member => member.Id != context.Self)
-                    .Select(member => member with { Address = context.Routes.Moved.AddressOf(member) }),
-            ],
-            NameOf = member => progress.View.Members.GetValueOrDefault(member.Value)?.Name,
+            Peers = members.Members.RemoveAll(member => member.Id == context.Self),
+            AttributesOf = member => progress.View.Members.GetValueOrDefault(member.Value),
         };
     }
 }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.Meeting;
 
@@ -27,9 +28,9 @@ internal sealed record MeetingFacts
     /// <summary>Whether this member knows of chosen slots that it has not applied.</summary>
     public required bool IsBehind { get; init; }
 
-    /// <summary>The other members of the newest configuration, with the addresses at which they run.</summary>
+    /// <summary>The other members of the newest configuration.</summary>
     public required ImmutableArray<Member> Peers { get; init; }
 
-    /// <summary>Returns the name that a member has published, or null.</summary>
-    public required Func<MemberId, string?> NameOf { get; init; }
+    /// <summary>Returns what a member has published, or null.</summary>
+    public required Func<MemberId, MemberAttributes?> AttributesOf { get; init; }
 }

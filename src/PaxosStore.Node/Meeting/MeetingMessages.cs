@@ -2,10 +2,7 @@ using PaxosStore.Formats;
 
 namespace PaxosStore.Node.Meeting;
 
-/// <summary>
-/// Tells the process at an address that the sender's cluster has a member there. A place that no directory has taken
-/// may be a typing error, so nobody claims it.
-/// </summary>
+/// <summary>Tells the process at an address that the sender's cluster has a member there.</summary>
 /// <param name="ClusterId">The sender's cluster.</param>
 /// <param name="Lineage">That cluster's lineage.</param>
 /// <param name="Token">That cluster's token.</param>
@@ -13,8 +10,8 @@ namespace PaxosStore.Node.Meeting;
 /// <param name="Address">The claimed peer URL.</param>
 internal sealed record AddressClaim(ulong ClusterId, Lineage Lineage, string Token, string SenderUrl, string Address)
 {
-    /// <summary>The name of the member at the address; empty if it has no vote or has published no name.</summary>
-    public string VoterName { get; init; } = "";
+    /// <summary>The name of the member at the address; empty if it has published none.</summary>
+    public string MemberName { get; init; } = "";
 
     /// <summary>Whether the sender votes.</summary>
     public bool IsFromVoter { get; init; }

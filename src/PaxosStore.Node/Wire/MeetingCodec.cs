@@ -15,7 +15,7 @@ internal static class MeetingCodec
             Token = m.Token,
             SenderUrl = m.SenderUrl,
             Address = m.Address,
-            VoterName = m.VoterName,
+            MemberName = m.MemberName,
             IsFromVoter = m.IsFromVoter,
             HasLeader = m.HasLeader,
         };
@@ -23,7 +23,7 @@ internal static class MeetingCodec
     public static AddressClaim FromWire(WireAddressClaim m) =>
         new(m.Cluster, new Lineage(m.LineageRoot, m.LineageOrder), m.Token, m.SenderUrl, m.Address)
         {
-            VoterName = m.VoterName,
+            MemberName = m.MemberName,
             IsFromVoter = m.IsFromVoter,
             HasLeader = m.HasLeader,
         };

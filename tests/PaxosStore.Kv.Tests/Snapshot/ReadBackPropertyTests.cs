@@ -21,7 +21,7 @@ public class ReadBackPropertyTests
     private static readonly Type[][] Groups =
     [
         [typeof(WriteCommand), typeof(WriteCommand), typeof(LeaseGrantCommand), typeof(CompactCommand)],
-        [typeof(AuthCommand), typeof(AuthCommand), typeof(AclCommand)],
+        [typeof(AuthCommand), typeof(AuthCommand), typeof(AclCommand), typeof(AclTokenCommand)],
         [typeof(CatalogCommand), typeof(CatalogRegisterCommand), typeof(CatalogTxnCommand)],
         [typeof(CatalogCommand), typeof(SessionCreateCommand), typeof(SessionRenewCommand), typeof(ConsulTxnCommand)],
         [typeof(QueryPutCommand), typeof(QueryPutCommand), typeof(QueryDeleteCommand), typeof(SessionCreateCommand)],

@@ -123,7 +123,8 @@ internal static class Gens
         (
             1,
             Gen.Select(Gen.ULong[1, 3], Gen.Int[0, 2], (id, urls) =>
-                (KvCommand)new PublishMemberCommand(id, "n" + urls, [.. Enumerable.Repeat("http://u", urls)])
+                (KvCommand)
+                    new PublishMemberCommand(id, "n" + urls, [.. Enumerable.Repeat("http://u", urls)], "p" + urls)
             )
         ),
         (

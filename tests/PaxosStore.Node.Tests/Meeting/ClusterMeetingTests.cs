@@ -1,5 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Meeting;
 
 namespace PaxosStore.Node.Tests.Meeting;
@@ -28,12 +29,12 @@ public sealed class ClusterMeetingTests
             new Member(new MemberId(3), MemberKind.ReadReplica, "c", Directory: 3),
             new Member(new MemberId(4), MemberKind.Candidate, "x"),
         ],
-        NameOf = member => $"m{member}",
+        AttributesOf = member => member.Value == 2 ? new MemberAttributes("m2", [], "b") : null,
     };
 
     private static readonly AddressClaim Stranger = new(20, new Lineage(Root: 2), "token", "s", "a")
     {
-        VoterName = "a",
+        MemberName = "a",
         IsFromVoter = true,
         HasLeader = true,
     };
@@ -43,14 +44,26 @@ public sealed class ClusterMeetingTests
     private readonly ClusterMeeting _meeting = new(new PaxosOptions());
 
     [Fact]
-    public void A_member_claims_the_places_that_have_a_directory_and_names_only_voters()
+    public void A_member_claims_the_places_that_have_a_directory()
     {
         _meeting.Tick(Member, TimeSpan.Zero);
 
         Assert.Equal(
             [("b", "m2"), ("c", "")],
-            _meeting.Outbox.Select(sent => (sent.To, ((AddressClaim)sent.Message).VoterName))
+            _meeting.Outbox.Select(sent => (sent.To, ((AddressClaim)sent.Message).MemberName))
         );
+    }
+
+    [Fact]
+    public void A_member_claims_no_updated_address_before_its_peer_runs_there()
+    {
+        var updated = Member with { Peers = [Member.Peers[0] with { Address = "typo" }] };
+
+        _meeting.Tick(updated, TimeSpan.Zero);
+        _meeting.OnSuperseded(updated, Notice with { Address = "typo" }, TimeSpan.Zero);
+
+        Assert.Empty(_meeting.Outbox);
+        Assert.Null(_meeting.Verdict);
     }
 
     [Theory]
@@ -93,12 +106,12 @@ public sealed class ClusterMeetingTests
     }
 
     [Fact]
-    public void An_unrelated_cluster_stops_only_a_founder_with_the_token_and_the_name_of_its_voter()
+    public void An_unrelated_cluster_stops_only_a_founder_with_the_token_and_the_name_of_its_member()
     {
         Assert.Equal(new Displaced(Displacement.FoundedTwice, 20, "s"), Judge(Member, Stranger));
         Assert.Null(Judge(Member with { IsFounder = false }, Stranger));
         Assert.Null(Judge(Member, Stranger with { Token = "other" }));
-        Assert.Null(Judge(Member, Stranger with { VoterName = "" }));
+        Assert.Null(Judge(Member, Stranger with { MemberName = "" }));
     }
 
     [Fact]

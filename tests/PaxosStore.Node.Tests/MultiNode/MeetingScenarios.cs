@@ -126,6 +126,27 @@ public sealed class MeetingScenarios
     }
 
     [Fact]
+    public async Task A_mistyped_member_update_to_the_address_of_a_copy_stops_nobody()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await cluster.RequestRestoreAsync("copy", cluster.Backup("a"));
+        cluster.Start("copy", ["copy"]);
+        var moved = cluster["c"].Store.Status.MemberId;
+        await cluster.StopAsync("c");
+        await cluster.PutAsync("a", "k", "v");
+        await cluster.ReadyAsync("copy");
+
+        await cluster["a"].Admin.UpdateMemberAsync(moved, cluster.PeerUrl("copy"), cluster.End);
+
+        // A member sends its first claims before it is ready.
+        await cluster.StopAsync("a");
+        cluster.Start("a", Three);
+        await cluster.ReadyAsync("a");
+        await cluster.PutAsync("a", "k", "w");
+        Assert.DoesNotContain(cluster.Nodes, member => member.Failed.IsCompleted);
+    }
+
+    [Fact]
     public async Task A_voter_that_missed_a_removal_catches_up_although_a_copy_runs_at_that_address()
     {
         string[] four = [.. Three, "d"];

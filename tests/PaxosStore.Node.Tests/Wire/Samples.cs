@@ -205,7 +205,7 @@ internal static class Samples
                 "AddressClaim",
                 new AddressClaim(0xAB, new Lineage(0xCD, 5), "t", "a", "b")
                 {
-                    VoterName = "n",
+                    MemberName = "n",
                     IsFromVoter = true,
                     HasLeader = true,
                 }

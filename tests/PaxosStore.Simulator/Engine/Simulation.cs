@@ -295,8 +295,9 @@ internal sealed partial class Simulation : IRun
             Counters.DroppedByBacklog++;
         }
 
+        // Without receipts, a learner would ignore all peers until its acceptor starts, and never leave it a gap.
         var role = e.Role;
-        if (!HasStarted(node, role))
+        if (!HasStarted(node, role) && message is not JournalReceipt)
         {
             DropBeforeStart(node, message);
         }

@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Integrity;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Meeting;
@@ -371,6 +372,7 @@ internal sealed class MemberProcess
                         Defect == MeetingDefect.ClaimsEmptyPlaces ? member with { Directory = 0 } : member
                     ),
             ],
-            NameOf = GetName,
+            AttributesOf = member =>
+                GetName(member) is { } name ? new MemberAttributes(name, [], Newest.Find(member)!.Address) : null,
         };
 }
