@@ -18,6 +18,8 @@ internal static class Dialer
     /// <summary>The sockets that one dial may hold. The oldest attempt gives way to a further one.</summary>
     public const int MaxOpenAttempts = 4;
 
+    private static readonly Resolver SystemResolver = new(Dns.GetHostAddressesAsync, TimeProvider.System);
+
     /// <summary>Serves as a <see cref="SocketsHttpHandler.ConnectCallback"/>.</summary>
     public static async ValueTask<Stream> OpenStreamAsync(
         SocketsHttpConnectionContext context,
@@ -33,7 +35,7 @@ internal static class Dialer
     public static async Task<IPAddress[]> ResolveAsync(string host, CancellationToken cancellation) =>
         IPAddress.TryParse(host, out var address)
             ? [address]
-            : await Dns.GetHostAddressesAsync(host, cancellation).ConfigureAwait(false);
+            : await SystemResolver.ResolveAsync(host, cancellation).ConfigureAwait(false);
 
     /// <summary>Opens a TCP connection to a name or an address.</summary>
     /// <exception cref="SocketException">The name does not resolve, or every address has failed.</exception>
@@ -159,6 +161,54 @@ internal static class Dialer
         if (attempt.Result.IsCompletedSuccessfully && await attempt.Result.ConfigureAwait(false) is IDisposable result)
         {
             result.Dispose();
+        }
+    }
+
+    /// <summary>
+    /// Lets a lookup outlive its caller, and gives its answer to later callers whose own lookup is slow (RFC 8767).
+    /// With a dead name server, every lookup may take longer than a caller waits.
+    /// </summary>
+    /// <param name="lookUp">Asks the name servers.</param>
+    /// <param name="time">Measures the <see cref="StaleDelay"/>.</param>
+    internal sealed class Resolver(Func<string, Task<IPAddress[]>> lookUp, TimeProvider time)
+    {
+        /// <summary>How long a caller waits for a new answer if there is an older one.</summary>
+        public static readonly TimeSpan StaleDelay = TimeSpan.FromMilliseconds(500);
+
+        private const int MaxNames = 256;
+
+        private readonly Dictionary<string, (Task<IPAddress[]> Lookup, Task<IPAddress[]>? Stale)> _names = [];
+
+        /// <summary>Returns the addresses of a name.</summary>
+        /// <exception cref="SocketException">The name does not resolve.</exception>
+        public async Task<IPAddress[]> ResolveAsync(string host, CancellationToken cancellation)
+        {
+            var (lookup, stale) = GetOrStartLookup(host);
+            var maxWait = stale is null ? Timeout.InfiniteTimeSpan : StaleDelay;
+            Task wait = lookup.WaitAsync(maxWait, time, cancellation);
+            await wait.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellation.ThrowIfCancellationRequested();
+            return await (stale is null || lookup.IsCompleted ? lookup : stale).ConfigureAwait(false);
+        }
+
+        private (Task<IPAddress[]> Lookup, Task<IPAddress[]>? Stale) GetOrStartLookup(string host)
+        {
+            lock (_names)
+            {
+                var isKnown = _names.TryGetValue(host, out var last);
+                if (isKnown && !last.Lookup.IsCompleted)
+                {
+                    return last;
+                }
+
+                if (!isKnown && _names.Count == MaxNames)
+                {
+                    _names.Clear();
+                }
+
+                var stale = isKnown && last.Lookup.IsCompletedSuccessfully ? last.Lookup : null;
+                return _names[host] = (lookUp(host), stale);
+            }
         }
     }
 

@@ -31,6 +31,39 @@ public sealed class DialerTests
         Assert.Equal(SocketError.ConnectionRefused, failure.SocketErrorCode);
     }
 
+    [Fact]
+    public async Task A_lookup_that_outlasts_its_caller_serves_the_next_one_until_a_newer_answer_arrives()
+    {
+        List<TaskCompletionSource<IPAddress[]>> lookups = [];
+        var resolver = new Dialer.Resolver(
+            _ =>
+            {
+                lookups.Add(new TaskCompletionSource<IPAddress[]>());
+                return lookups[^1].Task;
+            },
+            _time
+        );
+        for (var attempt = 0; attempt < 2; attempt++)
+        {
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+                resolver.ResolveAsync("n2", new CancellationToken(canceled: true))
+            );
+        }
+
+        Assert.Single(lookups).SetResult([IPAddress.Loopback]);
+        var slow = resolver.ResolveAsync("n2", default);
+        _time.Advance(Dialer.Resolver.StaleDelay);
+        Assert.Equal([IPAddress.Loopback], await slow.WaitAsync(MaxWait));
+
+        var moved = resolver.ResolveAsync("n2", default);
+        lookups[1].SetResult([IPAddress.IPv6Loopback]);
+        Assert.Equal([IPAddress.IPv6Loopback], await moved.WaitAsync(MaxWait));
+
+        var deleted = resolver.ResolveAsync("n2", default);
+        lookups[2].SetException(new SocketException((int)SocketError.HostNotFound));
+        await Assert.ThrowsAsync<SocketException>(() => deleted.WaitAsync(MaxWait));
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
