@@ -175,15 +175,18 @@ internal static class Dialer
         /// <summary>How long a caller waits for a new answer if there is an older one.</summary>
         public static readonly TimeSpan StaleDelay = TimeSpan.FromMilliseconds(500);
 
+        /// <summary>How long an answer may stand in. After that, another host may have its addresses.</summary>
+        public static readonly TimeSpan MaxStaleAge = TimeSpan.FromSeconds(30);
+
         private const int MaxNames = 256;
 
-        private readonly Dictionary<string, (Task<IPAddress[]> Lookup, Task<IPAddress[]>? Stale)> _names = [];
+        private readonly Dictionary<string, Entry> _names = [];
 
         /// <summary>Returns the addresses of a name.</summary>
         /// <exception cref="SocketException">The name does not resolve.</exception>
         public async Task<IPAddress[]> ResolveAsync(string host, CancellationToken cancellation)
         {
-            var (lookup, stale) = GetOrStartLookup(host);
+            var (lookup, _, stale) = GetOrStartLookup(host);
             var maxWait = stale is null ? Timeout.InfiniteTimeSpan : StaleDelay;
             Task wait = lookup.WaitAsync(maxWait, time, cancellation);
             await wait.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -191,25 +194,29 @@ internal static class Dialer
             return await (stale is null || lookup.IsCompleted ? lookup : stale).ConfigureAwait(false);
         }
 
-        private (Task<IPAddress[]> Lookup, Task<IPAddress[]>? Stale) GetOrStartLookup(string host)
+        private Entry GetOrStartLookup(string host)
         {
             lock (_names)
             {
-                var isKnown = _names.TryGetValue(host, out var last);
-                if (isKnown && !last.Lookup.IsCompleted)
+                var last = _names.GetValueOrDefault(host);
+                if (last is { Lookup.IsCompleted: false })
                 {
                     return last;
                 }
 
-                if (!isKnown && _names.Count == MaxNames)
+                if (last is null && _names.Count == MaxNames)
                 {
                     _names.Clear();
                 }
 
-                var stale = isKnown && last.Lookup.IsCompletedSuccessfully ? last.Lookup : null;
-                return _names[host] = (lookUp(host), stale);
+                var isUsable =
+                    last is { Lookup.IsCompletedSuccessfully: true }
+                    && time.GetElapsedTime(last.StartedAt) < MaxStaleAge;
+                return _names[host] = new Entry(lookUp(host), time.GetTimestamp(), isUsable ? last!.Lookup : null);
             }
         }
+
+        private sealed record Entry(Task<IPAddress[]> Lookup, long StartedAt, Task<IPAddress[]>? Stale);
     }
 
     private sealed record Attempt<T>(Task<T> Result, CancellationTokenSource Lost);

@@ -59,7 +59,9 @@ public sealed class DialerTests
         lookups[1].SetResult([IPAddress.IPv6Loopback]);
         Assert.Equal([IPAddress.IPv6Loopback], await moved.WaitAsync(MaxWait));
 
+        _time.Advance(Dialer.Resolver.MaxStaleAge);
         var deleted = resolver.ResolveAsync("n2", default);
+        _time.Advance(Dialer.Resolver.StaleDelay);
         lookups[2].SetException(new SocketException((int)SocketError.HostNotFound));
         await Assert.ThrowsAsync<SocketException>(() => deleted.WaitAsync(MaxWait));
     }
