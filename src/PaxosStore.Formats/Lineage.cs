@@ -6,7 +6,8 @@ namespace PaxosStore.Formats;
 /// </summary>
 /// <param name="Root">The ID of the first cluster of the line.</param>
 /// <param name="Order">Higher for a later cluster of the line, and 0 for one that was founded empty.</param>
-public readonly record struct Lineage(ulong Root, long Order = 0)
+/// <param name="FoundedAtUnixMs">The wall clock at this cluster's founding. It orders two unrelated clusters.</param>
+public readonly record struct Lineage(ulong Root, long Order = 0, long FoundedAtUnixMs = 0)
 {
     /// <summary>Gets whether the cluster was founded without data.</summary>
     public bool BeganEmpty => Order == 0;
@@ -15,5 +16,5 @@ public readonly record struct Lineage(ulong Root, long Order = 0)
     /// <param name="unixMs">
     /// The time of its founding. It orders two successors of one cluster, such as two restores of one backup.
     /// </param>
-    public Lineage Next(long unixMs) => this with { Order = Math.Max(Order + 1, unixMs) };
+    public Lineage Next(long unixMs) => new(Root, Math.Max(Order + 1, unixMs), unixMs);
 }

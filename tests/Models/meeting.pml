@@ -3,9 +3,9 @@
  * again.
  *
  * A running member claims the address of each peer that has a directory. Of two clusters of one lineage, the member of
- * the earlier one stops. Of two unrelated ones, a founder stops when the other cluster claims its address. A claim
- * stops its receiver only if the sender's cluster serves, or if an unrelated receiver began empty. A stopped member
- * stays stopped. An installed founder founds only with a permit, which the founding uses up.
+ * the earlier one stops. Of two unrelated ones, a founder stops when an older cluster claims its address. A claim
+ * stops its receiver only if the sender's cluster serves. A lone founder of an empty cluster gives way to any unrelated
+ * one. A stopped member stays stopped. An installed founder founds only with a permit, which the founding uses up.
  *
  * Once all claims have had their effect, no two clusters serve of which one lists an address of the other. A copy at
  * another address and a mistyped "member add" stop nobody, a successor never stops for its predecessor, and an
@@ -74,9 +74,9 @@ byte shelf, shelfAddress;
 #define IS_FOUNDER(b) HAS(clusters[at[b]].founder, b)
 #endif
 
-#define GIVES_WAY(a, b) (RELATED(a, b) -> at[a] > at[b] : IS_FOUNDER(b))
-#define BEGAN_EMPTY(b) (clusters[at[b]].root == at[b])
-#define CALLEE_STOPS(a, b) (CLAIMS(a, b) && GIVES_WAY(a, b) && (SERVES(at[a]) || (!RELATED(a, b) && BEGAN_EMPTY(b))))
+#define GIVES_WAY(a, b) (RELATED(a, b) -> at[a] > at[b] : IS_FOUNDER(b) && at[a] < at[b])
+#define IS_ALONE(b) (IS_FOUNDER(b) && clusters[at[b]].root == at[b] && clusters[at[b]].members == BIT(b))
+#define CALLEE_STOPS(a, b) (CLAIMS(a, b) && ((GIVES_WAY(a, b) && SERVES(at[a])) || (!RELATED(a, b) && IS_ALONE(b))))
 
 inline found(a, lineage)
 {

@@ -32,7 +32,7 @@ internal sealed class JournalPositions(MemberId self, ulong run)
     /// <summary>Gets the report of the position at which this process started. Thread-safe.</summary>
     public JournalReport FirstReport => new(run, _start, _start);
 
-    /// <summary>Returns whether a peer has compared the position of this process with its own record. Thread-safe.</summary>
+    /// <summary>Returns whether a peer has confirmed the position of this process. Thread-safe.</summary>
     public bool IsConfirmedBy(MemberId peer) => _receipts.ContainsKey(peer);
 
     public void Recover(PeerPositionRecord record) => _peers[record.Member] = record;

@@ -165,7 +165,7 @@ public sealed class KvBackup : IStoreBackup
     {
         yield return new BoltEntry(Name(EtcdBuckets.LogIndex), EtcdBuckets.Number(view.AppliedSlot));
         yield return new BoltEntry(Name(EtcdBuckets.Term), EtcdBuckets.Number((long)view.Term));
-        if (lineage is var (root, order))
+        if (lineage is var (root, order, _))
         {
             yield return new BoltEntry(Name(EtcdBuckets.LineageRoot), EtcdBuckets.Number((long)root));
             yield return new BoltEntry(Name(EtcdBuckets.LineageOrder), EtcdBuckets.Number(order));

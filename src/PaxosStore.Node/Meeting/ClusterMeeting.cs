@@ -24,7 +24,7 @@ internal sealed record Displaced(Displacement Cause, ulong ClusterId, string Pee
 /// does no I/O.
 /// <para>
 /// Every member keeps claiming the addresses of its peers. Of two clusters of one lineage, the earlier one stops. Of
-/// two unrelated ones, a founder stops whose name and address belong to a member of the other.
+/// two unrelated ones, a founder stops whose name and address belong to a member of the older one.
 /// </para>
 /// </summary>
 /// <param name="options">The timeouts.</param>
@@ -110,7 +110,8 @@ internal sealed class ClusterMeeting(PaxosOptions options)
 
     /// <summary>
     /// Returns why a claim stops its receiver, or null. The last member of an abandoned cluster must not stop those
-    /// that got its peers' hosts, so the sender needs a leader. Only a cluster that began empty gives way without one.
+    /// that got its peers' hosts, so the sender needs a leader. Only a lone founder of an empty cluster gives way
+    /// without one, and whatever the clocks say: a host that has lost its disk may have lost its time too.
     /// </summary>
     private static Displacement? FindCause(MeetingFacts member, AddressClaim claim, bool isRelated)
     {
@@ -125,10 +126,12 @@ internal sealed class ClusterMeeting(PaxosOptions options)
         }
 
         var isNamesake = member.IsFounder && claim.Token == member.Token && claim.MemberName == member.Name;
-        return isNamesake && (claim.HasLeader || member.Lineage.BeganEmpty) ? Displacement.FoundedTwice : null;
+        var isAlone = member.Lineage.BeganEmpty && !member.Peers.Any(peer => peer.Kind == MemberKind.Voter);
+        var isYounger = member.Lineage.FoundedAtUnixMs >= claim.Lineage.FoundedAtUnixMs;
+        return isNamesake && (isAlone || (claim.HasLeader && isYounger)) ? Displacement.FoundedTwice : null;
     }
 
-    /// <summary>An address that an operator has added or updated may be a typing error, until a member runs there.</summary>
+    /// <summary>An added or updated address may be a typing error, until a member runs there.</summary>
     private static IEnumerable<Member> GetClaimedPeers(MeetingFacts member) =>
         member.Peers.Where(peer =>
             peer.Directory is not null && (member.AttributesOf(peer.Id)?.PeerUrl ?? peer.Address) == peer.Address

@@ -31,6 +31,7 @@ internal static class IdentityFile
             cluster={identity.Owner.ClusterId:x}
             lineage-root={identity.Lineage.Root:x}
             lineage-order={identity.Lineage.Order}
+            founded-at={identity.Lineage.FoundedAtUnixMs}
             member={identity.Owner.Self.Value:x}
             name={Uri.EscapeDataString(identity.Name)}
             directory={identity.Owner.DirectoryId:x}
@@ -120,7 +121,7 @@ internal static class IdentityFile
             ),
             Token = Uri.UnescapeDataString(fields["token"]),
             InitialCluster = new SortedDictionary<string, Uri>(peers, StringComparer.Ordinal),
-            Lineage = new Lineage(Id("lineage-root"), Number("lineage-order")),
+            Lineage = new Lineage(Id("lineage-root"), Number("lineage-order"), Number("founded-at")),
             JoinedAt = Number("joined-at"),
             Recovered = bool.Parse(fields["recovered"]),
         };

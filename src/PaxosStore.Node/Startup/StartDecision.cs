@@ -98,7 +98,7 @@ internal static class StartDecision
             new Configuration(listed.Version, listed.Alpha, members)
         );
         var self = plan.Identity.Owner.Self;
-        var own = new Lineage(clusterId);
+        var own = new Lineage(clusterId, FoundedAtUnixMs: unixMs);
         var cluster = new ClusterOutline(clusterId, self, new LogBase(Slot.Zero, default, [first]))
         {
             Lineage = plan.Backup is { } backup ? (backup.Lineage ?? own).Next(unixMs) : own,

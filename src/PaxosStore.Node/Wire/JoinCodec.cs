@@ -57,6 +57,7 @@ internal static class JoinCodec
             Cluster = m.Cluster?.Id ?? 0,
             LineageRoot = m.Cluster?.Lineage.Root ?? 0,
             LineageOrder = m.Cluster?.Lineage.Order ?? 0,
+            FoundedAtUnixMs = m.Cluster?.Lineage.FoundedAtUnixMs ?? 0,
             Sender = m.Cluster?.Sender.Value ?? 0,
             Start = m.Cluster is null ? null : WireCodec.ToWire(m.Cluster.Start),
         };
@@ -76,7 +77,7 @@ internal static class JoinCodec
                 ? null
                 : new ClusterOutline(m.Cluster, new MemberId(m.Sender), WireCodec.FromWire(m.Start))
                 {
-                    Lineage = new Lineage(m.LineageRoot, m.LineageOrder),
+                    Lineage = new Lineage(m.LineageRoot, m.LineageOrder, m.FoundedAtUnixMs),
                 },
         };
 }

@@ -12,6 +12,7 @@ internal static class MeetingCodec
             Cluster = m.ClusterId,
             LineageRoot = m.Lineage.Root,
             LineageOrder = m.Lineage.Order,
+            FoundedAtUnixMs = m.Lineage.FoundedAtUnixMs,
             Token = m.Token,
             SenderUrl = m.SenderUrl,
             Address = m.Address,
@@ -21,7 +22,7 @@ internal static class MeetingCodec
         };
 
     public static AddressClaim FromWire(WireAddressClaim m) =>
-        new(m.Cluster, new Lineage(m.LineageRoot, m.LineageOrder), m.Token, m.SenderUrl, m.Address)
+        new(m.Cluster, new Lineage(m.LineageRoot, m.LineageOrder, m.FoundedAtUnixMs), m.Token, m.SenderUrl, m.Address)
         {
             MemberName = m.MemberName,
             IsFromVoter = m.IsFromVoter,

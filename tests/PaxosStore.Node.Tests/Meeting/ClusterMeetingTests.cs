@@ -8,7 +8,7 @@ namespace PaxosStore.Node.Tests.Meeting;
 /// <summary>The member "a" of cluster 10 has the peers "b" and "c", and a place at "x" that nobody has taken.</summary>
 public sealed class ClusterMeetingTests
 {
-    private static readonly Lineage Own = new(Root: 1, Order: 5);
+    private static readonly Lineage Own = new(Root: 1, Order: 5, FoundedAtUnixMs: 5);
     private static readonly TimeSpan Later = TimeSpan.FromMinutes(1);
     private static readonly Superseded Notice = new(10, 20, "b");
 
@@ -97,12 +97,25 @@ public sealed class ClusterMeetingTests
     }
 
     [Fact]
-    public void A_founder_that_began_empty_gives_way_to_a_voter_without_a_leader()
+    public void Only_a_lone_founder_that_began_empty_gives_way_to_a_voter_without_a_leader()
     {
         var empty = Member with { Lineage = new Lineage(Root: 10) };
+        var alone = empty with { Peers = Member.Peers[1..] };
 
-        Assert.NotNull(Judge(empty, Stranger with { HasLeader = false }));
-        Assert.Null(Judge(empty, Stranger with { IsFromVoter = false }));
+        Assert.NotNull(Judge(alone, Stranger with { HasLeader = false }));
+        Assert.Null(Judge(alone, Stranger with { IsFromVoter = false }));
+        Assert.Null(Judge(alone with { Lineage = Own }, Stranger with { HasLeader = false }));
+        Assert.Null(Judge(empty, Stranger with { HasLeader = false }));
+    }
+
+    [Fact]
+    public void Only_a_lone_founder_that_began_empty_gives_way_to_a_younger_cluster()
+    {
+        var empty = Member with { Lineage = new Lineage(Root: 10, FoundedAtUnixMs: 5) };
+        var younger = Stranger with { Lineage = new Lineage(Root: 2, FoundedAtUnixMs: 6) };
+
+        Assert.Null(Judge(empty, younger));
+        Assert.NotNull(Judge(empty with { Peers = [] }, younger));
     }
 
     [Fact]

@@ -192,6 +192,39 @@ public sealed class MeetingScenarios
     }
 
     [Fact]
+    public async Task An_empty_cluster_on_unmounted_volumes_gives_way_once_the_real_one_has_a_leader()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await cluster.PutAsync("a", "owner", "first");
+        await Task.WhenAll(Three.Select(cluster.StopAsync));
+        foreach (var name in Three)
+        {
+            Directory.Move(cluster.DirectoryOf(name), cluster.DirectoryOf($"volume-{name}"));
+            cluster.Start(name, Three);
+        }
+
+        await Task.WhenAll(Three.Select(name => cluster.ReadyAsync(name)));
+
+        await MountAsync("a");
+        await cluster.LogsAsync("a", "of another cluster");
+        await cluster.LogsAsync("b", "of another cluster");
+        await cluster.FillAsync("b", "k", 20);
+        await MountAsync("b");
+
+        Assert.Contains("same name and address", await cluster.FailureAsync("c"), StringComparison.Ordinal);
+        Assert.Equal("first", await cluster.GetAsync("a", "owner"));
+
+        async Task MountAsync(string name)
+        {
+            Assert.DoesNotContain(cluster.Nodes, member => member.Failed.IsCompleted);
+            await cluster.StopAsync(name);
+            Directory.Delete(cluster.DirectoryOf(name), recursive: true);
+            Directory.Move(cluster.DirectoryOf($"volume-{name}"), cluster.DirectoryOf(name));
+            cluster.Start(name, Three);
+        }
+    }
+
+    [Fact]
     public async Task An_image_of_the_founder_from_when_it_was_alone_replaces_itself_without_an_alarm()
     {
         await using var cluster = await StartFromImageOfFounderAsync(writes: 1);

@@ -198,12 +198,15 @@ internal static class Samples
                 "JoinAnswer+Lineage",
                 new JoinAnswer(0, default, "", JoinVerdict.Named, "")
                 {
-                    Cluster = new ClusterOutline(0xAB, new MemberId(0x3344), Base) { Lineage = new Lineage(0xCD, 5) },
+                    Cluster = new ClusterOutline(0xAB, new MemberId(0x3344), Base)
+                    {
+                        Lineage = new Lineage(0xCD, 5, 6),
+                    },
                 }
             ),
             (
                 "AddressClaim",
-                new AddressClaim(0xAB, new Lineage(0xCD, 5), "t", "a", "b")
+                new AddressClaim(0xAB, new Lineage(0xCD, 5, 6), "t", "a", "b")
                 {
                     MemberName = "n",
                     IsFromVoter = true,

@@ -30,7 +30,7 @@ internal sealed class Machine(Site site, int index)
 
     public string Address { get; } = Host.AddressOf(index);
 
-    /// <summary>Gets or sets the members in <c>initial-cluster</c>. If it is empty, the machine is its only one.</summary>
+    /// <summary>Gets or sets the members in <c>initial-cluster</c>; empty for this machine alone.</summary>
     public ImmutableArray<Machine> Founders { get; set; } = [];
 
     /// <summary>Gets or sets the member in <c>join</c>, or null.</summary>

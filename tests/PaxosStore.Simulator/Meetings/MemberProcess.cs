@@ -237,7 +237,7 @@ internal sealed class MemberProcess
         Perform(_roles.Install(snapshot, Now.Elapsed));
     }
 
-    /// <summary>A member that is outdated, or that another directory has replaced, starts again to replace itself.</summary>
+    /// <summary>A member that is outdated or has lost its place starts again to replace itself.</summary>
     private void StopPermanently(StopReason reason)
     {
         var isReplaced = Newest.Members.Any(m => m.Address == _machine.Address && m.Directory is not null);

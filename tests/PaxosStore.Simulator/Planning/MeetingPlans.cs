@@ -14,7 +14,7 @@ internal enum Story
     /// <summary>A restored or recovered copy runs at other addresses, and somebody adds the wrong member.</summary>
     CopyRunsElsewhere,
 
-    /// <summary>A copy runs at the address of a removed member, and a voter returns that has missed the removal.</summary>
+    /// <summary>A copy runs at the address of a removed member, and a voter has missed the removal.</summary>
     CopyGetsFormerAddress,
 
     /// <summary>The original takes over most hosts of an abandoned copy, whose last member then starts.</summary>
