@@ -120,7 +120,10 @@ internal sealed class Clients : IWorkload
         }
 
         _simulation.Counters.Retries++;
-        if (client != Probe && (lost || (_plan.Load == Load.None && _random.Below(2) == 0)))
+
+        // A client that changes its node faster than a slot is chosen can miss every answer.
+        var mayMove = _plan.Load == Load.None && _plan.Slowness is null;
+        if (client != Probe && (lost || (mayMove && _random.Below(2) == 0)))
         {
             client.Home = PickHome();
         }
