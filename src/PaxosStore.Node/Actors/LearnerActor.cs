@@ -155,9 +155,10 @@ internal sealed class LearnerActor : UntypedActor
         {
             Dispatch(_roles.Step(Role.Learner, m.From, m.Message, _context.Now));
         }
-        else if (_roles.Introduce(m.From) is { } report)
+        else if (!_context.Newest.IsVoter(m.From) && _roles.Introduce(m.From) is { } report)
         {
-            // An outdated member replaces itself. A comparison would raise an alarm, which waits for an operator.
+            // An image from before the cluster grew replaces itself, and a comparison would wait for an operator. A
+            // known voter gets its answer at once: it may need it to learn that the others have lost its writes.
             _context.Routes.Send(report);
         }
         else

@@ -150,7 +150,7 @@ internal sealed class MemberProcess
         {
             Perform(_roles.Step(role, from, message, Now));
         }
-        else if (_roles.Introduce(from) is { } report)
+        else if (!Newest.IsVoter(from) && _roles.Introduce(from) is { } report)
         {
             Send(report);
         }
