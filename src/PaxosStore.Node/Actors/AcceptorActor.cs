@@ -126,7 +126,9 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     {
         if (output.Stop == StopReason.Outdated)
         {
-            _parent.Tell(new JournalOutdated());
+            // The roles have stopped. The delay lets the checksums reach a peer whose writes this member has lost.
+            var delay = _context.Settings.ElectionTimeout;
+            Context.System.Scheduler.ScheduleTellOnce(delay, _parent, new JournalOutdated(), Self);
         }
 
         _context.Routes.Send(output.MessagesToSend);

@@ -294,13 +294,6 @@ public sealed class DisasterScenarios
         var read = diverged.Store.ReadAsync(ReadConsistency.Linearizable, cluster.End).AsTask();
         var write = diverged.Store.ExecuteAsync(Commands.Put("k", "newer"), cluster.End).AsTask();
 
-        if (await Task.WhenAny(diverged.Failed, cluster["b"].Failed).WaitAsync(cluster.End) != diverged.Failed)
-        {
-            // The server restarts a member that has been told that it is outdated.
-            await cluster.StopAsync("b");
-            cluster.Start("b", Three);
-        }
-
         var advice = await cluster.FailureAsync("a");
         await Assert.ThrowsAsync<KvException>(() => read);
         await Assert.ThrowsAsync<KvException>(() => write);

@@ -145,7 +145,11 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     }
 
     /// <summary>Waits until the member stops, and returns the reason.</summary>
-    public Task<string> FailureAsync(string name) => this[name].Failed.WaitAsync(MaxWait, End);
+    public async Task<string> FailureAsync(string name)
+    {
+        await EventuallyAsync($"{name} stops", () => this[name].Failed.IsCompleted);
+        return await this[name].Failed;
+    }
 
     public async Task StopAsync(string name)
     {
