@@ -128,6 +128,13 @@ public class CodecTests
     {
         var machine = new StateMachineHarness();
         using var watcher = machine.State.Watches.Open(new WatchSpec(Bytes.AllKeys, 1));
+
+        // Alarms may refuse most writes, so these events lie beyond every generated compaction.
+        for (var i = 0; i < 50; i++)
+        {
+            machine.Put("k", $"{i}");
+        }
+
         Gens.AnyCommand.Sample(
             command =>
             {

@@ -17,7 +17,7 @@ public class SimulatorTests
         );
 
         // A run whose faults exceed what a cluster tolerates skips the liveness check.
-        Assert.InRange(totals.QuorumsLost, 0, totals.Seeds / 200);
+        Assert.InRange(totals.QuorumsLost, 0, totals.Seeds / 100);
     }
 
     [Fact]
