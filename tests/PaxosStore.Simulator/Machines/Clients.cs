@@ -312,6 +312,11 @@ internal sealed class Clients : IWorkload
             {
                 FinishRead(client, node);
             }
+            else if (usesThisProcess && _plan.Slowness is not null && IsWritten(client, node))
+            {
+                // A member on a slow link may follow by snapshots alone, and its client stays with it.
+                CompleteWrite(client, node);
+            }
             else if (usesThisProcess)
             {
                 client.SentTo = null;
@@ -366,16 +371,21 @@ internal sealed class Clients : IWorkload
                 continue;
             }
 
-            _simulation.OnWritten();
-            _checker.OnAnswered(
-                client.Index,
-                read: false,
-                client.Floor,
-                ((StateMachine)node.State).Session(client.Index).Slot
-            );
-            BecomeIdle(client);
+            CompleteWrite(client, node);
             return;
         }
+    }
+
+    private static bool IsWritten(Client client, SimMember node) =>
+        client.ClientActivity == ClientActivity.Write
+        && ((StateMachine)node.State).Session(client.Index).Request == client.Request;
+
+    private void CompleteWrite(Client client, SimMember node)
+    {
+        _simulation.OnWritten();
+        var slot = ((StateMachine)node.State).Session(client.Index).Slot;
+        _checker.OnAnswered(client.Index, read: false, client.Floor, slot);
+        BecomeIdle(client);
     }
 
     private void BecomeIdle(Client client)
