@@ -173,7 +173,9 @@ internal sealed class DirectoryFaults(
             };
             if (ballot != Ballot.None && ballot.Member != node.Id)
             {
-                End(isExcused: (node.Witnesses & (1UL << sim.Node(ballot.Member).Index)) == 0, $"supports {ballot}");
+                // Peers forget the position of a removed member once its votes no longer count.
+                var canTell = (node.Witnesses & (1UL << sim.Node(ballot.Member).Index)) != 0;
+                End(isExcused: !canTell || checker.Newest.Find(node.Id) is null, $"supports {ballot}");
             }
         }
 
