@@ -20,7 +20,13 @@ internal sealed class SlowRun(Simulation sim, Slowness slowness, SimMember[] nod
     /// <summary>
     /// Gets the bound of a failover: two promises, the first slot and two writes, and a failed ballot for each member.
     /// </summary>
-    private long SlowFailover => UsualFailover + ((5 + nodes.Length) * Step);
+    private long SlowFailover => UsualFailover + ((5 + nodes.Length + CatchUpSteps) * Step);
+
+    /// <summary>
+    /// Gets the steps of a single slow member that the quorum needs: it asks a dead peer, learns that the log is
+    /// truncated, and fetches a snapshot and the later entries.
+    /// </summary>
+    private int CatchUpSteps => slowness.IsOneMember ? 4 : 0;
 
     private SimMember Leader =>
         sim.LeaderIndex() is >= 0 and var index
