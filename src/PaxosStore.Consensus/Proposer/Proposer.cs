@@ -68,8 +68,7 @@ public sealed class Proposer
     private readonly Probes _probes = new();
     private Preparation _preparation;
 
-    // What elections have shown since the last leader: the round trip to a quorum, the time of the own promise, and the
-    // time that the other promises may take.
+    // The proposer adapts these times during elections, and resets them once a leader exists.
     private TimeSpan _roundTrip;
     private TimeSpan _ownPromiseTime;
     private TimeSpan? _ownPromiseAskedAt;
