@@ -34,15 +34,6 @@ public abstract record JournalRecord
 
     /// <summary>Approximate size in bytes of a record or message without its values.</summary>
     internal const int Overhead = 128;
-
-    /// <summary>Drops the commands of a value through a slot; see <see cref="RolesStart.OmittedThrough"/>.</summary>
-    public JournalRecord OmitCommands(Slot through) =>
-        this switch
-        {
-            AcceptRecord r when r.Slot <= through => r with { Value = r.Value with { Commands = [] } },
-            LearnRecord r when r.Slot <= through => r with { Value = r.Value with { Commands = [] } },
-            _ => this,
-        };
 }
 
 /// <summary>A promise to reject ballots lower than <paramref name="Ballot"/>.</summary>

@@ -12,14 +12,8 @@ public readonly record struct JournalWrite(long Number, ImmutableArray<JournalRe
 /// <param name="Log">The log base to use if neither the journal nor the snapshot contains one.</param>
 public sealed record RolesStart(MemberId Self, LogBase Log)
 {
-    /// <summary>The journal, oldest write first.</summary>
-    public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
-
-    /// <summary>
-    /// The slot through which the values in <see cref="Journal"/> lack their commands, to save memory. The snapshot
-    /// must cover it. The acceptor evicts these values before its first step.
-    /// </summary>
-    public Slot OmittedThrough { get; init; }
+    /// <summary>The journal, or null to begin a new one.</summary>
+    public JournalSummary? Journal { get; init; }
 
     /// <summary>
     /// The highest round in the stored state, which may come from another cluster's backup. The member uses only higher
@@ -55,6 +49,7 @@ public sealed class Roles
     private readonly JournalIndex _index;
     private readonly RoleOutput[] _outputs = [new(), new(), new()];
     private readonly List<Outgoing> _releasedMessages = [];
+    private JournalSummary? _recovered;
     private ImmutableArray<Message> _recoveredMessages;
 
     // Written by one role, read by others.
@@ -63,8 +58,8 @@ public sealed class Roles
     private volatile bool _isStopped;
 
     /// <summary>
-    /// Builds the roles from the journal and the snapshot. Call <see cref="Begin"/> and <see cref="BeginLearner"/>
-    /// before any other step.
+    /// Builds the roles from the journal and the snapshot. Call <see cref="Replay"/>, <see cref="Begin"/> and
+    /// <see cref="BeginLearner"/> before any other step.
     /// </summary>
     /// <exception cref="InvariantViolationException">A chosen value is missing from the journal.</exception>
     public Roles(RolesStart start, PaxosOptions options)
@@ -76,34 +71,25 @@ public sealed class Roles
         _options = options;
         _rules = rules;
         _journal = new JournalQueue(rules);
-        _truncation = new JournalTruncation(rules);
-        foreach (var write in start.Journal)
-        {
-            _truncation.OnWritten(write.Number, write.Records);
-        }
+        _recovered = start.Journal ?? new JournalSummary(options.LogMemoryBytes);
+        _truncation = _recovered.Truncation;
+        _index = _recovered.Index;
 
-        var isNewJournal = start.Journal.Count == 0;
-        var logBase = isNewJournal ? start.Snapshot ?? start.Log : start.Log;
+        var logBase = _truncation.LastWrite == 0 ? start.Snapshot ?? start.Log : start.Log;
         Acceptor = new Acceptor(_self, logBase, options, start.Run, rules);
-        Acceptor.Recover([.. start.Journal.SelectMany(write => write.Records)]);
+        Acceptor.Recover(_recovered.GetRecords());
+        Acceptor.EvictThrough(_recovered.Evicted);
         Acceptor.Positions.Start(_truncation.LastWrite);
-        _index = new JournalIndex(options.MessageBytes);
-        foreach (var write in start.Journal)
-        {
-            _index.Add(write);
-        }
-
         QueueStartupRecords(start, logBase);
 
-        var snapshotSlot = start.Snapshot?.Through ?? Slot.Zero;
         InvariantViolationException.ThrowUnless(
-            Slot.Max(start.OmittedThrough, Acceptor.Base) <= snapshotSlot,
+            Acceptor.Base <= (start.Snapshot?.Through ?? Slot.Zero),
             "no snapshot covers the slots before the log"
         );
-        Acceptor.EvictThrough(start.OmittedThrough);
         Learner = new Learner(_self, start.Snapshot ?? logBase, options, start.JoinedAt, rules);
-        _recoveredMessages = [.. Acceptor.GetRecoveredLog(Learner.LastDeliveredSlot)];
+        _recoveredMessages = [.. Acceptor.GetRecoveredLog(Slot.Max(Learner.LastDeliveredSlot, Acceptor.Evicted))];
         Acceptor.OnDurable(_index.Chosen);
+        MaxBacklogBytes = options.BacklogBytes;
 
         Proposer = new Proposer(
             _self,
@@ -124,8 +110,35 @@ public sealed class Roles
     /// <summary>Gets the role that delivers chosen values.</summary>
     public Learner Learner { get; }
 
-    /// <summary>Whether the write backlog has reached <see cref="PaxosOptions.BacklogBytes"/>.</summary>
+    /// <summary>Whether the records that wait for the disk have reached their limit.</summary>
     public bool IsDiskBehind => _isDiskBehind;
+
+    /// <summary>
+    /// Gets or sets a further limit for the records that wait for the disk. The host lowers it when the journal is short
+    /// of room, because a truncation waits behind them. It belongs to the acceptor's thread.
+    /// </summary>
+    public long MaxBacklogBytes { get; set; }
+
+    /// <summary>Gets the approximate size of the journal. It belongs to the acceptor's thread.</summary>
+    public long JournalBytes => _truncation.Bytes;
+
+    /// <summary>Gets whether a truncation waits for the disk. It belongs to the acceptor's thread.</summary>
+    public bool IsTruncating => _journal.Bases > 0;
+
+    /// <summary>
+    /// Delivers the chosen values after the snapshot that are not in memory. It reads them as a stream, so process each
+    /// result before requesting the next. The results hold no messages.
+    /// </summary>
+    /// <exception cref="InvariantViolationException">A value has become unreadable.</exception>
+    public IEnumerable<RoleOutput> Replay(JournalSource source)
+    {
+        foreach (var (slot, value) in _recovered!.ReadValues(Learner.LastDeliveredSlot, _recovered.Evicted, source))
+        {
+            var output = Clear(Role.Learner);
+            output.ValuesToApply = Learner.Step(_self, new Entries(slot, [value], slot), TimeSpan.Zero).Deliver;
+            yield return output;
+        }
+    }
 
     /// <summary>Runs the acceptor's first step, which writes the records queued at startup.</summary>
     public RoleOutput Begin()
@@ -136,12 +149,17 @@ public sealed class Roles
     }
 
     /// <summary>
-    /// Runs the learner's first steps, which replay the journal after the snapshot. Process each result before
+    /// Runs the learner's first steps, which replay the rest of the journal. Process each result before
     /// requesting the next.
     /// </summary>
     /// <exception cref="InvariantViolationException">The member must stop.</exception>
     public IEnumerable<RoleOutput> BeginLearner(Instant now)
     {
+        InvariantViolationException.ThrowUnless(
+            Learner.LastDeliveredSlot >= _recovered!.Evicted,
+            $"the journal holds nothing for the chosen slot {Learner.LastDeliveredSlot.Next}"
+        );
+        _recovered = null;
         foreach (var message in _recoveredMessages)
         {
             yield return Step(Role.Learner, _self, message, now);
@@ -234,7 +252,7 @@ public sealed class Roles
 
         _releasedMessages.Clear();
         output.MessagesToSend = _releasedMessages;
-        output.DeleteThroughWrite = _truncation.Next();
+        output.DeleteThroughWrite = _truncation.Next(_rules);
         return AdvanceJournal(output, _releasedMessages);
     }
 
@@ -251,7 +269,7 @@ public sealed class Roles
     /// <summary>Queues the records that the journal lacks at startup, and updates the acceptor to match.</summary>
     private void QueueStartupRecords(RolesStart start, LogBase logBase)
     {
-        if (start.Journal.Count == 0)
+        if (_truncation.LastWrite == 0)
         {
             _journal.Add([new BaseRecord(logBase, Ballot.None, logBase.Through)], messages: []);
         }
@@ -301,7 +319,7 @@ public sealed class Roles
 
         if (effects.FetchFromJournal is var (peer, first, last))
         {
-            output.EntriesToServe = _index.Locate(peer, first, last, Acceptor.Chosen);
+            output.EntriesToServe = _index.Locate(peer, first, last, Acceptor.Chosen, _options.MessageBytes);
         }
 
         _journal.Add(effects.Records, effects.AfterDurable);
@@ -312,8 +330,9 @@ public sealed class Roles
     {
         output.RecordsToWrite = _journal.Next();
         _journal.Release(released);
-        _isDiskBehind = _journal.Bytes >= _options.BacklogBytes;
-        _isCatchUpPaused = _journal.FetchedBytes >= _options.BacklogBytes;
+        var maxBytes = Math.Min(MaxBacklogBytes, _options.BacklogBytes);
+        _isDiskBehind = _journal.Bytes >= maxBytes;
+        _isCatchUpPaused = _journal.FetchedBytes >= maxBytes;
         return output;
     }
 

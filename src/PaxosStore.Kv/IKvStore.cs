@@ -131,6 +131,15 @@ public sealed record StoreStatus(
     /// <summary>Whether the database of this member's journal refuses writes.</summary>
     public bool IsDatabaseDown { get; init; }
 
+    /// <summary>Whether this member refuses new data, because too few reachable voters have room for it.</summary>
+    public bool RefusesData { get; init; }
+
+    /// <summary>Why this member's last snapshot has failed; null if it has not.</summary>
+    public string? SnapshotError { get; init; }
+
+    /// <summary>The free space that this member's disk lacks for its snapshots and its log; or 0.</summary>
+    public long MissingDiskBytes { get; init; }
+
     /// <summary>
     /// The peer URLs of the members, including this one, with which its flags would found a cluster from an empty
     /// directory. Empty if they found none.

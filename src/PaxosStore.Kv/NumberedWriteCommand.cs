@@ -28,6 +28,9 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
     /// <inheritdoc/>
     public override bool WritesRawRecords() => Inner.WritesRawRecords();
 
+    /// <inheritdoc/>
+    public override bool AddsData() => Op.HasPut;
+
     internal static NumberedWriteCommand Read(ref ByteReader reader) =>
         new(reader.Signed(), reader.Signed(), reader.Signed(), WriteCommand.Read(ref reader).Op);
 

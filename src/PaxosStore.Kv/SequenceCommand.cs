@@ -23,6 +23,9 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
     public override int RequiredLevel() =>
         Commands.Aggregate(FeatureLevel.Initial, static (level, command) => Math.Max(level, command.RequiredLevel()));
 
+    /// <inheritdoc/>
+    public override bool AddsData() => Commands.Any(command => command.AddsData());
+
     internal static SequenceCommand Read(ref ByteReader reader)
     {
         reader.Enter();

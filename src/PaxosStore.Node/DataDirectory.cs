@@ -40,7 +40,6 @@ internal sealed class DataDirectory : IDisposable
     private const string Damaged = ".damaged-";
     private const string Replaced = ".replaced-";
 
-    private readonly DiskSpace _space;
     private readonly Lock _gate = new();
     private FileStream? _lock;
     private volatile DirectoryIdentity? _identity;
@@ -48,7 +47,7 @@ internal sealed class DataDirectory : IDisposable
     private DataDirectory(string path)
     {
         Path = path;
-        _space = new DiskSpace(path, TimeProvider.System);
+        Space = new DiskSpace(this, TimeProvider.System);
     }
 
     /// <summary>Gets the content of the identity file. Available once startup has read or written it.</summary>
@@ -62,6 +61,8 @@ internal sealed class DataDirectory : IDisposable
     public bool HasSetAside => HasMatch($"*{Damaged}*") || HasMatch($"*{Replaced}*");
 
     public string Path { get; }
+
+    public DiskSpace Space { get; }
 
     public string SnapshotPath => System.IO.Path.Combine(Path, Snapshots);
 
@@ -96,9 +97,6 @@ internal sealed class DataDirectory : IDisposable
 
     /// <summary>Whether the directory has an entry.</summary>
     public bool Has(string name) => System.IO.Path.Exists(PathOf(name));
-
-    /// <summary>Whether the disk has room for that many bytes.</summary>
-    public bool HasRoom(long bytes) => _space.HasRoom(bytes);
 
     /// <summary>Reads the identity file. Returns null if it is missing or damaged.</summary>
     /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>

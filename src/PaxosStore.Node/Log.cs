@@ -52,7 +52,7 @@ internal static partial class Log
     [LoggerMessage(
         10,
         LogLevel.Warning,
-        "failed to write a snapshot at slot={Slot}; the log keeps growing until the next one succeeds: {Reason}"
+        "failed to write a snapshot at slot={Slot}; the member tries again, and the log grows until then: {Reason}"
     )]
     public static partial void SnapshotFailed(this ILogger log, long slot, string reason);
 
@@ -93,12 +93,6 @@ internal static partial class Log
             + "database, and take a backup: {Reason}"
     )]
     public static partial void JournalReadFailed(this ILogger log, string reason);
-
-    [LoggerMessage(16, LogLevel.Warning, "the disk is full: this member serves reads but does not vote; free space")]
-    public static partial void DiskFull(this ILogger log);
-
-    [LoggerMessage(160, LogLevel.Information, "the disk has free space again")]
-    public static partial void DiskHasSpace(this ILogger log);
 
     [LoggerMessage(17, LogLevel.Information, "snapshot loaded slot={Slot} bytes={Bytes} took={Milliseconds}ms")]
     public static partial void SnapshotLoaded(this ILogger log, long slot, long bytes, long milliseconds);

@@ -59,7 +59,7 @@ internal sealed class PureCluster
             var node = this[id];
             var start = new RolesStart(Id(id), node.Start)
             {
-                Journal = [.. node.Journal],
+                Journal = JournalSummary.From(node.Journal),
                 JoinedAt = node.Start.Configurations[^1].Configuration.Version,
                 Run = ++_runs,
                 Seed = _runs,

@@ -207,7 +207,10 @@ public class RolesTests
                 new ChosenRecord(new Slot(Configuration.DefaultAlpha + 1)),
             ]
         );
-        var founder = new Roles(new RolesStart(Self, alone) { Journal = [journal] }, new PaxosOptions());
+        var founder = new Roles(
+            new RolesStart(Self, alone) { Journal = JournalSummary.From([journal]) },
+            new PaxosOptions()
+        );
 
         Assert.Empty(founder.Tick(Role.Proposer, At(1)).MessagesToSend);
         Assert.Equal(
@@ -238,7 +241,14 @@ public class RolesTests
             new JournalWrite(2, first.Step(Role.Acceptor, four, new Installed(snapshot), At(0)).RecordsToWrite)
         );
 
-        var second = new Roles(start with { Journal = journal, Snapshot = snapshot }, new PaxosOptions());
+        var second = new Roles(
+            start with
+            {
+                Journal = JournalSummary.From(journal),
+                Snapshot = snapshot,
+            },
+            new PaxosOptions()
+        );
         foreach (var voter in before.Voters)
         {
             second.Step(Role.Acceptor, voter, new JournalReceipt(four, Run: 0, Position: 2), At(1));
@@ -249,7 +259,10 @@ public class RolesTests
     private static Roles Start(params JournalRecord[] records)
     {
         var journal = new JournalWrite(1, [.. records]);
-        var roles = new Roles(new RolesStart(Self, Beginning) { Journal = [journal] }, new PaxosOptions());
+        var roles = new Roles(
+            new RolesStart(Self, Beginning) { Journal = JournalSummary.From([journal]) },
+            new PaxosOptions()
+        );
         roles.Step(Role.Acceptor, Leader, new JournalReceipt(Self, Run: 0, Position: 1), At(0));
         return roles;
     }

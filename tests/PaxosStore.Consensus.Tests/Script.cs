@@ -304,7 +304,7 @@ internal sealed partial class Script
             Roles = new Roles(
                 new RolesStart(Id, first)
                 {
-                    Journal = Journal,
+                    Journal = JournalSummary.From(Journal),
                     Snapshot = Snapshot,
                     JoinedAt = joinedAt,
                     Run = ++_run,

@@ -403,6 +403,11 @@ internal sealed class Connection(
             );
             return result is SequenceResult sequence ? sequence.Results : [result];
         }
+        catch (KvException e) when (e.Code == KvErrorCode.NoSpace && commands.Count > 1)
+        {
+            // A lack of disk space refuses the whole sequence, although its deletes could run.
+            return await ExecuteAsync(commands[..1]);
+        }
         catch (KvException e) when (e.Code is KvErrorCode.NoSpace or KvErrorCode.TooCostly)
         {
             // Keep the connection open, so that the client can read, delete or split its request. Only a single

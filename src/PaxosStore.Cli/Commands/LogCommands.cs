@@ -20,12 +20,17 @@ internal static class LogCommands
         min: 0
     );
 
+    private static readonly Option<bool> SkipMissing = Symbols.Switch(
+        "--skip-missing",
+        "Go on after slots that damage has destroyed. Later transactions may then end otherwise than they did."
+    );
+
     internal static CtlCommand CreateList() =>
         CtlCommand.Offline(
             "log",
             "List the log entries since the last snapshot.",
             List,
-            [.. MemberDirectory.Options, Slot]
+            [.. MemberDirectory.Options, Slot, SkipMissing]
         );
 
     internal static CtlCommand CreateExport() =>
@@ -33,7 +38,7 @@ internal static class LogCommands
             "export",
             "Back up the state as of a log position.",
             ExportAsync,
-            [Backup, .. MemberDirectory.Options, Slot]
+            [Backup, .. MemberDirectory.Options, Slot, SkipMissing]
         );
 
     private static Task<int> List(CommandContext context)
@@ -119,10 +124,20 @@ internal static class LogCommands
     {
         var directory = MemberDirectory.Find(context);
         var through = context.Get(Slot) ?? long.MaxValue;
-        var log = TranslateErrors(() => OfflineLog.Read(directory.Path, through));
+        var log = TranslateErrors(() => OfflineLog.Read(directory.Path, through, context.Get(SkipMissing)));
         if (log.Damage is { } damage)
         {
-            context.Output.Warn($"warning: the log ends early: {damage}");
+            context.Output.Warn($"warning: the journal is damaged, and its intact records are read: {damage}");
+        }
+
+        if (log.MissingSlot is { } missing && missing <= through)
+        {
+            context.Output.Warn(
+                context.Get(SkipMissing)
+                    ? $"warning: the writes of slot {missing} are lost, and maybe those of later slots"
+                    : $"warning: the log ends early, because slot {missing} of {log.ChosenSlot} is missing: use another "
+                        + "member's directory, or add --skip-missing to read the later slots too"
+            );
         }
 
         return log;

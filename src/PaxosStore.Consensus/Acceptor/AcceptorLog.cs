@@ -173,7 +173,8 @@ internal sealed class AcceptorLog
         }
     }
 
-    private static int SizeOf(Value value) =>
+    /// <summary>Returns the approximate memory of a vote.</summary>
+    public static int SizeOf(Value value) =>
         JournalRecord.Overhead + value.Size + (CommandOverhead * value.Commands.Length);
 
     private void Count(Slot slot, int bytes)

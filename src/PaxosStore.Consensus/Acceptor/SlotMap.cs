@@ -25,6 +25,9 @@ internal class SlotMap<T>
         Last = Slot.Max(Last, slot);
     }
 
+    /// <summary>Removes the entry of one slot. <see cref="Last"/> stays.</summary>
+    public void Remove(Slot slot) => _entries.Remove(slot.Number);
+
     /// <summary>Returns the entries in a range of slots, in ascending order.</summary>
     public IEnumerable<(Slot Slot, T Entry)> GetRange(Slot first, Slot last)
     {

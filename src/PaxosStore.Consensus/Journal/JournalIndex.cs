@@ -4,8 +4,7 @@ namespace PaxosStore.Consensus;
 /// Maps each slot to the durable journal write that holds its newest value. The acceptor writes nothing more for a slot
 /// once it is chosen, so for a slot through <see cref="Chosen"/> that value is the chosen one.
 /// </summary>
-/// <param name="maxBytes">The size limit of the values in one read, unless a single value is larger.</param>
-internal sealed class JournalIndex(int maxBytes)
+internal sealed class JournalIndex
 {
     // A read ends where the next value lies more writes ahead, so that it reads few writes in vain.
     private const int MaxWriteGap = 8;
@@ -39,12 +38,19 @@ internal sealed class JournalIndex(int maxBytes)
         }
     }
 
-    /// <summary>Plans a read of as many values as fit in one message. Returns null if the first is unknown.</summary>
+    /// <summary>Returns the number of the write that holds a slot's value, or null.</summary>
+    public long? FindWrite(Slot slot) => Find(slot)?.Write;
+
+    /// <summary>Forgets the value of a slot.</summary>
+    public void Remove(Slot slot) => _locations.Remove(slot);
+
+    /// <summary>Plans a read of consecutive values. Returns null if the first is unknown.</summary>
     /// <param name="peer">The member that needs the values.</param>
     /// <param name="first">The first slot to read.</param>
     /// <param name="last">The last slot that may be read.</param>
     /// <param name="chosen">The acceptor's chosen watermark.</param>
-    public JournalRead? Locate(MemberId peer, Slot first, Slot last, Slot chosen)
+    /// <param name="maxBytes">The size limit of the values, unless a single value is larger.</param>
+    public JournalRead? Locate(MemberId peer, Slot first, Slot last, Slot chosen, int maxBytes)
     {
         if (Find(first) is not { } start)
         {

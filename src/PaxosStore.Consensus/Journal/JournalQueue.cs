@@ -27,6 +27,9 @@ internal sealed class JournalQueue(SafetyRules rules)
     /// <summary>The part of <see cref="Bytes"/> that consists of values fetched from peers.</summary>
     public long FetchedBytes { get; private set; }
 
+    /// <summary>The number of <see cref="BaseRecord"/>s that are not durable.</summary>
+    public int Bases { get; private set; }
+
     /// <summary>Whether a write is in progress.</summary>
     public bool IsWriting => _inProgress.Length > 0;
 
@@ -38,6 +41,7 @@ internal sealed class JournalQueue(SafetyRules rules)
             _records.Enqueue(record);
             Bytes += record.Size;
             FetchedBytes += record is LearnRecord ? record.Size : 0;
+            Bases += record is BaseRecord ? 1 : 0;
         }
 
         _added += records.Count;
@@ -75,6 +79,7 @@ internal sealed class JournalQueue(SafetyRules rules)
         {
             Bytes -= record.Size;
             FetchedBytes -= record is LearnRecord ? record.Size : 0;
+            Bases -= record is BaseRecord ? 1 : 0;
         }
 
         return written;

@@ -35,6 +35,9 @@ public sealed class JournalRead
     /// <summary>Gets the number of the last journal write to read.</summary>
     public long LastWrite { get; }
 
+    /// <summary>Gets the number of values.</summary>
+    internal int Count => _values.Length;
+
     /// <summary>Takes the values from the next write. Ignores any other write.</summary>
     public void Add(JournalWrite write)
     {

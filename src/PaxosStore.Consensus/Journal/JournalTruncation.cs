@@ -6,15 +6,18 @@ namespace PaxosStore.Consensus;
 /// Finds the journal writes that can be deleted: the longest prefix that precedes a durable <see cref="BaseRecord"/>
 /// and contains no vote after its base.
 /// </summary>
-internal sealed class JournalTruncation(SafetyRules rules)
+internal sealed class JournalTruncation
 {
     // The writes not yet deleted, oldest first.
-    private readonly Queue<(long Number, Slot Highest)> _writes = new();
+    private readonly Queue<(long Number, Slot Highest, int Bytes)> _writes = new();
     private Slot _base;
     private long _baseAt;
 
     /// <summary>Gets the number of the last durable write.</summary>
     public long LastWrite { get; private set; }
+
+    /// <summary>Gets the approximate size of the writes that have not been deleted.</summary>
+    public long Bytes { get; private set; }
 
     /// <summary>Records that the next write is durable.</summary>
     public void OnWritten(ImmutableArray<JournalRecord> records) => OnWritten(LastWrite + 1, records);
@@ -24,8 +27,10 @@ internal sealed class JournalTruncation(SafetyRules rules)
     {
         LastWrite = number;
         var highest = Slot.Zero;
+        var bytes = 0;
         foreach (var record in records)
         {
+            bytes += record.Size;
             switch (record)
             {
                 case AcceptRecord r:
@@ -41,16 +46,18 @@ internal sealed class JournalTruncation(SafetyRules rules)
             }
         }
 
-        _writes.Enqueue((number, highest));
+        _writes.Enqueue((number, highest, bytes));
+        Bytes += bytes;
     }
 
     /// <summary>Returns the number of the last write to delete, or 0 if there is none.</summary>
-    public long Next()
+    public long Next(SafetyRules rules)
     {
         var through = 0L;
         while (_writes.TryPeek(out var first) && first.Number < _baseAt && rules.MayDelete(first.Highest, _base))
         {
             through = _writes.Dequeue().Number;
+            Bytes -= first.Bytes;
         }
 
         return through;

@@ -92,6 +92,9 @@ public sealed class Learner
     /// <summary>Gets the highest known chosen watermark.</summary>
     public Slot HighestChosenSlot => Slot.Max(_highestChosenSlot, _lastDeliveredSlot);
 
+    /// <summary>Gets whether the learner is fetching a snapshot.</summary>
+    public bool IsFetchingSnapshot => _snapshotFetch.IsInProgress;
+
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The member must stop.</exception>
     public Effects Step(MemberId from, Message message, TimeSpan now)

@@ -75,6 +75,9 @@ public sealed record CatalogRegisterCommand(
     internal override QuotaRule QuotaRule =>
         KeepsNode && KeepsStatus && Service is null && Checks.IsEmpty ? QuotaRule.Reserve : QuotaRule.Limited;
 
+    /// <inheritdoc/>
+    public override bool AddsData() => QuotaRule == QuotaRule.Limited;
+
     internal static CatalogRegisterCommand Read(ref ByteReader reader) =>
         new(
             CatalogNode.Read(ref reader),

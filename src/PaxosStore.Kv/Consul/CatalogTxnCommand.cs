@@ -13,6 +13,9 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
     /// <summary>The cascade of a delete also writes, such as the release of a lock.</summary>
     internal override QuotaRule QuotaRule => Ops.Any(op => op.Puts) ? QuotaRule.Limited : QuotaRule.Exempt;
 
+    /// <inheritdoc/>
+    public override bool AddsData() => QuotaRule == QuotaRule.Limited;
+
     internal static CatalogTxnCommand Read(ref ByteReader reader) =>
         new(reader.List<ConsulOp>(static (ref r) => r.Flag() ? ConsulKvOp.Read(ref r) : CatalogOp.Read(ref r)));
 

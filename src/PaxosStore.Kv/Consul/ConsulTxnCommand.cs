@@ -13,6 +13,9 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
 {
     internal const byte Tag = 28;
 
+    /// <inheritdoc/>
+    public override bool AddsData() => Ops.Any(op => op.Puts);
+
     internal static ConsulTxnCommand Read(ref ByteReader reader) => new(reader.List(ConsulKvOp.Read));
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w));

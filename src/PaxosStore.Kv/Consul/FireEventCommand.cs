@@ -9,6 +9,9 @@ public sealed record FireEventCommand(CatalogEvent Event) : CatalogCommand
 {
     internal const byte Tag = 46;
 
+    /// <inheritdoc/>
+    public override bool AddsData() => true;
+
     internal static FireEventCommand Read(ref ByteReader reader) => new(CatalogEvent.Read(ref reader));
 
     internal override void Write(ByteWriter writer) => Event.Write(writer.Byte(Tag));

@@ -34,6 +34,9 @@ public sealed record QueryPutCommand(PreparedQuery Query, bool IsNew) : CatalogC
 {
     internal const byte Tag = 38;
 
+    /// <inheritdoc/>
+    public override bool AddsData() => true;
+
     internal static QueryPutCommand Read(ref ByteReader reader) => new(PreparedQuery.Read(ref reader), reader.Flag());
 
     internal override void Write(ByteWriter writer)

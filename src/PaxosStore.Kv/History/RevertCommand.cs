@@ -46,6 +46,9 @@ public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> St
     internal override QuotaRule QuotaRule =>
         Steps.All(step => step.Content is null) ? QuotaRule.Exempt : QuotaRule.Limited;
 
+    /// <inheritdoc/>
+    public override bool AddsData() => QuotaRule == QuotaRule.Limited;
+
     internal static RevertCommand Read(ref ByteReader reader) =>
         new(reader.Enum<KeySpace>(), reader.List(RevertStep.Read)) { Ids = reader.List(AclId.Read) };
 

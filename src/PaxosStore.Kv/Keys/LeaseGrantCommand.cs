@@ -11,6 +11,9 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
 {
     internal const byte Tag = 3;
 
+    /// <inheritdoc/>
+    public override bool AddsData() => true;
+
     internal static LeaseGrantCommand Read(ref ByteReader reader) => new(reader.Signed(), reader.Signed());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id).Signed(TtlSeconds);

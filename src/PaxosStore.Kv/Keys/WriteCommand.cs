@@ -17,6 +17,9 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
             ? txn.Success.Any(IsRaw) || txn.Failure.Any(IsRaw)
             : op is PutOp { Space: not KeySpace.User } or DeleteRangeOp { Range.Space: not KeySpace.User };
 
+    /// <inheritdoc/>
+    public override bool AddsData() => Op.HasPut;
+
     internal static WriteCommand Read(ref ByteReader reader) => new(OperationTable.ReadOp(ref reader));
 
     internal override void Write(ByteWriter writer) => Op.Write(writer.Byte(Tag));

@@ -138,6 +138,9 @@ public sealed class KvView
     /// <summary>The memory of the state, and of the pieces and the state of an unfinished restore.</summary>
     public long MemoryBytes => UsedBytes + (Restore is { Offer: var offer } ? offer.Length + offer.StateBytes : 0);
 
+    /// <summary>An estimate of the size of a snapshot, which is usually too high.</summary>
+    public long SnapshotBytes => UsedBytes + (Restore?.ReceivedBytes ?? 0);
+
     internal MvccReader Reader => _reader;
 
     internal KeyNode? Root => _reader.Root;

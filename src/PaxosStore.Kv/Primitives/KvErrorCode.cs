@@ -32,7 +32,8 @@ public enum KvErrorCode
     ClientSessionExpired = 13,
 
     /// <summary>
-    /// The store is full, or an operator has raised <c>AlarmKind.NoSpace</c>: it rejects commands that add data.
+    /// The store or its disks are full, or an operator has raised <c>AlarmKind.NoSpace</c>: it rejects commands that
+    /// add data.
     /// </summary>
     NoSpace = 14,
 

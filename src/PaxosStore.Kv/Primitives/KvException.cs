@@ -41,7 +41,7 @@ public sealed class KvException : Exception
             KvErrorCode.LeaseExists => "The lease already exists.",
             KvErrorCode.RequestTooLarge => "The request is too large.",
             KvErrorCode.ClientSessionExpired => "The client session has expired.",
-            KvErrorCode.NoSpace => "The store is full. Delete data or raise the quota.",
+            KvErrorCode.NoSpace => "The store is full. Delete data, raise the quota, or free disk space.",
             KvErrorCode.TooCostly => "The request reads or writes too much. Split it.",
             KvErrorCode.ReplyTooLarge => "The reply needs more memory than the member has. Read less at once.",
             KvErrorCode.RequestForgotten => "The request is no longer remembered. Register the client again.",

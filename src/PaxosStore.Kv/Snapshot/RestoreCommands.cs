@@ -22,6 +22,9 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepComman
 {
     internal const byte Tag = 54;
 
+    /// <inheritdoc/>
+    public override bool AddsData() => true;
+
     internal static RestoreBeginCommand Read(ref ByteReader reader) => new(RestoreOffer.Read(ref reader));
 
     internal override void Write(ByteWriter writer) => Offer.Write(writer.Byte(Tag));
@@ -71,6 +74,9 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
     public const int MaxBytes = 256 << 10;
 
     internal const byte Tag = 55;
+
+    /// <inheritdoc/>
+    public override bool AddsData() => true;
 
     internal static RestorePieceCommand Read(ref ByteReader reader) =>
         new(reader.Fixed64(), reader.Signed(), reader.Bytes());

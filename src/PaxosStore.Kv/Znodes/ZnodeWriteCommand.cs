@@ -29,6 +29,9 @@ public sealed record ZnodeWriteCommand(
     internal override QuotaRule QuotaRule =>
         Ops.All(static op => op is ZnodeDelete or ZnodeCheck) ? QuotaRule.Exempt : QuotaRule.Limited;
 
+    /// <inheritdoc/>
+    public override bool AddsData() => QuotaRule == QuotaRule.Limited;
+
     internal static ZnodeWriteCommand Read(ref ByteReader reader) =>
         new(ZnodeSession.Read(ref reader), reader.List(AclId.Read), reader.List(ZnodeOp.Read), reader.Flag());
 

@@ -3,6 +3,7 @@ using Akka.Persistence;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
@@ -23,26 +24,27 @@ internal sealed record JournalOutdated : INoSerializationVerificationNeeded;
 /// </summary>
 internal sealed class AcceptorActor : UntypedPersistentActor
 {
-    // The minimum free disk space for a write. A batch with a large value needs its own size.
-    private const int MinFreeBytes = 2 << 20;
+    // A journal at its limit normally waits only for the snapshot that is being written.
+    private static readonly TimeSpan MaxSnapshotWait = TimeSpan.FromSeconds(5);
 
     private readonly MemberContext _context;
     private readonly IActorRef _parent;
-    private readonly Func<long, bool> _hasRoom;
+    private readonly DiskSpace _disk;
     private readonly ILogger _log;
 
     private IActorRef _catchUp = ActorRefs.Nobody;
     private Roles? _roles;
     private JournalBatch? _unwritten;
+    private TimeSpan _hadRoomAt;
     private bool _isWriting;
     private bool _hasStarted;
     private bool _hasWarnedOfOtherCluster;
 
-    public AcceptorActor(MemberContext context, IActorRef parent, Func<long, bool> hasRoom, ILogger log)
+    public AcceptorActor(MemberContext context, IActorRef parent, DiskSpace disk, ILogger log)
     {
         _context = context;
         _parent = parent;
-        _hasRoom = hasRoom;
+        _disk = disk;
         _log = log;
     }
 
@@ -67,6 +69,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         {
             case StartAcceptor m:
                 _roles = m.Roles;
+                _hadRoomAt = _context.Elapsed;
                 var journal = Journal;
                 _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_context, journal, _log)), "catch-up");
                 _context.Status.MayVote = _roles.Acceptor.Configurations.IsVoterInAll(_context.Self);
@@ -87,6 +90,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             case Tick:
                 Dispatch(_roles!.Tick(Role.Acceptor, _context.Now));
                 Write();
+                _context.Health.CompareDisks(_context.Newest);
                 PublishDoneVersion();
                 break;
             case DeleteMessagesFailure m:
@@ -171,21 +175,13 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 
     private void Write()
     {
-        var isFull = !_hasRoom(Math.Max(MinFreeBytes, _unwritten?.Records.Sum(record => record.Size) ?? 0));
-        if (isFull != _context.Health.IsDiskFull(_context.Self))
-        {
-            _context.Health.SetDiskFull(_context.Self, isFull);
-            if (isFull)
-            {
-                _log.DiskFull();
-            }
-            else
-            {
-                _log.DiskHasSpace();
-            }
-        }
-
-        if (isFull || _context.Health.IsDatabaseDown || _unwritten is not { } batch)
+        _disk.RecordJournal(_roles!.JournalBytes);
+        var budget = _disk.Budget;
+        var bytes = _unwritten?.Records.Sum(record => record.Size) ?? 0;
+        var hasRoom = budget.MayWrite(bytes, _roles.IsTruncating);
+        _roles.MaxBacklogBytes = budget.MaxBacklogBytes;
+        PublishDiskLevel(budget, hasRoom);
+        if (!hasRoom || _context.Health.IsDatabaseDown || _unwritten is not { } batch)
         {
             return;
         }
@@ -201,6 +197,37 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             NotifyStarted();
             Dispatch(_roles!.OnWritten());
         });
+    }
+
+    private void PublishDiskLevel(DiskBudget budget, bool hasRoom)
+    {
+        _hadRoomAt = hasRoom ? _context.Elapsed : _hadRoomAt;
+        var isFull =
+            !hasRoom && (budget.Level == DiskLevel.RefusesData || _context.Elapsed - _hadRoomAt > MaxSnapshotWait);
+        var level = isFull ? DiskLevel.Full : budget.Level;
+        _context.Status.MissingDiskBytes = Math.Max(0, budget.ShortBytes);
+        if (level == _context.Health.GetDiskLevel(_context.Self))
+        {
+            return;
+        }
+
+        _context.Health.SetDiskLevel(_context.Self, level);
+        _context.Health.CompareDisks(_context.Newest);
+        switch (level)
+        {
+            case DiskLevel.Ample:
+                _log.DiskHasSpace();
+                break;
+            case DiskLevel.Short:
+                _log.DiskShort(budget.FreeBytes);
+                break;
+            case DiskLevel.RefusesData:
+                _log.DiskRefusesData(budget.FreeBytes, budget.JournalBytes);
+                break;
+            default:
+                _log.DiskFull(budget.FreeBytes, budget.JournalBytes);
+                break;
+        }
     }
 
     /// <summary>Notifies the supervisor, once, that the initial journal records are durable.</summary>

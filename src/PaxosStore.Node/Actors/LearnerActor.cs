@@ -5,6 +5,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Integrity;
+using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
@@ -31,11 +32,14 @@ internal sealed record ConfigurationDecided(Configuration Configuration, bool Is
 internal sealed class LearnerActor : UntypedActor
 {
     private const int SlicesPerTick = 12;
+    private const int RetryDelayInAttempts = 4;
     private static readonly TimeSpan WatchdogInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan MinRetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly MemberContext _context;
     private readonly KvStateMachine _state;
     private readonly MemberProgress _progress;
+    private readonly DiskSpace _disk;
     private readonly IActorRef _facade;
     private readonly IActorRef _snapshots;
     private readonly IActorRef _parent;
@@ -43,19 +47,21 @@ internal sealed class LearnerActor : UntypedActor
     private readonly Roles _roles;
     private readonly ChecksumLedger _checksums;
     private readonly SnapshotTrigger _snapshotTrigger;
+    private readonly LogThrottle _rejections = new(TimeProvider.System);
     private readonly ICancelable _watchdogTimer;
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
     private Configuration _appliedConfiguration;
     private bool _needsSnapshot;
+    private TimeSpan _snapshotStartedAt;
+    private TimeSpan _nextSnapshotAt;
     private long? _receivingSlot;
     private bool _mayServe;
     private long _loggedPins;
 
-    /// <param name="snapshotBytes">Size of the snapshot that the state was loaded from; 0 = none.</param>
     public LearnerActor(
         MemberContext context,
-        Roles roles,
-        long snapshotBytes,
+        StartupState startup,
+        DiskSpace disk,
         KvStateMachine state,
         MemberProgress progress,
         IActorRef facade,
@@ -65,7 +71,8 @@ internal sealed class LearnerActor : UntypedActor
     )
     {
         _context = context;
-        _roles = roles;
+        _roles = startup.Roles;
+        _disk = disk;
         _state = state;
         _progress = progress;
         _facade = facade;
@@ -74,7 +81,9 @@ internal sealed class LearnerActor : UntypedActor
         _log = log;
         _appliedConfiguration = Learner.ActiveConfigurations[^1].Configuration;
         var headStart = SnapshotTrigger.GetHeadStart(_appliedConfiguration, context.Self);
+        var snapshotBytes = startup.Snapshots is [var newest, ..] ? newest.Bytes : 0;
         _snapshotTrigger = new SnapshotTrigger(context.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
+        _snapshotTrigger.OnApplied(startup.ReplayedBytes);
         _checksums = new ChecksumLedger(context.Self, context.Settings.HeartbeatInterval);
         _checksums.Record(Learner.LastDeliveredSlot, Learner.Base.Hash, state.View.Checksum);
 
@@ -85,7 +94,7 @@ internal sealed class LearnerActor : UntypedActor
             () => progress.Watchdog.LogIfSlow(context.Elapsed, log)
         );
         UpdateRoutes();
-        foreach (var output in roles.BeginLearner(context.Now))
+        foreach (var output in _roles.BeginLearner(context.Now))
         {
             Dispatch(output);
         }
@@ -95,6 +104,19 @@ internal sealed class LearnerActor : UntypedActor
     }
 
     private Learner Learner => _roles.Learner;
+
+    /// <summary>Converts a chosen value to the input of the state machine.</summary>
+    public static LogBatch ToBatch(ChosenValue chosen)
+    {
+        var value = chosen.Value;
+        return new LogBatch(
+            chosen.Slot.Number,
+            (ulong)value.Ballot.Round,
+            chosen.LogTime,
+            value.WallClock,
+            value.Commands
+        );
+    }
 
     protected override void PostStop() => _watchdogTimer.Cancel();
 
@@ -115,11 +137,7 @@ internal sealed class LearnerActor : UntypedActor
                 Dispatch(_roles.Tick(Role.Learner, _context.Now));
                 _checksums.Tick(_context.Elapsed, _context.ActiveConfigurations[^1]);
                 TrimHistory();
-                if (_needsSnapshot && !_snapshotTrigger.IsRunning)
-                {
-                    StartSnapshot();
-                }
-
+                CleanUp();
                 if (_state.CancelledPins > _loggedPins)
                 {
                     _loggedPins = _state.CancelledPins;
@@ -135,14 +153,18 @@ internal sealed class LearnerActor : UntypedActor
                 Install(m);
                 break;
             case SnapshotRejected m:
-                _log.SnapshotRejected(m.Reason);
+                if (_rejections.ShouldLog(m.Reason))
+                {
+                    _log.SnapshotRejected(m.Reason);
+                }
+
                 _roles.AbandonSnapshotTransfer();
                 break;
             case SnapshotNeeded:
                 _needsSnapshot = true;
                 break;
             case SnapshotTaken m:
-                _snapshotTrigger.OnSnapshotFinished(m.Bytes);
+                OnSnapshotTaken(m);
                 break;
         }
 
@@ -197,29 +219,69 @@ internal sealed class LearnerActor : UntypedActor
 
         if (_state.View.AppliedSlot >= _receivingSlot)
         {
-            _receivingSlot = null;
-            _snapshots.Tell(new SnapshotObsolete());
+            EndTransfer();
         }
 
         _progress.RecordChosen(Learner.HighestChosenSlot.Number);
         _context.Routes.Send(output.MessagesToSend);
-        if (output.ValuesToApply.Count > 0 && _snapshotTrigger.IsDue(_state.View.HistoryBytes))
+        if (output.ValuesToApply.Count > 0)
         {
-            StartSnapshot();
+            CleanUp();
         }
     }
 
-    private void StartSnapshot()
+    private void EndTransfer()
     {
-        _needsSnapshot = false;
-        _snapshotTrigger.OnSnapshotStarted();
-        _snapshots.Tell(new TakeSnapshot(_state.PinView(isOptional: false), Learner.Base));
+        if (_receivingSlot is not null)
+        {
+            _receivingSlot = null;
+            _snapshots.Tell(new SnapshotObsolete());
+        }
+    }
+
+    /// <summary>Starts the snapshot that is due, and gives up the older one if the disk needs its room.</summary>
+    private void CleanUp()
+    {
+        var view = _state.View;
+        _disk.RecordState(view);
+        var budget = _disk.Budget;
+        var isDue = _snapshotTrigger.IsDue(view.HistoryBytes, budget.NeedsSnapshot) || _needsSnapshot;
+        if (_snapshotTrigger.IsRunning)
+        {
+            return;
+        }
+
+        if (budget.KeepsOneSnapshot)
+        {
+            _snapshots.Tell(KeepOneSnapshot.Instance);
+        }
+
+        if (isDue && _context.Elapsed >= _nextSnapshotAt && !Learner.IsFetchingSnapshot)
+        {
+            EndTransfer();
+            _needsSnapshot = false;
+            _snapshotStartedAt = _context.Elapsed;
+            _snapshotTrigger.OnSnapshotStarted();
+            _snapshots.Tell(new TakeSnapshot(_state.PinView(isOptional: false), Learner.Base));
+        }
+    }
+
+    /// <summary>A failed snapshot is repeated after a delay, because a journal without room no longer grows.</summary>
+    private void OnSnapshotTaken(SnapshotTaken m)
+    {
+        _snapshotTrigger.OnSnapshotFinished(m.Bytes);
+        if (m.HasFailed)
+        {
+            var delay = RetryDelayInAttempts * (_context.Elapsed - _snapshotStartedAt);
+            _nextSnapshotAt = _context.Elapsed + (delay > MinRetryDelay ? delay : MinRetryDelay);
+            _needsSnapshot = true;
+        }
     }
 
     private void Apply(ChosenValue chosen)
     {
-        var (slot, value, adoptedConfiguration, logTime, hash) = chosen;
-        var batch = new LogBatch(slot.Number, (ulong)value.Ballot.Round, logTime, value.WallClock, value.Commands);
+        var (slot, value, adoptedConfiguration, _, hash) = chosen;
+        var batch = ToBatch(chosen);
         var workBefore = _state.View.Work;
         _progress.Watchdog.Begin(batch, _context.Elapsed);
         var commands = ApplyFailedException.ApplyOrThrow(_state, batch);

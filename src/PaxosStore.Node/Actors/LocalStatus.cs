@@ -54,6 +54,20 @@ internal sealed class LocalStatus
         set => Volatile.Write(ref field, value);
     }
 
+    /// <inheritdoc cref="Kv.StoreStatus.SnapshotError"/>
+    public string? SnapshotError
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <inheritdoc cref="Kv.StoreStatus.MissingDiskBytes"/>
+    public long MissingDiskBytes
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
     /// <summary>Raises <see cref="DoneVersion"/>.</summary>
     public void RecordDone(long version)
     {

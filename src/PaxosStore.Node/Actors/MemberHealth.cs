@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
@@ -8,10 +9,11 @@ namespace PaxosStore.Node.Actors;
 internal sealed class MemberHealth
 {
     private readonly ConcurrentDictionary<MemberId, bool> _unreachable = new();
-    private readonly ConcurrentDictionary<MemberId, bool> _diskFull = new();
+    private readonly ConcurrentDictionary<MemberId, DiskLevel> _diskLevels = new();
     private readonly ConcurrentDictionary<MemberId, (MemberReport Report, TimeSpan At)> _reports = new();
     private readonly ConcurrentDictionary<MemberId, TimeSpan> _handOverRejectedAt = new();
     private volatile bool _isDatabaseDown;
+    private volatile DiskLevel _quorumDiskLevel;
 
     /// <summary>Whether the database of this member's journal refuses writes.</summary>
     public bool IsDatabaseDown
@@ -20,13 +22,24 @@ internal sealed class MemberHealth
         set => _isDatabaseDown = value;
     }
 
+    /// <summary>The lowest level that a quorum of the reachable voters does not exceed.</summary>
+    public DiskLevel QuorumDiskLevel => _quorumDiskLevel;
+
     public bool IsUnreachable(MemberId member) => _unreachable.GetValueOrDefault(member);
 
-    public bool IsDiskFull(MemberId member) => _diskFull.GetValueOrDefault(member);
+    public DiskLevel GetDiskLevel(MemberId member) => _diskLevels.GetValueOrDefault(member);
 
     public void SetUnreachable(MemberId member, bool value) => _unreachable[member] = value;
 
-    public void SetDiskFull(MemberId member, bool value) => _diskFull[member] = value;
+    public void SetDiskLevel(MemberId member, DiskLevel level) => _diskLevels[member] = level;
+
+    /// <summary>Computes <see cref="QuorumDiskLevel"/>. Without a reachable quorum, disks are not the problem.</summary>
+    public void CompareDisks(Configuration members) =>
+        _quorumDiskLevel = members
+            .Voters.Where(voter => !IsUnreachable(voter))
+            .Select(GetDiskLevel)
+            .Order()
+            .ElementAtOrDefault(members.QuorumSize - 1);
 
     public void SetHandOverRejected(MemberId member, TimeSpan now) => _handOverRejectedAt[member] = now;
 

@@ -115,9 +115,12 @@ internal sealed class MemberSupervisor : UntypedActor
         }
     }
 
-    private void Load(JoinStep? joined) =>
-        Task.Run(() => _services.Start.RunAsync(_context, joined, _services.Stopping))
+    private void Load(JoinStep? joined)
+    {
+        var system = Context.System;
+        Task.Run(() => _services.Start.RunAsync(_context, system, joined, _services.Stopping))
             .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
+    }
 
     private MemberFailure MarkOutdated()
     {
@@ -130,7 +133,7 @@ internal sealed class MemberSupervisor : UntypedActor
         new(
             error switch
             {
-                MemberStartupException => error.Message,
+                MemberStartupException or ApplyFailedException or InvariantViolationException => Describe(error),
                 IOException or UnauthorizedAccessException =>
                     $"the member can't start ({error.Message}): check the disk, then start the member again",
                 _ => $"the member can't start: {error}",
@@ -167,7 +170,7 @@ internal sealed class MemberSupervisor : UntypedActor
 
         _context.SetConfigurations(acceptor.Configurations);
         _acceptor = Context.ActorOf(
-            Props.Create(() => new AcceptorActor(_context, self, _services.Directory.HasRoom, _services.Log)),
+            Props.Create(() => new AcceptorActor(_context, self, _services.Directory.Space, _services.Log)),
             Routes.GetActorName(Role.Acceptor)
         );
 
@@ -181,18 +184,20 @@ internal sealed class MemberSupervisor : UntypedActor
         );
         var snapshots = Context.ActorOf(
             Props.Create(() =>
-                new SnapshotActor(_context, _files, m.Snapshots, _services.Directory.HasRoom, log, _services.Stopping)
+                new SnapshotActor(_context, _files, m.Snapshots, _services.Directory.Space, log, _services.Stopping)
             ),
             "snapshots"
         );
-        var bytes = m.State is null ? 0 : m.Snapshots[0].Bytes;
+
+        // The props outlive the start, and must not keep the first state machine.
+        var startup = m with { State = null };
         Register(
             Role.Learner,
             Props.Create(() =>
                 new LearnerActor(
                     _context,
-                    roles,
-                    bytes,
+                    startup,
+                    _services.Directory.Space,
                     _services.State,
                     _services.Progress,
                     _facade,

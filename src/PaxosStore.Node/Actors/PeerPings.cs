@@ -69,7 +69,7 @@ internal sealed class PeerPings(MemberContext context, PaxosKvStore store) : Unt
             // A joiner has no proposer, so it does not pass for the member that had its address.
             _unanswered[peer.Id] = new Ping(++_last, now);
             context.Routes.RoleAt(url, Role.Proposer).Tell(new Identify(_last), Self);
-            status ??= new MemberStatus(context.Health.IsDiskFull(context.Self), store.CreateReport());
+            status ??= new MemberStatus(context.Health.GetDiskLevel(context.Self), store.CreateReport());
             context.Routes.Send(new Outgoing(peer.Id, Role.Facade, status));
         }
     }

@@ -12,8 +12,14 @@ namespace PaxosStore.Node.Actors;
 /// <summary>Writes a snapshot of a pinned state, then releases the pin.</summary>
 internal sealed record TakeSnapshot(KvPin Pin, LogBase Base) : INoSerializationVerificationNeeded;
 
-/// <summary>The snapshot is durable, or failed (0 bytes).</summary>
-internal sealed record SnapshotTaken(long Slot, long Bytes) : INoSerializationVerificationNeeded;
+/// <summary>The snapshot is durable, has failed, or was not needed. Only a durable one has a size.</summary>
+internal sealed record SnapshotTaken(long Bytes, bool HasFailed = false) : INoSerializationVerificationNeeded;
+
+/// <summary>The disk needs the room of the older snapshot and of its log.</summary>
+internal sealed record KeepOneSnapshot : INoSerializationVerificationNeeded
+{
+    public static readonly KeepOneSnapshot Instance = new();
+}
 
 /// <summary>A stored snapshot or the journal is damaged, so the learner must request a new snapshot.</summary>
 internal sealed record SnapshotNeeded : INoSerializationVerificationNeeded;
@@ -32,9 +38,7 @@ internal sealed record SnapshotPieceStored(long StateBytes) : INoSerializationVe
 internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes)
     : INoSerializationVerificationNeeded;
 
-/// <summary>
-/// The member has applied the slot of the snapshot that it was receiving, so it needs no more pieces.
-/// </summary>
+/// <summary>The member needs no more pieces of the snapshot that it was receiving.</summary>
 internal sealed record SnapshotObsolete : INoSerializationVerificationNeeded;
 
 /// <summary>The received pieces are unusable.</summary>
@@ -42,7 +46,8 @@ internal sealed record SnapshotRejected(string Reason) : INoSerializationVerific
 
 /// <summary>
 /// Writes snapshots in the background and transfers them to and from peers. It keeps two snapshots and truncates the
-/// log only up to the older one, so the member can recover if the newer one is damaged.
+/// log only up to the older one, so the member can recover if the newer one is damaged. When room is short, it gives up
+/// the older one.
 /// </summary>
 internal sealed class SnapshotActor : UntypedActor, IDisposable
 {
@@ -50,12 +55,16 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 
     private readonly MemberContext _context;
     private readonly SnapshotFiles _files;
-    private readonly Func<long, bool> _hasRoom;
+    private readonly DiskSpace _disk;
     private readonly ILogger _log;
     private readonly CancellationToken _stopping;
+    private readonly LogThrottle _failures = new(TimeProvider.System);
 
     // Newest first.
     private readonly List<SnapshotManifest> _manifests;
+    private Task _deleting = Task.CompletedTask;
+    private long _truncatedSlot;
+    private long _writingBytes;
     private SnapshotReceiver? _receiver;
     private bool _isReceiverBusy;
     private bool _isReceiverObsolete;
@@ -64,14 +73,14 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         MemberContext context,
         SnapshotFiles files,
         IReadOnlyList<SnapshotManifest> found,
-        Func<long, bool> hasRoom,
+        DiskSpace disk,
         ILogger log,
         CancellationToken stopping
     )
     {
         _context = context;
         _files = files;
-        _hasRoom = hasRoom;
+        _disk = disk;
         _log = log;
         _stopping = stopping;
         _manifests = [.. found];
@@ -91,6 +100,9 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
                 break;
             case Written m:
                 OnWritten(m);
+                break;
+            case KeepOneSnapshot:
+                Keep(1);
                 break;
             case ServeSnapshotPiece m:
                 Serve(m);
@@ -119,21 +131,17 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     {
         var requester = Sender;
         var view = m.Pin.View;
-        var requiredBytes = view.HistoryBytes * 2;
-        var hasRoom = _hasRoom(requiredBytes);
-        if (!hasRoom)
-        {
-            _log.SnapshotFailed(view.AppliedSlot, $"it needs {requiredBytes} bytes of free disk space");
-        }
-
-        if (!hasRoom || view.AppliedSlot == 0 || _manifests.Any(s => s.Slot == view.AppliedSlot))
+        if (view.AppliedSlot == 0 || _manifests.Any(s => s.Slot == view.AppliedSlot))
         {
             m.Pin.Dispose();
-            requester.Tell(new SnapshotTaken(view.AppliedSlot, 0));
+            RecordOutcome(error: null);
+            requester.Tell(new SnapshotTaken(0));
             return;
         }
 
-        WriteAsync(_files, m.Pin, m.Base, _stopping)
+        MakeRoom(view.SnapshotBytes);
+        _writingBytes = view.SnapshotBytes;
+        WriteAsync(_files, m.Pin, m.Base, _disk, _deleting, _stopping)
             .PipeTo(
                 Self,
                 ActorRefs.NoSender,
@@ -142,28 +150,52 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             );
     }
 
+    private void MakeRoom(long snapshotBytes)
+    {
+        if (!FitsBesideOthers(snapshotBytes))
+        {
+            Keep(1);
+        }
+    }
+
+    private bool FitsBesideOthers(long snapshotBytes) =>
+        _disk.Measure().FitsBeside(snapshotBytes, _writingBytes + _manifests.Sum(manifest => manifest.Bytes));
+
     /// <summary>Writes and verifies a snapshot of a pinned state, then releases the pin.</summary>
+    /// <param name="files">The snapshots.</param>
+    /// <param name="pin">The state.</param>
+    /// <param name="covers">The part of the log that the snapshot replaces.</param>
+    /// <param name="disk">The disk.</param>
+    /// <param name="after">Completes when the snapshot may begin.</param>
+    /// <param name="cancellation">Ends the snapshot.</param>
     public static async Task<SnapshotManifest> WriteAsync(
         SnapshotFiles files,
         KvPin pin,
         LogBase covers,
+        DiskSpace disk,
+        Task after,
         CancellationToken cancellation
     )
     {
         using (pin)
         {
+            await after.ConfigureAwait(false);
             return await OwnThread.RunAsync(Write, cancellation).ConfigureAwait(false);
         }
 
         SnapshotManifest Write()
         {
-            using var writer = files.Create(covers.Through.Number);
+            using var writer = files.Create(covers.Through.Number, pin.View.SnapshotBytes, disk);
             using var digest = KvSnapshot.NewHash();
             var dutyCycle = new DutyCycle();
             foreach (var piece in KvSnapshot.Write(pin.View, SnapshotFiles.PieceBytes, digest))
             {
                 writer.Add(piece.Span);
-                dutyCycle.Pause(cancellation);
+                cancellation.ThrowIfCancellationRequested();
+                if (!disk.Budget.NeedsSnapshot)
+                {
+                    dutyCycle.Pause(cancellation);
+                }
             }
 
             return writer.Complete(covers, digest.GetHashAndReset(), pin.View);
@@ -172,57 +204,81 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 
     private void OnWritten(Written m)
     {
-        m.Requester.Tell(new SnapshotTaken(m.Slot, m.Manifest?.Bytes ?? 0));
-        if (m.Manifest is not { } manifest)
+        _writingBytes = 0;
+        if (m.Manifest is { } manifest)
+        {
+            _log.SnapshotWritten(manifest.Slot, manifest.Bytes);
+            RecordOutcome(error: null);
+            Add(manifest);
+        }
+        else if (!_stopping.IsCancellationRequested)
         {
             // A stop cancels the snapshot, which says nothing about the disk.
-            if (!_stopping.IsCancellationRequested)
+            if (_failures.ShouldLog("snapshot"))
             {
                 _log.SnapshotFailed(m.Slot, m.Error);
             }
 
-            DeleteInBackground(m.Slot);
-            return;
+            RecordOutcome(m.Error);
         }
 
-        _log.SnapshotWritten(manifest.Slot, manifest.Bytes);
-        Add(manifest);
-        if (_manifests.Count >= Generations)
-        {
-            _context.Routes.Send(
-                new Outgoing(_context.Self, Role.Acceptor, new Truncate(_manifests[Generations - 1].Base))
-            );
-        }
+        m.Requester.Tell(new SnapshotTaken(m.Manifest?.Bytes ?? 0, HasFailed: m.Manifest is null));
+    }
+
+    private void RecordOutcome(string? error)
+    {
+        _context.Status.SnapshotError = error;
+        _disk.RecordSnapshot(hasFailed: error is not null);
     }
 
     private void Add(SnapshotManifest manifest)
     {
+        _manifests.RemoveAll(other => other.Slot == manifest.Slot);
         _manifests.Add(manifest);
         _manifests.Sort((a, b) => b.Slot.CompareTo(a.Slot));
-        Prune();
+        Keep(Generations);
     }
 
-    private void Prune()
+    /// <summary>Deletes all but the newest snapshots, and truncates the log up to the oldest of those.</summary>
+    private void Keep(int count)
     {
-        foreach (var old in _manifests.Skip(Generations))
+        if (_manifests.Count < count)
+        {
+            return;
+        }
+
+        foreach (var old in _manifests.Skip(count))
         {
             DeleteInBackground(old.Slot);
         }
 
-        if (_manifests.Count > Generations)
+        _manifests.RemoveRange(count, _manifests.Count - count);
+        if (_manifests[^1].Slot > _truncatedSlot)
         {
-            _manifests.RemoveRange(Generations, _manifests.Count - Generations);
+            _truncatedSlot = _manifests[^1].Slot;
+            _context.Routes.Send(new Outgoing(_context.Self, Role.Acceptor, new Truncate(_manifests[^1].Base)));
         }
     }
 
     private void DeleteInBackground(long slot) =>
-        Task.Run(() => _files.Delete(slot))
-            .ContinueWith(
-                failed => _log.SnapshotNotDeleted(slot, failed.Exception!.GetBaseException().Message),
-                CancellationToken.None,
-                TaskContinuationOptions.OnlyOnFaulted,
-                TaskScheduler.Default
-            );
+        _deleting = _deleting.ContinueWith(
+            _ => Delete(slot),
+            CancellationToken.None,
+            TaskContinuationOptions.None,
+            TaskScheduler.Default
+        );
+
+    private void Delete(long slot)
+    {
+        try
+        {
+            _files.Delete(slot);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            _log.SnapshotNotDeleted(slot, e.Message);
+        }
+    }
 
     // Snapshot transfers.
 
@@ -279,7 +335,18 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         if (piece.Index == 0)
         {
             _receiver?.Dispose();
-            _receiver = new SnapshotReceiver(_files, piece);
+            _receiver = null;
+            var bytes = (long)piece.Count * SnapshotFiles.PieceBytes;
+            if (_writingBytes > 0 && !FitsBesideOthers(bytes))
+            {
+                learner.Tell(new SnapshotRejected("it has no room until this member has written its own"));
+                return;
+            }
+
+            MakeRoom(bytes);
+            _receiver = new SnapshotReceiver(piece, _deleting, () =>
+                _files.Create(piece.Base.Through.Number, bytes, _disk)
+            );
             _isReceiverObsolete = false;
         }
 
@@ -316,7 +383,6 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         var count = m.Piece.Count;
         if (m.Error.Length > 0 || _receiver is not { } receiver)
         {
-            DeleteInBackground(slot);
             _receiver?.Dispose();
             _receiver = null;
             m.Learner.Tell(new SnapshotRejected(m.Error));
@@ -324,6 +390,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         else if (m.Completed is { } completed)
         {
             _receiver = null;
+            RecordOutcome(error: null);
             Add(completed.Manifest);
             m.Learner.Tell(new SnapshotReceived(m.Piece.Base, completed.State, completed.Manifest.Bytes));
         }
@@ -371,18 +438,26 @@ internal sealed record CompletedSnapshot(SnapshotManifest Manifest, KvStateMachi
 /// <summary>
 /// Receives the pieces of one snapshot. Each piece goes to the file and into the state that is being built.
 /// </summary>
-internal sealed class SnapshotReceiver(SnapshotFiles files, SnapshotPiece first) : IDisposable
+/// <param name="first">The first piece.</param>
+/// <param name="after">Completes when the file may be created.</param>
+/// <param name="create">Creates the file.</param>
+internal sealed class SnapshotReceiver(SnapshotPiece first, Task after, Func<SnapshotWriter> create) : IDisposable
 {
     private readonly KvSnapshotReader _reader = new();
-    private readonly SnapshotWriter _writer = files.Create(first.Base.Through.Number);
+    private SnapshotWriter? _writer;
 
     /// <inheritdoc cref="KvSnapshotReader.StateBytes"/>
     public long StateBytes => _reader.StateBytes;
 
     /// <summary>Stores a piece on one thread, and decodes it on another.</summary>
     /// <exception cref="FormatException">The pieces are not a snapshot.</exception>
-    public Task AddAsync(SnapshotPiece piece) =>
-        Task.WhenAll(Task.Run(() => _writer.Add(piece.Data.Span)), Task.Run(() => _reader.Add(piece.Data.Span)));
+    /// <exception cref="IOException">The disk has no room, or has failed.</exception>
+    public async Task AddAsync(SnapshotPiece piece)
+    {
+        await after.ConfigureAwait(false);
+        var stored = Task.Run(() => (_writer ??= create()).Add(piece.Data.Span));
+        await Task.WhenAll(stored, Task.Run(() => _reader.Add(piece.Data.Span))).ConfigureAwait(false);
+    }
 
     /// <summary>Verifies the snapshot after its last piece and makes it durable.</summary>
     /// <exception cref="FormatException">The pieces are not the whole snapshot.</exception>
@@ -398,13 +473,13 @@ internal sealed class SnapshotReceiver(SnapshotFiles files, SnapshotPiece first)
                 );
             }
 
-            return new CompletedSnapshot(_writer.Complete(first.Base, first.Digest), state);
+            return new CompletedSnapshot(_writer!.Complete(first.Base, first.Digest), state);
         }
     }
 
     public void Dispose()
     {
         _reader.Dispose();
-        _writer.Dispose();
+        _writer?.Dispose();
     }
 }

@@ -45,9 +45,16 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     /// Returns whether to start a snapshot. The largest state since the last one counts. Otherwise a compaction would
     /// lower the threshold below the log, and the next small write would cause a whole snapshot.
     /// </summary>
-    public bool IsDue(long stateBytes)
+    /// <param name="stateBytes">The size of the state.</param>
+    /// <param name="isUrgent">Whether the disk needs a snapshot as soon as it would free anything.</param>
+    public bool IsDue(long stateBytes, bool isUrgent = false)
     {
         _maxStateBytes = Math.Max(_maxStateBytes, stateBytes);
+        if (isUrgent && !IsRunning && (_logBytes >= minLogBytes / 4 || stateBytes <= bytes - minLogBytes))
+        {
+            return true;
+        }
+
         if (_isBeingFetched && _logBytes < bytes)
         {
             return false;
@@ -72,8 +79,7 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     }
 
     /// <summary>
-    /// Records that a snapshot has finished. A <paramref name="size"/> of 0 means that it failed; the next attempt
-    /// follows once the log has grown again.
+    /// Records that a snapshot has finished. A <paramref name="size"/> of 0 means that it wrote nothing.
     /// </summary>
     public void OnSnapshotFinished(long size)
     {

@@ -92,7 +92,7 @@ internal sealed class KvFacadeActor : UntypedActor
                 break;
             case PeerMessage { Message: MemberStatus status } m
                 when _context.Routes.Accepts(m) && _context.IsMember(m.From):
-                _context.Health.SetDiskFull(m.From, status.IsDiskFull);
+                _context.Health.SetDiskLevel(m.From, status.Disk);
                 _context.Health.SetReport(m.From, status.Report, now);
                 break;
             case PeerMessage m when _context.Routes.Accepts(m):

@@ -108,6 +108,9 @@ internal sealed class PaxosKvStore : IKvStore
             {
                 IsReplica = configuration.Find(_context.Self)?.Kind == MemberKind.ReadReplica,
                 IsDatabaseDown = _context.Health.IsDatabaseDown,
+                RefusesData = _context.Health.QuorumDiskLevel >= DiskLevel.RefusesData,
+                SnapshotError = _context.Status.SnapshotError,
+                MissingDiskBytes = _context.Status.MissingDiskBytes,
                 FounderUrls = _context.Settings.FounderUrls,
                 StuckSlot = _progress.Watchdog.FindStuckSlot(_context.Elapsed),
                 TimeSinceLeaderContact = isLeader ? TimeSpan.Zero : _context.Elapsed - contactAt,
@@ -154,6 +157,12 @@ internal sealed class PaxosKvStore : IKvStore
         if (command.RequiredLevel() > AppliedView.Cluster.Settings.FeatureLevel)
         {
             throw new KvException(KvErrorCode.FeatureLevelTooLow);
+        }
+
+        // The refusal comes before the log, whose remaining room is for deletes.
+        if (_context.Health.QuorumDiskLevel >= DiskLevel.RefusesData && command.AddsData())
+        {
+            throw new KvException(KvErrorCode.NoSpace);
         }
 
         var write = new PendingWrite(command);
@@ -274,7 +283,7 @@ internal sealed class PaxosKvStore : IKvStore
         {
             IsReplica = member.Kind == MemberKind.ReadReplica,
             IsUnreachable = _context.Health.IsUnreachable(member.Id),
-            IsDiskFull = _context.Health.IsDiskFull(member.Id),
+            IsDiskFull = _context.Health.GetDiskLevel(member.Id) == DiskLevel.Full,
             AppliedSlot = report?.AppliedSlot,
             StorageBytes = report?.StorageBytes,
             Backups = report?.Backups,

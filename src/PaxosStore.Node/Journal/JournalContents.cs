@@ -6,8 +6,8 @@ namespace PaxosStore.Node.Journal;
 /// <summary>The readable contents of a journal.</summary>
 internal sealed record JournalContents
 {
-    /// <summary>The writes before any damage, oldest first, without their identity records.</summary>
-    public IReadOnlyList<JournalWrite> Writes { get; init; } = [];
+    /// <summary>Summarizes all readable writes, including those after any damage.</summary>
+    public JournalSummary Summary { get; init; } = JournalSummary.From([]);
 
     /// <summary>The distinct identities in the journal. An intact journal has exactly one.</summary>
     public IReadOnlyList<MemberIdentity> Owners { get; init; } = [];
@@ -15,40 +15,18 @@ internal sealed record JournalContents
     /// <summary>Describes the first damage; null if the journal shows none.</summary>
     public string? Damage { get; init; }
 
-    /// <summary>Whether an unreadable write, torn or damaged, follows <see cref="Writes"/>.</summary>
+    /// <summary>Whether an unreadable write, torn or damaged, follows the last one.</summary>
     public bool HasUnreadableTail { get; init; }
-
-    /// <summary>All readable records of a damaged journal, including those after the damage.</summary>
-    public IReadOnlyList<JournalRecord>? Salvaged { get; init; }
 
     /// <summary>The length of each file, by the number of its first write.</summary>
     public IReadOnlyDictionary<long, long> Segments { get; init; } = ImmutableDictionary<long, long>.Empty;
 
-    /// <summary>The slot through which the values lack their commands, because a snapshot covers them.</summary>
-    public Slot OmittedThrough { get; init; }
-
     /// <summary>Whether a journal exists, even a damaged one.</summary>
-    public bool Exists => Writes.Count > 0 || Segments.Count > 0 || Damage is not null;
-
-    /// <summary>All readable records, oldest first.</summary>
-    public IEnumerable<JournalRecord> Records => Salvaged ?? Writes.SelectMany(write => write.Records);
-
-    /// <summary>Separates the identity records from the other records of consecutive writes.</summary>
-    public static JournalContents From(IReadOnlyList<JournalWrite> writes) =>
-        new()
-        {
-            Writes =
-            [
-                .. writes.Select(write => write with { Records = write.Records.RemoveAll(r => r is IdentityRecord) }),
-            ],
-            Owners = GetOwners(writes.SelectMany(write => write.Records)),
-        };
+    public bool Exists => Summary.LastWrite > 0 || Segments.Count > 0 || Damage is not null;
 
     /// <summary>Reads the journal in a directory of segment files. Modifies no file.</summary>
-    /// <param name="path">The directory.</param>
-    /// <param name="omitThrough">The slot of a snapshot that has been loaded. Its commands are not kept.</param>
     /// <exception cref="FormatException">A record has a valid checksum but an unsupported format.</exception>
-    public static JournalContents ReadFiles(string path, Slot omitThrough = default)
+    public static JournalContents ReadFiles(string path)
     {
         if (!Directory.Exists(path))
         {
@@ -56,42 +34,50 @@ internal sealed record JournalContents
         }
 
         var disk = new SegmentDirectory(path, FileAccess.Read);
-        var segments = SegmentLog.Lengths(disk);
-        var writes = new List<JournalWrite>();
+        var empty = new JournalContents { Segments = SegmentLog.Lengths(disk) };
         try
         {
+            var journal = empty with { Summary = JournalSummary.From([]) };
             var hasUnreadableTail = SegmentLog.Read(disk, (number, bytes) =>
-                writes.Add(new JournalWrite(number, Decode(bytes, omitThrough)))
+                journal = journal.Add(Decode(number, bytes))
             );
-            return From(writes) with
-            {
-                Segments = segments,
-                OmittedThrough = omitThrough,
-                HasUnreadableTail = hasUnreadableTail,
-            };
+            return journal with { HasUnreadableTail = hasUnreadableTail };
         }
         catch (JournalCorruptException e)
         {
-            var salvaged = SegmentLog.Salvage(disk).SelectMany(bytes => Decode(bytes, omitThrough)).ToList();
-            return From(writes) with
-            {
-                Segments = segments,
-                OmittedThrough = omitThrough,
-                Damage = e.Message,
-                Salvaged = salvaged,
-                Owners = GetOwners(salvaged),
-            };
+            return OpenFiles(path)(1, long.MaxValue)
+                .Aggregate(empty with { Damage = e.Message }, (journal, write) => journal.Add(write));
         }
     }
 
-    private static MemberIdentity[] GetOwners(IEnumerable<JournalRecord> records) =>
-        [.. records.OfType<IdentityRecord>().Select(MemberIdentity.From).Distinct()];
+    /// <summary>Returns the source of the readable writes in a directory of segment files.</summary>
+    public static JournalSource OpenFiles(string path) =>
+        (first, last) =>
+            SegmentLog
+                .Salvage(new SegmentDirectory(path, FileAccess.Read), first, last)
+                .Select(record => Decode(record.Number, record.Content));
 
-    private static ImmutableArray<JournalRecord> Decode(ReadOnlyMemory<byte> bytes, Slot omitThrough)
+    /// <summary>Adds the next write to <see cref="Summary"/>, and returns the contents with its owner.</summary>
+    public JournalContents Add(JournalWrite write)
+    {
+        Summary.Add(write);
+        var journal = this;
+        foreach (var record in write.Records)
+        {
+            if (record is IdentityRecord identity && !journal.Owners.Contains(MemberIdentity.From(identity)))
+            {
+                journal = journal with { Owners = [.. journal.Owners, MemberIdentity.From(identity)] };
+            }
+        }
+
+        return journal;
+    }
+
+    private static JournalWrite Decode(long number, ReadOnlyMemory<byte> bytes)
     {
         try
         {
-            return [.. JournalCodec.Decode(bytes.Span).Records.Select(record => record.OmitCommands(omitThrough))];
+            return new JournalWrite(number, JournalCodec.Decode(bytes.Span).Records);
         }
         catch (JournalCorruptException e)
         {

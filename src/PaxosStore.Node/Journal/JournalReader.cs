@@ -21,6 +21,19 @@ internal static class JournalReader
         return result.Task;
     }
 
+    /// <summary>Returns the source of a member's writes. Each read blocks until the storage has answered.</summary>
+    public static JournalSource Open(ActorSystem system, MemberIdentity owner) =>
+        (first, last) =>
+        {
+            var result = new TaskCompletionSource<List<JournalWrite>>(
+                TaskCreationOptions.RunContinuationsAsynchronously
+            );
+            var reader = system.ActorOf(Props.Create(() => new RangeReaderActor(result)));
+            var request = new ReplayMessages(first, last, long.MaxValue, owner.PersistenceId, reader);
+            Persistence.Instance.Apply(system).JournalFor("").Tell(request, reader);
+            return result.Task.GetAwaiter().GetResult();
+        };
+
     public static MemberStartupException Unreadable(string cause) =>
         new($"the journal can't be read ({cause}): check the disk or the database, then start the member again");
 }
@@ -45,11 +58,37 @@ internal sealed class JournalErrorListener(TaskCompletionSource<JournalContents>
     }
 }
 
-/// <summary>Collects the events of a journal, then stops.</summary>
+/// <summary>Collects the answer to one <see cref="ReplayMessages"/>, then stops.</summary>
+internal sealed class RangeReaderActor(TaskCompletionSource<List<JournalWrite>> result) : UntypedActor
+{
+    private readonly List<JournalWrite> _writes = [];
+
+    protected override void OnReceive(object message)
+    {
+        switch (message)
+        {
+            case ReplayedMessage { Persistent: { Payload: JournalBatch batch } write }:
+                _writes.Add(new JournalWrite(write.SequenceNr, batch.Records));
+                break;
+            case RecoverySuccess:
+                result.TrySetResult(_writes);
+                Context.Stop(Self);
+                break;
+            case ReplayMessagesFailure m:
+                result.TrySetException(JournalReader.Unreadable(m.Cause.GetBaseException().Message));
+                Context.Stop(Self);
+                break;
+        }
+    }
+
+    protected override void PostStop() => result.TrySetException(JournalReader.Unreadable("its reader has stopped"));
+}
+
+/// <summary>Summarizes the events of a journal, then stops.</summary>
 internal sealed class JournalReaderActor(string persistenceId, TaskCompletionSource<JournalContents> result)
     : UntypedPersistentActor
 {
-    private readonly List<JournalWrite> _writes = [];
+    private JournalContents _journal = new();
     private string? _damage;
 
     public override string PersistenceId => persistenceId;
@@ -60,15 +99,15 @@ internal sealed class JournalReaderActor(string persistenceId, TaskCompletionSou
         {
             Complete();
             Context.Stop(Self);
+            return;
         }
-        else if (_writes.Count > 0 && LastSequenceNr != _writes[^1].Number + 1)
+
+        if (_journal.Summary.LastWrite is > 0 and var last && LastSequenceNr != last + 1)
         {
             _damage ??= $"events before {LastSequenceNr} are missing";
         }
-        else
-        {
-            _writes.Add(new JournalWrite(LastSequenceNr, ((JournalBatch)message).Records));
-        }
+
+        _journal = _journal.Add(new JournalWrite(LastSequenceNr, ((JournalBatch)message).Records));
     }
 
     protected override void OnCommand(object message) => Unhandled(message);
@@ -88,7 +127,7 @@ internal sealed class JournalReaderActor(string persistenceId, TaskCompletionSou
 
     protected override void PostStop() => Fail("its reader has stopped");
 
-    private void Complete() => result.TrySetResult(JournalContents.From(_writes) with { Damage = _damage });
+    private void Complete() => result.TrySetResult(_journal with { Damage = _damage });
 
     private void Fail(string cause) => result.TrySetException(JournalReader.Unreadable(cause));
 }

@@ -135,17 +135,28 @@ internal sealed class SegmentLog : IDisposable
         );
     }
 
-    /// <summary>Reads all readable records of a damaged log, oldest first.</summary>
-    public static IEnumerable<ReadOnlyMemory<byte>> Salvage(ISegmentDisk disk)
+    /// <summary>
+    /// Reads the readable records of a range, oldest first, and passes over damage. Each content is valid until the next
+    /// one is read.
+    /// </summary>
+    public static IEnumerable<(long Number, ReadOnlyMemory<byte> Content)> Salvage(
+        ISegmentDisk disk,
+        long from = 1,
+        long through = long.MaxValue
+    )
     {
         using var log = new SegmentLog(disk);
-        foreach (var first in log._segments)
+        var start = log._segments.FindLast(first => first <= from);
+        foreach (var first in log._segments.Where(first => first >= start && first <= through))
         {
             using var file = disk.Open(GetFileName(first));
             var reader = new SegmentReader(file, first);
-            while (reader.FindNext(first))
+            while (reader.Number < through && reader.FindNext(first))
             {
-                yield return reader.Record;
+                if (!reader.Record.IsEmpty && reader.Number >= from && reader.Number <= through)
+                {
+                    yield return (reader.Number, reader.Record);
+                }
             }
         }
     }

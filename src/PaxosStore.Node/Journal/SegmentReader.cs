@@ -45,6 +45,9 @@ internal sealed class SegmentReader
     /// <summary>Content of the last record; valid until the next read.</summary>
     public ReadOnlyMemory<byte> Record { get; private set; }
 
+    /// <summary>Number of the last record or mark that was read.</summary>
+    public long Number { get; private set; }
+
     /// <summary>Reads the record at <see cref="Position"/> if it is valid and has this number.</summary>
     public bool TryRead(long number) => ReadLength(number) > 0 && Take();
 
@@ -91,6 +94,7 @@ internal sealed class SegmentReader
         }
 
         Record = record.Slice(SegmentFormat.HeaderBytes, Math.Max(length, 0));
+        Number = number;
         return length;
     }
 

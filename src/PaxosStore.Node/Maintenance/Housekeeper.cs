@@ -31,6 +31,8 @@ internal sealed partial class Housekeeper(
     ILogger log
 )
 {
+    private const long MinHistoryBytes = 2 << 20;
+
     private static readonly TimeSpan EarlyCompactionLogInterval = TimeSpan.FromMinutes(10);
 
     private readonly CompactionSchedule _compaction = new();
@@ -112,7 +114,7 @@ internal sealed partial class Housekeeper(
     private static long FitQuota(MemberSettings settings, MemoryAccount memory, ILogger log)
     {
         // Some file systems report no size.
-        var onDisk = DiskSpace.MaxQuota(new DriveInfo(settings.DataDirectory).TotalSize) is > 0 and var bytes
+        var onDisk = DiskBudget.MaxQuota(new DriveInfo(settings.DataDirectory).TotalSize) is > 0 and var bytes
             ? bytes
             : long.MaxValue;
         var quotaBytes = Math.Min(GetRequestedQuota(settings), memory.MaxQuotaBytes);
@@ -225,6 +227,12 @@ internal sealed partial class Housekeeper(
     {
         // Every member keeps the schedule, so that a new leader continues where the last one stopped.
         var target = _compaction.Target(view.Cluster.Settings.Retention, context.Elapsed, view.Revision);
+        if (context.Health.QuorumDiskLevel >= DiskLevel.Short && view.UsedBytes - view.ChargedBytes > MinHistoryBytes)
+        {
+            // Snapshots hold this history. Halving it leaves the newest to the watchers.
+            target = Math.Max(target, view.Revision - ((view.Revision - view.CompactRevision) / 2));
+        }
+
         var isFrozen = view.Cluster.IsStandby || view.HasAlarm(AlarmKind.Corrupt);
         if (IsLeader && target > Math.Max(0, view.CompactRevision) && !isFrozen)
         {

@@ -41,13 +41,11 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
                 return new DirectorySurvey(facts, snapshots);
             }
 
-            // The snapshot and the journal are read at the same time. The commands that the snapshot covers take no
-            // memory, so the journal must be read again if the newest snapshot turns out to be unusable.
+            // The snapshot and the journal are read at the same time.
             reading = "a snapshot";
             var member = facts.Identity ?? flags.Founder;
             var manifests = facts.Identity is null ? [] : files.List();
-            var expected = manifests is [var newest, ..] ? newest.Base.Through : Slot.Zero;
-            var journal = OwnThread.RunAsync(() => ReadJournal(settings, member, expected), CancellationToken.None);
+            var journal = OwnThread.RunAsync(() => ReadJournal(settings, member), CancellationToken.None);
             try
             {
                 snapshots = SnapshotSurvey.Read(files, manifests, member.Owner.DirectoryId, log);
@@ -59,12 +57,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             }
 
             reading = "the journal";
-            var covered = snapshots.LatestSnapshot?.Base.Through ?? Slot.Zero;
-            facts = facts with
-            {
-                Journal =
-                    covered == expected ? journal.GetAwaiter().GetResult() : ReadJournal(settings, member, covered),
-            };
+            facts = facts with { Journal = journal.GetAwaiter().GetResult() };
 
             reading = "a snapshot";
             if (facts is { Identity: null, Journal.Owners: [var owner] })
@@ -110,9 +103,9 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private static bool Has(string directory, string entry) => Path.Exists(Path.Combine(directory, entry));
 
-    private static JournalContents ReadJournal(MemberSettings settings, DirectoryIdentity identity, Slot covered)
+    private static JournalContents ReadJournal(MemberSettings settings, DirectoryIdentity identity)
     {
-        var inFiles = JournalContents.ReadFiles(DataDirectory.GetJournalPath(settings.DataDirectory), covered);
+        var inFiles = JournalContents.ReadFiles(DataDirectory.GetJournalPath(settings.DataDirectory));
         if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
         {
             return inFiles;

@@ -3,45 +3,27 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>Summarizes the log from a snapshot and journal records, which may have gaps.</summary>
+/// <summary>Describes the log from a snapshot and a journal, which may have gaps.</summary>
 internal sealed class LogOutline
 {
-    private readonly Dictionary<Slot, Value> _values = [];
+    private readonly JournalSummary _journal;
     private readonly LogBase _newestBase;
 
-    public LogOutline(LogBase start, IEnumerable<JournalRecord> records, LogBase? snapshot)
+    public LogOutline(LogBase start, JournalSummary? journal, LogBase? snapshot)
     {
-        Base = start;
-        foreach (var record in records)
-        {
-            switch (record)
-            {
-                case AcceptRecord vote:
-                    _values[vote.Slot] = vote.Value;
-                    break;
-                case LearnRecord learned:
-                    _values[learned.Slot] = learned.Value;
-                    break;
-                case ChosenRecord chosen:
-                    Chosen = Slot.Max(Chosen, chosen.Chosen);
-                    break;
-                case BaseRecord cut:
-                    Base = cut.Base;
-                    Chosen = Slot.Max(Chosen, cut.Chosen);
-                    break;
-            }
-        }
-
+        _journal = journal ?? JournalSummary.From([]);
+        Base = _journal.Base ?? start;
         LacksState = (snapshot?.Through ?? Slot.Zero) < Base.Through;
         _newestBase = snapshot is null || LacksState ? Base : snapshot;
+        End = _journal.FindGap(_newestBase.Through) + -1;
         Members = _newestBase.Configurations[^1].Configuration;
         MembersMayHaveChanged = Members.Version > 0;
-        foreach (var (slot, value) in _values.Where(entry => entry.Value.Next is not null).OrderBy(entry => entry.Key))
+        foreach (var (slot, next) in _journal.Changes)
         {
             MembersMayHaveChanged = true;
-            if (slot <= Chosen && value.Next!.Version == Members.Version + 1)
+            if (slot <= Chosen && next.Version == Members.Version + 1)
             {
-                Members = value.Next;
+                Members = next;
             }
         }
     }
@@ -50,7 +32,10 @@ internal sealed class LogOutline
     public LogBase Base { get; }
 
     /// <summary>The last slot that the journal records as chosen.</summary>
-    public Slot Chosen { get; }
+    public Slot Chosen => _journal.Chosen;
+
+    /// <summary>The last slot before the first gap after the snapshot.</summary>
+    public Slot End { get; }
 
     /// <summary>Whether no snapshot reaches the beginning of the log.</summary>
     public bool LacksState { get; }
@@ -60,49 +45,44 @@ internal sealed class LogOutline
 
     /// <summary>The configuration with the highest version, even if it is not known to be chosen.</summary>
     public Configuration LatestSeen =>
-        _values
-            .Values.Select(value => value.Next)
-            .OfType<Configuration>()
-            .Prepend(Members)
-            .MaxBy(next => next.Version)!;
+        _journal.Changes.Select(change => change.Next).Prepend(Members).MaxBy(next => next.Version)!;
 
     /// <summary>Whether the member has seen a membership change, chosen or not.</summary>
     public bool MembersMayHaveChanged { get; }
 
+    /// <summary>The first chosen slot that neither the snapshot nor the journal holds; null if there is none.</summary>
+    public Slot? MissingSlot => End < Chosen ? End.Next : null;
+
+    /// <summary>
+    /// The last slot before the first gap after the chosen slots. It is after <see cref="End"/> if one of them is missing.
+    /// </summary>
+    public Slot LastIntact => End < Chosen ? _journal.FindGap(Chosen) + -1 : End;
+
     /// <summary>Returns whether a membership change, chosen or not, lists a member at an address.</summary>
     public bool MayList(MemberId member, string address) =>
-        _values.Values.Any(value => value.Next?.Find(member)?.Address == address);
+        _journal.Changes.Any(change => change.Next.Find(member)?.Address == address);
 
-    /// <summary>The first chosen slot that neither the snapshot nor the journal holds; null if there is none.</summary>
-    public Slot? FindMissingSlot()
-    {
-        var next = _newestBase.Through + (Values().Count() + 1);
-        return next <= Chosen ? next : null;
-    }
-
-    /// <summary>Returns <see cref="Values"/> as batches for the state machine.</summary>
-    public IEnumerable<LogBatch> Batches()
+    /// <summary>Reads the values after the snapshot, chosen or not. A missing value yields an empty batch.</summary>
+    /// <param name="through">The last slot, which is at most <see cref="LastIntact"/>.</param>
+    /// <param name="source">The journal.</param>
+    public IEnumerable<LogBatch> ReadBatches(Slot through, JournalSource source)
     {
         var clock = _newestBase.Clock;
-        foreach (var (slot, value) in Values())
+        for (var last = _newestBase.Through; last < through; )
         {
-            clock = clock.After(value);
-            yield return new LogBatch(
-                slot.Number,
-                (ulong)value.Ballot.Round,
-                clock.Time,
-                value.WallClock,
-                value.Commands
-            );
-        }
-    }
+            foreach (var (slot, value) in _journal.ReadValues(last, through, source))
+            {
+                last = slot;
+                clock = clock.After(value);
+                var round = (ulong)value.Ballot.Round;
+                yield return new LogBatch(slot.Number, round, clock.Time, value.WallClock, value.Commands);
+            }
 
-    /// <summary>The values after the snapshot up to the first gap, chosen or not.</summary>
-    public IEnumerable<(Slot Slot, Value Value)> Values()
-    {
-        for (var slot = _newestBase.Through.Next; _values.TryGetValue(slot, out var value); slot = slot.Next)
-        {
-            yield return (slot, value);
+            if (last < through)
+            {
+                last = last.Next;
+                yield return new LogBatch(last.Number, 0, clock.Time, 0, []);
+            }
         }
     }
 }

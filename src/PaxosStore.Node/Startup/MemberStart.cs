@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
@@ -6,16 +7,21 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Joining;
+using PaxosStore.Node.Journal;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
 
 /// <summary>The loaded state from which the actors start.</summary>
 /// <param name="Roles">The roles, built from the journal and the snapshot.</param>
-/// <param name="State">The initial state machine, or null if there is no snapshot.</param>
+/// <param name="State">The initial state machine, or null if it is empty.</param>
 /// <param name="Snapshots">Snapshots on disk, newest first.</param>
 internal sealed record StartupState(Roles Roles, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots)
-    : INoSerializationVerificationNeeded;
+    : INoSerializationVerificationNeeded
+{
+    /// <summary>The size of the log that <see cref="State"/> has applied after the newest snapshot.</summary>
+    public long ReplayedBytes { get; init; }
+}
 
 /// <summary>
 /// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the member crashes before that
@@ -28,6 +34,8 @@ internal sealed class MemberStart
         + "cluster runs, check the network, and name a running member in --join unless --initial-cluster does. If the "
         + "cluster is lost, restore a backup (paxosctl offline restore). Only for a new, empty cluster, run "
         + "'install.sh --new-cluster' on each founder's host, or stop each founder and run 'paxosctl offline found'";
+
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
 
     private readonly DataDirectory _directory;
     private readonly ILogger _log;
@@ -62,6 +70,11 @@ internal sealed class MemberStart
         else if (survey.Facts.Journal.HasUnreadableTail)
         {
             log.LastWriteUnreadable();
+        }
+
+        if (plan.IgnoredDamage is { } ignored)
+        {
+            log.RecoveringDespiteDamage(ignored);
         }
 
         if (plan.LacksFoundingRequest)
@@ -133,9 +146,15 @@ internal sealed class MemberStart
 
     /// <summary>Makes the plan durable and builds the roles.</summary>
     /// <param name="context">The context, which receives the final identity.</param>
+    /// <param name="system">The member's ActorSystem, which reads a journal in a database.</param>
     /// <param name="joined">The last step of the member's <see cref="JoinAttempt"/>, or null if it needed none.</param>
     /// <param name="cancellation">Ends the start.</param>
-    public async Task<StartupState> RunAsync(MemberContext context, JoinStep? joined, CancellationToken cancellation)
+    public async Task<StartupState> RunAsync(
+        MemberContext context,
+        ActorSystem system,
+        JoinStep? joined,
+        CancellationToken cancellation
+    )
     {
         var (plan, survey) = _pending ?? throw new InvalidOperationException("The member has started before.");
         _pending = null;
@@ -158,12 +177,29 @@ internal sealed class MemberStart
         }
 
         var snapshots = survey.Snapshots;
-        var newState = plan.Action == StartAction.Recover ? RecoverState(survey, plan.Identity.Start) : survey.Backup;
+        var source = survey.Facts.Journal is { Segments.Count: 0, Owners: [var owner] }
+            ? JournalReader.Open(system, owner)
+            : JournalContents.OpenFiles(DataDirectory.GetJournalPath(_directory.Path));
+        var newState = survey.Backup;
+        if (plan.Action == StartAction.Recover)
+        {
+            newState = RecoverState(survey, plan.Identity.Start, source);
+            var recovered = plan.Identity.Start with { Clock = new LogClock(newState.View.LogTime) };
+            plan = plan with { Identity = plan.Identity with { Start = recovered } };
+        }
+
         Files.DeleteUnfinished();
         if (newState is not null)
         {
             var manifest = await SnapshotActor
-                .WriteAsync(Files, newState.PinView(), plan.Identity.Start, cancellation)
+                .WriteAsync(
+                    Files,
+                    newState.PinView(),
+                    plan.Identity.Start,
+                    _directory.Space,
+                    Task.CompletedTask,
+                    cancellation
+                )
                 .ConfigureAwait(false);
             snapshots = new SnapshotSurvey(newState, [manifest]);
             var what = plan.Backup is not null
@@ -190,19 +226,44 @@ internal sealed class MemberStart
         context.Lineage = plan.Identity.Lineage;
         var start = plan.ToRolesStart(snapshots.LatestSnapshot?.Base) with
         {
-            OmittedThrough = plan.Journal.Count > 0 ? survey.Facts.Journal.OmittedThrough : Slot.Zero,
             UsedRound = (long)(snapshots.State?.View.Term ?? 0),
             Run = MemberIdentity.CreateRandomId(),
             Seed = MemberIdentity.CreateRandomId(),
         };
         if (Settings.MembersMoved)
         {
-            var log = new LogOutline(plan.Identity.Start, plan.Journal.SelectMany(w => w.Records), start.Snapshot);
+            var log = new LogOutline(plan.Identity.Start, plan.Journal, start.Snapshot);
             var published = (snapshots.State ?? new KvStateMachine()).View.Members;
-            context.Routes.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log);
+            context.Routes.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log, source);
         }
 
-        return new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.Usable);
+        var startup = new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.Usable);
+        return Replay(startup, source, cancellation);
+    }
+
+    /// <summary>Applies the part of the log that is too long for the memory. The learner applies the rest.</summary>
+    private StartupState Replay(StartupState startup, JournalSource source, CancellationToken cancellation)
+    {
+        var state = startup.State;
+        var bytes = 0L;
+        var loggedAt = Stopwatch.GetTimestamp();
+        foreach (var chosen in startup.Roles.Replay(source).SelectMany(output => output.ValuesToApply))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            ApplyFailedException.ApplyOrThrow(state ??= new KvStateMachine(), LearnerActor.ToBatch(chosen));
+            bytes += chosen.Value.Size;
+            if (Stopwatch.GetElapsedTime(loggedAt) >= ProgressInterval)
+            {
+                loggedAt = Stopwatch.GetTimestamp();
+                _log.Replaying(chosen.Slot.Number, startup.Roles.Acceptor.Chosen.Number);
+            }
+        }
+
+        return startup with
+        {
+            State = state,
+            ReplayedBytes = bytes,
+        };
     }
 
     private static StartFlags GetFlags(MemberSettings settings)
@@ -273,7 +334,7 @@ internal sealed class MemberStart
     /// Applies all values that the member voted for, chosen or not. The revision jumps ahead, because the lost members
     /// may have shown clients later ones.
     /// </summary>
-    private static KvStateMachine RecoverState(DirectorySurvey survey, LogBase start)
+    private static KvStateMachine RecoverState(DirectorySurvey survey, LogBase start, JournalSource source)
     {
         var state = survey.Snapshots.State ?? new KvStateMachine();
         var log = new LogOutline(
@@ -281,10 +342,10 @@ internal sealed class MemberStart
             {
                 Through = Slot.Zero,
             },
-            survey.Facts.Journal.Records,
+            survey.Facts.Journal.Summary,
             survey.Facts.Snapshot
         );
-        foreach (var batch in log.Batches())
+        foreach (var batch in log.ReadBatches(log.End, source))
         {
             ApplyFailedException.ApplyOrThrow(state, batch);
         }
@@ -316,7 +377,7 @@ internal sealed class MemberStart
     /// <summary>Moves unused journal and snapshot files to names that truncation and cleanup never delete.</summary>
     private void SetAsideUnused(StartPlan plan, DiskFacts facts, SnapshotSurvey snapshots)
     {
-        var beginsJournal = plan.Journal.Count == 0;
+        var beginsJournal = plan.Journal is null;
         var isDamaged = !(beginsJournal && plan.Identity.Recovered);
         if (beginsJournal && facts.Journal.Segments.Count > 0)
         {

@@ -18,15 +18,17 @@ internal sealed class MovedMembers(ImmutableDictionary<(MemberId Member, string 
     /// <param name="identity">Names the founders, whose own names may not have reached this member.</param>
     /// <param name="published">The names in the snapshot.</param>
     /// <param name="log">The log after the snapshot.</param>
+    /// <param name="source">The journal.</param>
     public static MovedMembers Find(
         IReadOnlyDictionary<string, Uri> addresses,
         DirectoryIdentity identity,
         IEnumerable<KeyValuePair<ulong, MemberAttributes>> published,
-        LogOutline log
+        LogOutline log,
+        JournalSource source
     )
     {
         var names = published.ToDictionary(member => member.Key, member => member.Value.Name);
-        foreach (var command in log.Values().SelectMany(entry => entry.Value.Commands))
+        foreach (var command in log.ReadBatches(log.End, source).SelectMany(batch => batch.Commands))
         {
             if (CommandCodec.Decode(command).Command is PublishMemberCommand member)
             {

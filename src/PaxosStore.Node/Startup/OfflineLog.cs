@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
@@ -8,24 +9,24 @@ using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>The log of a stopped member, from a snapshot up to the first gap or damage.</summary>
+/// <summary>The log of a stopped member, from a snapshot on. Damage matters only where it hides a slot.</summary>
 public sealed class OfflineLog
 {
     private readonly KvStateMachine _state;
     private readonly Lineage _lineage;
 
-    private OfflineLog(KvStateMachine state, Lineage lineage, LogOutline log, long through, string? damage)
+    private OfflineLog(KvStateMachine state, Lineage lineage, LogOutline log, long lastSlot, JournalSource source)
     {
         _state = state;
         _lineage = lineage;
-        Entries = [.. log.Batches().TakeWhile(batch => batch.Slot <= through)];
-        LastSlot = state.View.AppliedSlot + Entries.Count;
+        Entries = log.ReadBatches(new Slot(lastSlot), source);
+        LastSlot = lastSlot;
         ChosenSlot = Math.Max(log.Chosen.Number, state.View.AppliedSlot);
-        Damage = damage ?? (log.FindMissingSlot() is { } missing ? $"slot {missing.Number} is missing" : null);
+        MissingSlot = log.MissingSlot?.Number;
     }
 
-    /// <summary>The entries after the snapshot, oldest first.</summary>
-    public IReadOnlyList<LogBatch> Entries { get; }
+    /// <summary>The entries after the snapshot, oldest first. Each enumeration reads them from the files.</summary>
+    public IEnumerable<LogBatch> Entries { get; }
 
     /// <summary>The slot of the last entry, or of the snapshot if there is none.</summary>
     public long LastSlot { get; }
@@ -33,25 +34,29 @@ public sealed class OfflineLog
     /// <summary>The last slot recorded as chosen. Later entries are this member's votes.</summary>
     public long ChosenSlot { get; }
 
-    /// <summary>Describes damage that ends the log early; null if none was found.</summary>
-    public string? Damage { get; }
+    /// <summary>The first chosen slot after the snapshot that the journal has lost; null if there is none.</summary>
+    public long? MissingSlot { get; }
+
+    /// <summary>Describes damage to the journal; null if none was found.</summary>
+    public string? Damage { get; private init; }
 
     /// <summary>Reads a data directory up to a slot. Modifies no file.</summary>
+    /// <param name="path">The directory.</param>
+    /// <param name="through">The last slot to read.</param>
+    /// <param name="skipsMissing">Whether the log goes on after <see cref="MissingSlot"/>.</param>
     /// <exception cref="MemberStartupException">
     /// The directory is in use, or has no state at or before the slot.
     /// </exception>
     /// <exception cref="FormatException">A file has a valid checksum but an unsupported format.</exception>
-    public static OfflineLog Read(string path, long through) => Read(path, through, maxSnapshot: through);
+    public static OfflineLog Read(string path, long through, bool skipsMissing = false) =>
+        Read(path, through, maxSnapshot: through, skipsMissing);
 
     /// <summary>Reads a data directory up to a slot, starting from a snapshot no newer than another slot.</summary>
-    internal static OfflineLog Read(string path, long through, long maxSnapshot)
+    internal static OfflineLog Read(string path, long through, long maxSnapshot, bool skipsMissing = false)
     {
         using var directory = DataDirectory.Open(path);
-        var identity = directory.ReadIdentity()
-            ?? throw new MemberStartupException(
-                $"{path} has no readable identity file: specify the data directory of an existing member"
-            );
-        if (identity.Storage != JournalKind.Files)
+        var identity = directory.ReadIdentity();
+        if (identity is { Storage: not JournalKind.Files })
         {
             throw new MemberStartupException(
                 "this command can't read a journal in a database: restore a backup instead"
@@ -59,7 +64,12 @@ public sealed class OfflineLog
         }
 
         var journal = JournalContents.ReadFiles(DataDirectory.GetJournalPath(path));
-        if (journal.Owners.Any(owner => owner.DirectoryId != identity.Owner.DirectoryId))
+        var member = identity?.Owner
+            ?? (journal.Owners is [var only] ? only : null)
+            ?? throw new MemberStartupException(
+                $"{path} has no readable identity file: specify the data directory of an existing member"
+            );
+        if (journal.Owners.Any(owner => owner.DirectoryId != member.DirectoryId))
         {
             throw new MemberStartupException(
                 $"{path} lacks its own journal: use another member's directory or a backup"
@@ -68,12 +78,9 @@ public sealed class OfflineLog
 
         var files = new SnapshotFiles(directory.SnapshotPath, NullLogger.Instance);
         var manifests = files.List().Where(manifest => manifest.Slot <= maxSnapshot);
-        var snapshots = SnapshotSurvey.Read(files, manifests, identity.Owner.DirectoryId, NullLogger.Instance);
-        var log = new LogOutline(
-            identity.Start,
-            journal.Writes.SelectMany(write => write.Records),
-            snapshots.LatestSnapshot?.Base
-        );
+        var snapshots = SnapshotSurvey.Read(files, manifests, member.DirectoryId, NullLogger.Instance);
+        var start = identity?.Start ?? LogBase.Initial(new Configuration([member.Self]));
+        var log = new LogOutline(start, journal.Summary, snapshots.LatestSnapshot?.Base);
         if (log.LacksState)
         {
             throw new MemberStartupException(
@@ -89,14 +96,20 @@ public sealed class OfflineLog
             );
         }
 
-        var loss = journal.Writes.Count == 0 ? "the journal is missing" : StartDecision.FindLoss(journal, identity);
+        var loss =
+            journal.Summary.LastWrite == 0 ? "the journal is missing"
+            : identity is null ? null
+            : StartDecision.FindLoss(journal, identity);
         return new OfflineLog(
             snapshots.State ?? new KvStateMachine(),
-            identity.Lineage,
+            identity?.Lineage ?? new Lineage(member.ClusterId),
             log,
-            through,
-            journal.Damage ?? loss
-        );
+            Math.Min(through, (skipsMissing ? log.LastIntact : log.End).Number),
+            JournalContents.OpenFiles(DataDirectory.GetJournalPath(path))
+        )
+        {
+            Damage = journal.Damage ?? loss,
+        };
     }
 
     /// <summary>
@@ -116,7 +129,7 @@ public sealed class OfflineLog
                 ApplyFailedException.ApplyOrThrow(_state, batch);
             }
         }
-        catch (ApplyFailedException e)
+        catch (Exception e) when (e is ApplyFailedException or InvariantViolationException)
         {
             throw new MemberStartupException(e.Message);
         }

@@ -67,7 +67,7 @@ internal static class StartDecision
             return Refusals.ForeignJournal(flags, identity, otherOwner);
         }
 
-        var log = new LogOutline(identity.Start, journal.Records, disk.Snapshot);
+        var log = new LogOutline(identity.Start, journal.Summary, disk.Snapshot);
         var damage = FindDamage(journal, log) ?? FindLoss(journal, identity);
         if (disk.RecoverRequested)
         {
@@ -84,7 +84,7 @@ internal static class StartDecision
             return Replace(identity, log, damage, disk, flags) ?? Refusals.Damaged(flags, damage);
         }
 
-        var plan = new StartPlan(StartAction.Resume, identity, flags.PeerUrl) { Journal = journal.Writes };
+        var plan = new StartPlan(StartAction.Resume, identity, flags.PeerUrl) { Journal = journal.Summary };
         return Reconcile(plan, log, flags);
     }
 
@@ -137,7 +137,7 @@ internal static class StartDecision
     private static StartOutcome WithoutIdentity(DiskFacts disk, StartFlags flags)
     {
         var founder = flags.Founder;
-        var log = new LogOutline(founder.Start, disk.Journal.Records, disk.Snapshot);
+        var log = new LogOutline(founder.Start, disk.Journal.Summary, disk.Snapshot);
         if (disk.RecoverRequested)
         {
             return disk.Journal.Owners is [_]
@@ -223,7 +223,7 @@ internal static class StartDecision
             return Refusals.CannotRecover(flags, "it holds no journal");
         }
 
-        var log = new LogOutline(identity.Start, [], disk.Snapshot);
+        var log = new LogOutline(identity.Start, null, disk.Snapshot);
         return log.LacksState
             ? Replace(identity, log, SnapshotsLost, disk, flags) ?? Refusals.Damaged(flags, SnapshotsLost)
             : Reconcile(new StartPlan(StartAction.Resume, identity, flags.PeerUrl), log, flags);
@@ -246,7 +246,7 @@ internal static class StartDecision
             return SnapshotsLost;
         }
 
-        return log.FindMissingSlot() is { } slot ? $"its journal lacks the chosen slot {slot.Number}" : null;
+        return log.MissingSlot is { } slot ? $"its journal lacks the chosen slot {slot.Number}" : null;
     }
 
     /// <summary>
@@ -255,8 +255,8 @@ internal static class StartDecision
     public static string? FindLoss(JournalContents journal, DirectoryIdentity identity)
     {
         var extent = identity.Extent;
-        var first = journal.Writes[0].Number;
-        var last = journal.Writes[^1].Number;
+        var first = journal.Summary.FirstWrite;
+        var last = journal.Summary.LastWrite;
         if (last < extent.LastWrite)
         {
             return $"its journal lacks the records after {last}";
@@ -381,21 +381,26 @@ internal static class StartDecision
         return Refusals.OtherMember(flags, identity, address);
     }
 
+    /// <summary>
+    /// The new cluster keeps no promise of the old one, so damage matters only where it hides data. The clock of the
+    /// plan is that of the snapshot, until the log has been replayed.
+    /// </summary>
     private static StartOutcome Recover(LogOutline log, string? damage, DiskFacts disk, StartFlags flags)
     {
-        if (damage is not null)
+        if (
+            log.LacksState
+            || log.MissingSlot is not null
+            || (damage is not null && disk.Journal.Summary.LastWrite == 0)
+        )
         {
-            return Refusals.CannotRecover(flags, $"it is damaged ({damage})");
+            return Refusals.CannotRecover(
+                flags,
+                $"it is damaged ({damage}), and only 'paxosctl offline export' can save a part"
+            );
         }
 
-        var through = disk.Snapshot?.Through ?? Slot.Zero;
+        var through = log.End;
         var logTime = disk.Snapshot?.Clock.Time ?? TimeSpan.Zero;
-        foreach (var batch in log.Batches())
-        {
-            through = new Slot(batch.Slot);
-            logTime = batch.LogTime;
-        }
-
         if (through == Slot.Zero)
         {
             return Refusals.CannotRecover(flags, "it has never received the cluster's data");
@@ -419,7 +424,7 @@ internal static class StartDecision
             Lineage = lineage.Next(flags.UnixMs),
             Recovered = true,
         };
-        return new StartPlan(StartAction.Recover, identity, flags.PeerUrl);
+        return new StartPlan(StartAction.Recover, identity, flags.PeerUrl) { IgnoredDamage = damage };
     }
 
     private static ulong DeriveId(FormattableString source)

@@ -68,8 +68,8 @@ internal sealed record StartRefusal(string Reason) : StartOutcome;
 /// <param name="PeerUrl">The address at which peers reach the member.</param>
 internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity, string PeerUrl) : StartOutcome
 {
-    /// <summary>The journal writes to resume from. If empty, the member starts a new journal.</summary>
-    public IReadOnlyList<JournalWrite> Journal { get; init; } = [];
+    /// <summary>The journal to resume from, or null if the member starts a new one.</summary>
+    public JournalSummary? Journal { get; init; }
 
     /// <summary>What a joining member stores before it asks its peers.</summary>
     public JoiningDirectory? Joining { get; init; }
@@ -82,6 +82,9 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
 
     /// <summary>Why the member sets its data aside once it has a new place, or null.</summary>
     public string? Damage { get; init; }
+
+    /// <summary>The damage that a recovery passes over, or null.</summary>
+    public string? IgnoredDamage { get; init; }
 
     /// <summary>The peer URLs that the damaged data lists.</summary>
     public IReadOnlyList<string> FormerPeers { get; init; } = [];

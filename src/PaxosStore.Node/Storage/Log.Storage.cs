@@ -8,6 +8,42 @@ internal static partial class Log
     [LoggerMessage(41, LogLevel.Error, "a snapshot is damaged and will not be used: {What}")]
     public static partial void SnapshotDamaged(this ILogger log, string what);
 
+    [LoggerMessage(
+        161,
+        LogLevel.Warning,
+        "the disk is short of space, so this member gives up history: free space on it; free={FreeBytes}"
+    )]
+    public static partial void DiskShort(this ILogger log, long freeBytes);
+
+    [LoggerMessage(
+        162,
+        LogLevel.Warning,
+        "this member has no room for new data, which the cluster refuses unless a majority has room: free disk space, "
+            + "delete data, or mend its snapshots; free={FreeBytes} journal={JournalBytes}"
+    )]
+    public static partial void DiskRefusesData(this ILogger log, long freeBytes, long journalBytes);
+
+    [LoggerMessage(
+        16,
+        LogLevel.Warning,
+        "the disk is full: this member serves reads but does not vote; free space, or mend its snapshots; "
+            + "free={FreeBytes} journal={JournalBytes}"
+    )]
+    public static partial void DiskFull(this ILogger log, long freeBytes, long journalBytes);
+
+    [LoggerMessage(160, LogLevel.Information, "the disk has free space again")]
+    public static partial void DiskHasSpace(this ILogger log);
+
+    [LoggerMessage(163, LogLevel.Information, "replaying the journal slot={Slot} of {Chosen}")]
+    public static partial void Replaying(this ILogger log, long slot, long chosen);
+
+    [LoggerMessage(
+        164,
+        LogLevel.Warning,
+        "the directory is damaged ({Reason}); the recovery uses all of its log, but may lack the newest writes"
+    )]
+    public static partial void RecoveringDespiteDamage(this ILogger log, string reason);
+
     [LoggerMessage(80, LogLevel.Warning, "the flags differ from the data directory: {What}")]
     public static partial void FlagsDiffer(this ILogger log, string what);
 

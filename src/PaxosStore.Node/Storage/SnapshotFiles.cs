@@ -48,9 +48,22 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         }
     }
 
-    /// <summary>Begins a snapshot.</summary>
-    public SnapshotWriter Create(long slot) =>
-        new(GetFileName(slot) + Part, GetFileName(slot)) { DirectoryId = DirectoryId };
+    /// <summary>Begins a snapshot, and takes its room at once, so that the journal can't take it meanwhile.</summary>
+    /// <exception cref="IOException">The disk has no room.</exception>
+    public SnapshotWriter Create(long slot, long expectedBytes = 0, DiskSpace? disk = null)
+    {
+        if (disk?.Measure().Fits(expectedBytes) == false)
+        {
+            throw new IOException($"it needs {expectedBytes} bytes of free disk space, and a reserve");
+        }
+
+        var writer = new SnapshotWriter(GetFileName(slot) + Part, GetFileName(slot), expectedBytes)
+        {
+            DirectoryId = DirectoryId,
+        };
+        disk?.Measure();
+        return writer;
+    }
 
     /// <exception cref="SnapshotCorruptException">The piece is missing or damaged.</exception>
     public byte[] ReadPiece(SnapshotManifest manifest, int index)
@@ -216,12 +229,13 @@ internal sealed class SnapshotWriter : IDisposable
     private Task _flush = Task.CompletedTask;
     private long _flushedBytes;
 
-    internal SnapshotWriter(string part, string name)
+    internal SnapshotWriter(string part, string name, long expectedBytes)
     {
         Durable.CreateDirectory(Path.GetDirectoryName(part)!);
         _part = part;
         _name = name;
-        _file = Durable.OpenPrivate(part, FileMode.Create, FileShare.Read);
+        _file = Durable.OpenPrivate(part, FileMode.Create, FileShare.Read, expectedBytes);
+        _file.SetLength(expectedBytes);
     }
 
     /// <inheritdoc cref="SnapshotManifest.DirectoryId"/>
@@ -277,6 +291,7 @@ internal sealed class SnapshotWriter : IDisposable
         var encoded = manifest.Encode();
         _file.Write(encoded);
         _file.Write(SnapshotFiles.Footer(encoded));
+        _file.SetLength(_file.Position);
 
         // The system reports a failed write only to one flush.
         _flush.GetAwaiter().GetResult();

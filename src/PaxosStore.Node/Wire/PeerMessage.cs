@@ -3,6 +3,7 @@ using Google.Protobuf;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Wire;
 
@@ -48,9 +49,9 @@ internal sealed record StateChecksum(Slot Slot, UInt128 Checksum, bool WantsRepl
 }
 
 /// <summary>The sender's condition. Members send it with each ping.</summary>
-/// <param name="IsDiskFull">Whether the sender's disk is full.</param>
+/// <param name="Disk">What the sender gives up for lack of disk space.</param>
 /// <param name="Report">What status displays show about the sender.</param>
-internal sealed record MemberStatus(bool IsDiskFull, MemberReport Report) : Message;
+internal sealed record MemberStatus(DiskLevel Disk, MemberReport Report) : Message;
 
 /// <summary>A member's progress, storage and backups. Quorums never use them.</summary>
 /// <param name="AppliedSlot">The highest applied slot.</param>

@@ -4,6 +4,7 @@ using Google.Protobuf.Collections;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Wire;
 
@@ -184,7 +185,7 @@ internal static class WireCodec
                 break;
             case MemberStatus b:
                 wire.Status = ToWire(b.Report);
-                wire.Status.DiskFull = b.IsDiskFull;
+                wire.Status.DiskLevel = (int)b.Disk;
                 break;
             case StateChecksum b:
                 wire.StateChecksum = new WireStateChecksum
@@ -344,7 +345,7 @@ internal static class WireCodec
                 w.ReconfigureRejected.Number,
                 (Rejection)w.ReconfigureRejected.Reason
             ),
-            WirePeerMessage.BodyOneofCase.Status => new MemberStatus(w.Status.DiskFull, FromWire(w.Status)),
+            WirePeerMessage.BodyOneofCase.Status => new MemberStatus((DiskLevel)w.Status.DiskLevel, FromWire(w.Status)),
             WirePeerMessage.BodyOneofCase.StateChecksum => new StateChecksum(
                 new Slot(w.StateChecksum.Slot),
                 new UInt128(w.StateChecksum.High, w.StateChecksum.Low),

@@ -259,7 +259,10 @@ public class AcceptorTests
     {
         var far = new Slot(3_000_000_000);
         var journal = new JournalWrite(1, [Vote(1), new AcceptRecord(far, Leader, V(2))]);
-        var roles = new Roles(new RolesStart(Self, LogBase.Initial(Three)) { Journal = [journal] }, new PaxosOptions());
+        var roles = new Roles(
+            new RolesStart(Self, LogBase.Initial(Three)) { Journal = JournalSummary.From([journal]) },
+            new PaxosOptions()
+        );
 
         var promise = Assert.Single(Promises(roles.Acceptor));
 

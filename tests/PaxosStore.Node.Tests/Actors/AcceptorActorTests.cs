@@ -5,6 +5,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Startup;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Actors;
@@ -122,7 +123,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
 
         var replayed = await JournalReader.ReadAsync(Sys, _node.Identity);
         Assert.Equal([_node.Identity], replayed.Owners);
-        var recovered = Roles(replayed.Writes).Acceptor;
+        var recovered = Roles(replayed.Summary).Acceptor;
         Assert.Equal(new Ballot(9, Ballot.Member), recovered.Promised);
         Assert.Equal(new Slot(1), recovered.Last);
     }
@@ -233,7 +234,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     private IActorRef Start()
     {
         var acceptor = Create();
-        _roles = Roles([]);
+        _roles = Roles(null);
         acceptor.Tell(new StartAcceptor(_roles));
         _parent.ExpectMsg<AcceptorStarted>();
         Assert.Equal(_node.Identity.ToRecord("solo"), _journal.StartedWrites[0].Records[0]);
@@ -243,18 +244,19 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
 
     private LogBase InitialBase => LogBase.Initial(MemberIdentity.FirstConfiguration(_node.Settings));
 
-    private Roles Roles(IReadOnlyList<JournalWrite> journal) =>
+    private Roles Roles(JournalSummary? journal) =>
         new(new RolesStart(_node.Self, InitialBase) { Journal = journal }, _node.Settings.Paxos);
 
     private IActorRef Create()
     {
         var node = _node;
         var parent = _parent.Ref;
-        return Sys.ActorOf(
-            Props.Create(() =>
-                new AcceptorActor(node, parent, _ => Volatile.Read(ref _hasDiskSpace), NullLogger.Instance)
-            )
+        var disk = new DiskSpace(
+            TimeProvider.System,
+            () => (0, Volatile.Read(ref _hasDiskSpace) ? 1L << 40 : 0),
+            () => 0
         );
+        return Sys.ActorOf(Props.Create(() => new AcceptorActor(node, parent, disk, NullLogger.Instance)));
     }
 
     private PeerMessage Accept(int slot) => Accept(slot, [(byte)slot]);

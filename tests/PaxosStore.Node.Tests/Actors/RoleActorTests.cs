@@ -76,7 +76,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
                     _node,
                     files,
                     new List<SnapshotManifest>(),
-                    _ => true,
+                    new DiskSpace(TimeProvider.System, () => ValueTuple.Create(0L, 1L << 40), () => 0),
                     NullLogger.Instance,
                     CancellationToken.None
                 )
@@ -221,7 +221,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var beginning = LogBase.Initial(MemberIdentity.FirstConfiguration(node.Settings));
         return new Roles(
-            new RolesStart(node.Self, beginning) { Journal = [new JournalWrite(1, [.. journal])] },
+            new RolesStart(node.Self, beginning) { Journal = JournalSummary.From([new JournalWrite(1, [.. journal])]) },
             node.Settings.Paxos
         );
     }
@@ -229,13 +229,14 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     private IActorRef Learner(IActorRef facade, params JournalRecord[] journal)
     {
         var node = _node;
-        var roles = Roles(_node, journal);
+        var startup = new StartupState(Roles(_node, journal), null, []);
+        var disk = new DiskSpace(TimeProvider.System, () => (0, 1L << 40), () => 0);
         var state = _state;
         var progress = _progress;
         var unused = CreateTestProbe().Ref;
         return Sys.ActorOf(
             Props.Create(() =>
-                new LearnerActor(node, roles, 0, state, progress, facade, unused, unused, NullLogger.Instance)
+                new LearnerActor(node, startup, disk, state, progress, facade, unused, unused, NullLogger.Instance)
             )
         );
     }

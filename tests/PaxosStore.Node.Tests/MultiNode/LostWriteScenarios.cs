@@ -58,7 +58,7 @@ public sealed class LostWriteScenarios
         await cluster.PutAsync("b", "old", "1");
         await cluster.StopAsync("b");
         DiskDamage.Copy(directory, $"{directory}.copy");
-        var copied = JournalContents.ReadFiles(cluster.JournalOf("b")).Writes[^1].Number;
+        var copied = JournalContents.ReadFiles(cluster.JournalOf("b")).Summary.LastWrite;
         cluster.Start("b", Three);
         await cluster.ReadyAsync("b");
         await cluster.PutAsync("b", "precious", "1");
@@ -88,7 +88,7 @@ public sealed class LostWriteScenarios
         var id = cluster[peer].Store.Status.MemberId;
         return SegmentLog
             .Salvage(new SegmentDirectory(cluster.JournalOf(name), FileAccess.Read))
-            .SelectMany(bytes => JournalCodec.Decode(bytes.Span).Records)
+            .SelectMany(record => JournalCodec.Decode(record.Content.Span).Records)
             .OfType<Consensus.PeerPositionRecord>()
             .Any(record => record.Member.Value == id && record.Position >= write);
     }

@@ -41,12 +41,12 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         await StartAsync();
         await _cluster.StopAsync("a");
         var disk = new DiskFacts { Identity = IdentityFile.Decode(File.ReadAllText(Path.Combine(Home, "identity"))) };
-        var journal = JournalContents.ReadFiles(_cluster.JournalOf("a"));
+        var firstWrite = JournalContents.OpenFiles(_cluster.JournalOf("a"))(1, 1).Single();
         var identity = disk.Identity! with { Extent = new JournalExtent { LastWrite = 1 } };
         disk = disk with
         {
             Identity = identity,
-            Journal = journal with { Writes = [journal.Writes[0]] },
+            Journal = new JournalContents().Add(firstWrite),
             RecoverRequested = true,
         };
 

@@ -66,7 +66,7 @@ internal sealed class DirectoryFaults(
 
         SetAside(
             node,
-            new JournalContents { Damage = "a bit has flipped", Salvaged = [.. node.Journal.Salvage()] },
+            new JournalContents { Damage = "a bit has flipped", Summary = JournalSummary.From(node.Journal.Salvage()) },
             downFor
         );
     }
@@ -83,7 +83,7 @@ internal sealed class DirectoryFaults(
         sim.Storage.RecordSnapshots(node);
         if (checker[node.Index].Snapshot < checker[node.Index].Base)
         {
-            SetAside(node, new JournalContents { Writes = node.Journal.Writes }, downFor);
+            SetAside(node, node.ReadJournal(), downFor);
         }
     }
 

@@ -1,5 +1,4 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Journal;
 using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Simulator;
@@ -50,24 +49,33 @@ internal sealed partial class Simulation
         DrawLateStarts(node);
         Workload.OnStarted(node);
         var startedIncarnation = node.Incarnation;
-        Perform(node, Role.Acceptor, node.Roles.Begin());
-        foreach (var ready in node.Roles.BeginLearner(node.Instant(_now)))
+        foreach (var (role, ready) in GetFirstSteps(node))
         {
-            if (node.Up && node.Incarnation == startedIncarnation)
+            Perform(node, role, ready);
+            if (!node.Up || node.Incarnation != startedIncarnation)
             {
-                Perform(node, Role.Learner, ready);
+                return;
             }
-        }
-
-        if (!node.Up || node.Incarnation != startedIncarnation)
-        {
-            return;
         }
 
         After(
             _localRandom.Below((int)TickInterval),
             new Event(EventKind.Tick, Node: node.Index, Role: Role.Proposer, Incarnation: node.Incarnation)
         );
+    }
+
+    private IEnumerable<(Role Role, RoleOutput Output)> GetFirstSteps(SimMember node)
+    {
+        foreach (var ready in node.Roles.Replay(node.Journal.Salvage))
+        {
+            yield return (Role.Learner, ready);
+        }
+
+        yield return (Role.Acceptor, node.Roles.Begin());
+        foreach (var ready in node.Roles.BeginLearner(node.Instant(_now)))
+        {
+            yield return (Role.Learner, ready);
+        }
     }
 
     private void StopPermanently(SimMember node, StopReason reason)
@@ -79,7 +87,7 @@ internal sealed partial class Simulation
         {
             Counters.Outdated++;
             var note = new JoiningDirectory(ulong.MaxValue, IsOutdated: true);
-            Directories.SetAside(node, new JournalContents { Writes = node.Journal.Writes }, Plan.Heartbeat, note);
+            Directories.SetAside(node, node.ReadJournal(), Plan.Heartbeat, note);
             return;
         }
 

@@ -166,18 +166,13 @@ internal sealed class SimMember
         Array.Clear(LocalArrival);
         State.Reset();
         var snapshot = Snapshots.Load(_defects.TakesDamagedSnapshot);
-        var plan = Decide(new JournalContents { Writes = Journal.Writes }, snapshot?.Base) switch
+        var plan = Decide(ReadJournal(), snapshot?.Base) switch
         {
             StartPlan { Damage: null } sound => sound,
             StartPlan damaged => throw new ViolationException("start finds damage", $"n{Index + 1}: {damaged.Damage}"),
             var refusal => throw new ViolationException("start refused", $"n{Index + 1}: {refusal}"),
         };
         var start = plan.ToRolesStart(snapshot?.Base) with { Run = Run, Seed = _seeds.Next() };
-        if (snapshot is not null && _plan.Options.LogMemoryBytes < new PaxosOptions().LogMemoryBytes)
-        {
-            start = OmitCommands(start, snapshot.Slot);
-        }
-
         var options = _plan.Options;
         if (_defects.Flow == FlowDefect.NoWindow)
         {
@@ -195,6 +190,9 @@ internal sealed class SimMember
         AddRoutes(Acceptor.Configurations);
         AddRoutes(Learner.ActiveConfigurations);
     }
+
+    /// <summary>Returns what a start reads of the journal.</summary>
+    public JournalContents ReadJournal() => new() { Summary = JournalSummary.From(Journal.Writes, _plan.Options) };
 
     public void AddRoutes(ImmutableArray<EffectiveConfiguration> governing)
     {
@@ -249,20 +247,4 @@ internal sealed class SimMember
         _clockAt = now;
         _rate = rate;
     }
-
-    /// <summary>Drops the commands that a snapshot covers, as the journal of files does.</summary>
-    private static RolesStart OmitCommands(RolesStart start, Slot through) =>
-        start with
-        {
-            OmittedThrough = through,
-            Journal =
-            [
-                .. start.Journal.Select(write =>
-                    write with
-                    {
-                        Records = [.. write.Records.Select(record => record.OmitCommands(through))],
-                    }
-                ),
-            ],
-        };
 }

@@ -199,9 +199,11 @@ internal sealed class SimulatedJournal
         }
     }
 
-    /// <summary>Returns the readable records of a damaged journal.</summary>
-    public IEnumerable<JournalRecord> Salvage() =>
-        SegmentLog.Salvage(_disk).Where(r => r.Length > 0).SelectMany(bytes => Records(bytes));
+    /// <summary>Reads the readable writes of a range from the files, which may be damaged.</summary>
+    public IEnumerable<JournalWrite> Salvage(long first = 1, long last = long.MaxValue) =>
+        SegmentLog
+            .Salvage(_disk, first, last)
+            .Select(record => new JournalWrite(record.Number, Records(record.Content)));
 
     /// <summary>Leaves what a power failure leaves of a write of which only the first bytes reached the disk.</summary>
     private void TearNextWrite()

@@ -42,6 +42,9 @@ internal sealed class Machine(Site site, int index)
     /// <summary>Gets or sets the content of the directory. It is immutable, so a copy is an image.</summary>
     public DiskFacts Disk { get; set; } = new();
 
+    /// <summary>Gets or sets the journal, which <see cref="Disk"/> omits.</summary>
+    public ImmutableList<JournalWrite> Writes { get; set; } = [];
+
     /// <summary>Gets or sets how far the wall clock is ahead, in milliseconds.</summary>
     public long ClockOffset { get; set; }
 
@@ -83,7 +86,7 @@ internal sealed class Machine(Site site, int index)
         }
 
         StartedAt = site.Now;
-        switch (StartDecision.Decide(Disk, GetFlags()))
+        switch (StartDecision.Decide(Disk with { Journal = ReadJournal() }, GetFlags()))
         {
             case StartRefusal refusal:
                 site.Note(this, $"refuses to start: {refusal.Reason}");
@@ -109,11 +112,12 @@ internal sealed class Machine(Site site, int index)
     }
 
     /// <summary>Stops the server, and gives the machine another disk.</summary>
-    public void ReplaceDisk(DiskFacts disk)
+    public void ReplaceDisk(DiskFacts disk, ImmutableList<JournalWrite>? writes = null)
     {
         Stop("gets another disk");
         site.Counters.Wiped++;
         Disk = disk;
+        Writes = writes ?? [];
     }
 
     public void Receive(Machine from, object message)
@@ -216,11 +220,11 @@ internal sealed class Machine(Site site, int index)
         }
 
         var kept = plan.Action == StartAction.Resume ? Disk : new DiskFacts();
+        Writes = plan.Action == StartAction.Resume ? Writes : [];
         Disk = new DiskFacts
         {
             Identity = identity,
             WasUsed = true,
-            Journal = kept.Journal,
             Snapshot = beginsWithState ? identity.Start : kept.Snapshot,
         };
         site.Note(this, $"runs as member {identity.Owner.Self} of cluster {identity.Owner.ClusterId:x}");
@@ -230,16 +234,11 @@ internal sealed class Machine(Site site, int index)
     }
 
     /// <summary>Makes a write of the journal durable.</summary>
-    public void Append(ImmutableArray<JournalRecord> records)
-    {
-        var writes = Disk.Journal.Writes;
-        var journal = new JournalContents
-        {
-            Writes = [.. writes, new JournalWrite(writes.Count + 1, records)],
-            Owners = [Disk.Identity!.Owner],
-        };
-        Disk = Disk with { Journal = journal };
-    }
+    public void Append(ImmutableArray<JournalRecord> records) =>
+        Writes = Writes.Add(new JournalWrite(Writes.Count + 1, records));
+
+    private JournalContents ReadJournal() =>
+        new() { Summary = JournalSummary.From(Writes), Owners = Writes.IsEmpty ? [] : [Disk.Identity!.Owner] };
 }
 
 /// <summary>What a client learns from an acknowledged write.</summary>

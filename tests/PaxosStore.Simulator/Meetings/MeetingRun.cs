@@ -105,7 +105,9 @@ internal sealed class MeetingRun(Plan plan, Defects defects, Trace trace) : IRun
         }
         else
         {
-            copy[0].Disk = original[Random.Below(3)].Disk;
+            var source = original[Random.Below(3)];
+            copy[0].Disk = source.Disk;
+            copy[0].Writes = source.Writes;
             Recover(copy[0]);
             Grow(copy[0], copy[1..]);
         }
@@ -168,7 +170,7 @@ internal sealed class MeetingRun(Plan plan, Defects defects, Trace trace) : IRun
     private void FounderGoesBack()
     {
         var founder = Form(1)[0];
-        var image = founder.Disk;
+        var (image, writes) = (founder.Disk, founder.Writes);
         var others = Machines[1..3];
         Grow(founder, others);
         if (Random.Below(4) == 0)
@@ -182,7 +184,7 @@ internal sealed class MeetingRun(Plan plan, Defects defects, Trace trace) : IRun
         }
 
         Pause(4);
-        founder.ReplaceDisk(image);
+        founder.ReplaceDisk(image, writes);
         Counters.OldImages++;
         _site.Cut([founder], others);
         founder.Start();

@@ -95,6 +95,9 @@ internal sealed class SelfObserver : IDisposable
             HasLeader = status.LeaderId != 0,
             LacksVote = status.LacksVote,
             IsDatabaseDown = status.IsDatabaseDown,
+            SnapshotError = status.SnapshotError ?? "",
+            MissingDiskBytes = status.MissingDiskBytes,
+            RefusesData = status.RefusesData,
             Flushes = DescribeFlushes(),
             AwaitsFirstBackup =
                 backups is { Age: null, Interval: var interval }

@@ -12,7 +12,6 @@ internal static class StorageChecks
 
     // A few slow flushes, as during a start, are normal.
     private const int MinSlowFlushes = 3;
-    private const long JournalBytes = 64 << 20;
     private const double AlmostFull = 0.8;
 
     public static IEnumerable<Finding> CheckFlushes(Diagnosis cluster)
@@ -41,19 +40,17 @@ internal static class StorageChecks
             return [WithoutState()];
         }
 
-        // A member needs room for its next snapshot and the log until then.
-        var needed = (2 * view.UsedBytes) + JournalBytes;
         var disks = cluster.Reporting.Where(member => member.Self.HasFreeBytes).ToList();
-        var findings = disks
-            .Where(member => member.Self.FreeBytes < needed)
-            .Select(member =>
-                Problem(
-                    $"the disk of {member.Name} has only {Units.Size(member.Self.FreeBytes)} free",
-                    $"Free at least {Units.Size(needed - member.Self.FreeBytes)} on the disk of its data directory.",
-                    member
-                )
-            )
-            .Concat(cluster.NotChecked(self => self.HasFreeBytes));
+        var findings = cluster.Reporting.SelectMany(CheckDisk).Concat(cluster.NotChecked(self => self.HasFreeBytes));
+        if (cluster.Reporting.Any(member => member.Self.RefusesData))
+        {
+            var problem = Problem(
+                "the store refuses new data, because too few members have room for it",
+                "Free space on their disks, or mend their snapshots. Deletes keep working."
+            );
+            findings = findings.Prepend(new Finding(problem) { StopsWrites = true });
+        }
+
         var usage =
             $"the data takes {Units.Size(view.ChargedBytes)}"
             + (
@@ -105,6 +102,28 @@ internal static class StorageChecks
             "Start the members with --backup-dir, or run 'paxosctl snapshot save' regularly."
         );
         return findings.DefaultIfEmpty(new Finding(problem) { IsSetup = true });
+    }
+
+    private static IEnumerable<Finding> CheckDisk(MemberCondition member)
+    {
+        if (member.Self.MissingDiskBytes > 0)
+        {
+            yield return Problem(
+                $"the disk of {member.Name} has only {Units.Size(member.Self.FreeBytes)} free",
+                $"Free at least {Units.Size(member.Self.MissingDiskBytes)} on the disk of its data directory. Until "
+                    + "then, history gives way.",
+                member
+            );
+        }
+
+        if (member.Self.SnapshotError.Length > 0)
+        {
+            yield return Problem(
+                $"member {member.Name} can't write snapshots: {member.Self.SnapshotError}",
+                "Its log grows until it must stop voting. Mend the cause, and the member tries again by itself.",
+                member
+            );
+        }
     }
 
     private static bool IsAlmostFull(KvView view) =>

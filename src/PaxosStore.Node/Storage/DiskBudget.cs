@@ -1,0 +1,103 @@
+namespace PaxosStore.Node.Storage;
+
+/// <summary>What a member gives up because its disk is short. Each level includes those before it.</summary>
+internal enum DiskLevel
+{
+    /// <summary>Nothing.</summary>
+    Ample,
+
+    /// <summary>History.</summary>
+    Short,
+
+    /// <summary>New data. The rest of the room is for deletes and renewals.</summary>
+    RefusesData,
+
+    /// <summary>Its vote.</summary>
+    Full,
+}
+
+/// <summary>
+/// Divides a member's disk between the journal and the snapshots. Only a snapshot frees the journal, so the journal
+/// never gets the room of the next snapshot. See <c>docs/reference/storage.md</c>.
+/// </summary>
+/// <param name="TotalBytes">The size of the disk; 0 if it is unknown.</param>
+/// <param name="FreeBytes">The free space of the disk.</param>
+internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
+{
+    /// <summary>The size of the member's journal and snapshots on this disk, including an unfinished one.</summary>
+    public long OwnBytes { get; init; }
+
+    /// <inheritdoc cref="Consensus.Roles.JournalBytes"/>
+    public long JournalBytes { get; init; }
+
+    /// <summary>The size that a snapshot of the present state may have.</summary>
+    public long StateBytes { get; init; }
+
+    /// <summary>The cluster's quota; 0 for none.</summary>
+    public long QuotaBytes { get; init; }
+
+    /// <summary>Whether the last snapshot has failed.</summary>
+    public bool IsSnapshotFailing { get; init; }
+
+    /// <summary>The size of one file of the journal. All margins are multiples of it.</summary>
+    public long SegmentBytes { get; init; } = 8 << 20;
+
+    /// <summary>The size that the journal and the snapshots never exceed.</summary>
+    public long MaxBytes => (6 * SizingBytes) + (8 * SegmentBytes);
+
+    /// <summary>The part of <see cref="MaxBytes"/> that two of the largest snapshots leave to the journal.</summary>
+    public long MaxJournalBytes =>
+        Math.Min((SizingBytes / 2 * 3) + (4 * SegmentBytes), TotalBytes > 0 ? TotalBytes / 3 : long.MaxValue);
+
+    /// <summary>The limit for the records that wait for the disk. The reserve can always take them.</summary>
+    public long MaxBacklogBytes => Math.Max(0, JournalRoom) + (SegmentBytes / 2);
+
+    /// <summary>Whether the journal is near its limit, or leaves little more than the room for a snapshot.</summary>
+    public bool NeedsSnapshot => IsJournalLong || Room < StateBytes + (4 * SegmentBytes);
+
+    /// <summary>Whether the member gives up its older snapshot, and the log that only this one needs.</summary>
+    public bool KeepsOneSnapshot => IsJournalLong || Room < StateBytes + LogMargin;
+
+    /// <summary>The bytes that the disk lacks before its level is <see cref="DiskLevel.Ample"/>; or less than 1.</summary>
+    public long ShortBytes => (2 * StateBytes) + LogMargin + (3 * SegmentBytes) - (Room + OwnBytes);
+
+    /// <summary>The level, as long as the journal can be written.</summary>
+    public DiskLevel Level =>
+        Room + OwnBytes < (2 * StateBytes) + (5 * SegmentBytes) || (IsSnapshotFailing && NeedsSnapshot)
+            ? DiskLevel.RefusesData
+        : ShortBytes > 0 ? DiskLevel.Short
+        : DiskLevel.Ample;
+
+    // A store can be 2.25 times as large as its quota, during a restore or after a delete of all keys.
+    private long SizingBytes =>
+        Math.Max(QuotaBytes > 0 ? Math.Max(QuotaBytes, StateBytes / 9 * 4) : StateBytes, 8 * SegmentBytes);
+
+    // The log that may arrive while a snapshot is written.
+    private long LogMargin => Math.Max(4 * SegmentBytes, StateBytes / 2);
+
+    // The reserve takes the next file of the journal, and then still has room for a truncation.
+    private long Room => FreeBytes - (SegmentBytes / 2 * 5);
+
+    private long TruncationRoom => FreeBytes - (SegmentBytes / 8 * 9);
+
+    private long JournalRoom => Math.Min(Room, MaxJournalBytes - JournalBytes);
+
+    private bool IsJournalLong => JournalBytes > MaxJournalBytes / 4 * 3;
+
+    /// <summary>Returns the largest quota whose <see cref="MaxBytes"/> a disk can hold.</summary>
+    public static long MaxQuota(long diskBytes) => Math.Max((diskBytes - (64 << 20)) / 6, diskBytes / 16);
+
+    /// <summary>Returns whether the journal may take a write.</summary>
+    /// <param name="bytes">The size of the write.</param>
+    /// <param name="isTruncating">Whether a truncation is part of the write or waits behind it.</param>
+    public bool MayWrite(long bytes, bool isTruncating) =>
+        isTruncating ? bytes <= TruncationRoom : bytes <= Room && JournalRoom > 0;
+
+    /// <summary>Returns whether a new snapshot fits, and leaves room for the truncation after it.</summary>
+    public bool Fits(long snapshotBytes) => snapshotBytes + (SegmentBytes / 2) <= TruncationRoom;
+
+    /// <summary>Returns whether a new snapshot fits beside the snapshots that the member keeps.</summary>
+    public bool FitsBeside(long snapshotBytes, long keptBytes) =>
+        snapshotBytes + LogMargin <= Room
+        && snapshotBytes + keptBytes + MaxJournalBytes + (4 * SegmentBytes) <= MaxBytes;
+}
