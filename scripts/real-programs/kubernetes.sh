@@ -1,7 +1,17 @@
 # kubeadm's preflight check and kube-apiserver on the etcd API
 
+paxosctl=("${PAXOSTEST_CTL:-$tools/paxosctl/paxosctl.dll}")
+[[ ${paxosctl[0]} != *.dll ]] || paxosctl=(dotnet "${paxosctl[0]}")
+
 install_program() {
   install_from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34
+  [ -n "${PAXOSTEST_CTL:-}" ] ||
+    dotnet build "$(dirname "${BASH_SOURCE[0]}")/../../src/PaxosStore.Cli" -c Release -o "$tools/paxosctl" \
+      -nodeReuse:false
+}
+
+ctl() {
+  on c "${paxosctl[@]}" "$@"
 }
 
 create_credentials() {
@@ -59,6 +69,12 @@ watch_is_complete() {
   ' "$logs/watch-c.log"
 }
 
+is_compacted() {
+  local reply
+  reply=$(ctl --endpoints "$(member_urls 2379)" get /registry/ --rev "$1" 2>&1) || true
+  grep compact <<<"$reply"
+}
+
 run_scenario() {
   export KUBECONFIG=$PWD/super-admin.conf
   configmaps=/api/v1/namespaces/default/configmaps
@@ -72,7 +88,17 @@ run_scenario() {
   kill_member_used_by a
   check "kubectl changes all objects" eventually apply new
   check "a paged list shows all changes" prints 200 count_objects new
+  local revision
+  revision=$(on c kubectl get --raw "$configmaps" | jq -r .metadata.resourceVersion)
   check "kubectl deletes all objects" on b kubectl delete --raw "$configmaps"
   check "one watch delivered all 600 events, once and in order" eventually watch_is_complete
   check "kube-apiserver is still ready" on b kubectl get --raw /readyz
+
+  kill_host a
+  check "kube-apiserver restarts, and compacts often" start_api_server --etcd-compaction-interval 2s
+  check "it has compacted the deletion" eventually is_compacted "$((revision + 200))"
+  check "kubectl shows no objects" prints 0 count_objects new
+  check "paxosctl reverts the namespace" ctl --endpoints "$(member_urls 2379)" \
+    revert /registry/configmaps/default/ --to "$revision" --yes
+  check "kubectl shows all objects again" eventually prints 200 count_objects new
 }

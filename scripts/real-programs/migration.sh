@@ -6,8 +6,6 @@ source "$scenarios/vault.sh"
 source "$scenarios/kubernetes.sh"
 
 etcd_bin=/opt/etcd-3.5/bin
-paxosctl=("${PAXOSTEST_CTL:-$tools/paxosctl/paxosctl.dll}")
-[[ ${paxosctl[0]} != *.dll ]] || paxosctl=(dotnet "${paxosctl[0]}")
 etcd_urls=https://m1:2379,https://m2:2379,https://m3:2379
 max_pause=5
 
@@ -23,12 +21,6 @@ install_program() {
       install_program
     )
   done
-  [ -n "${PAXOSTEST_CTL:-}" ] ||
-    dotnet build "$scenarios/../../src/PaxosStore.Cli" -c Release -o "$tools/paxosctl" -nodeReuse:false
-}
-
-ctl() {
-  on c "${paxosctl[@]}" "$@"
 }
 
 # ask ENDPOINTS ETCDCTL_ARGUMENT...

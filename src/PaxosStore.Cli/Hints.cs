@@ -72,6 +72,8 @@ internal static class Hints
                 "a migration has not ended, or has retired the cluster; 'paxosctl doctor' says what to do",
             KvErrorCode.StoreInUse =>
                 "etcd moves only into a new cluster: stop all members, then empty their directories",
+            KvErrorCode.HistoryGap =>
+                "try again, or specify another member with --endpoints; 'paxosctl changes' shows what is missing",
             KvErrorCode.RestoreOpensAccess => "to accept that, add --allow-open-access",
             KvErrorCode.AwaitsPromotion => "this member is non-voting: specify a voting member with --endpoints",
             KvErrorCode.UserEmpty when access?.HasCertificate == true =>

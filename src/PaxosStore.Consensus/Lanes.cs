@@ -15,6 +15,7 @@ public static class Lanes
                 or Promise
                 or Entries
                 or SnapshotPiece
+                or DataMessage
                 or Propose
                 or ProposeQuery
                 or Ping { IsOrdered: true }
@@ -28,7 +29,12 @@ public static class Lanes
             Promise m => m.Entries.Aggregate(0, static (sum, entry) => sum + entry.Value.Size),
             Entries m => m.Values.Aggregate(0, static (sum, value) => sum + value.Size),
             SnapshotPiece m => m.Data.Length,
+            DataMessage m => m.Data.Length,
             Propose m => m.Commands.Aggregate(0, static (sum, command) => sum + command.Length),
             _ => 0,
         };
 }
+
+/// <summary>A message of the host that carries data, and so travels in the ordered lane.</summary>
+/// <param name="Data">The data.</param>
+public abstract record DataMessage(ReadOnlyMemory<byte> Data) : Message;

@@ -73,6 +73,7 @@ internal static class CommandTable
             RestoreCommitCommand.Tag => RestoreCommitCommand.Read(ref reader),
             RestoreCancelCommand.Tag => RestoreCancelCommand.Read(ref reader),
             RevertCommand.Tag => RevertCommand.Read(ref reader),
+            EraseHistoryCommand.Tag => new EraseHistoryCommand(),
             _ => throw ByteReader.Malformed("command is unknown"),
         };
 

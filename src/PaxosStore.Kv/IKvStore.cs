@@ -134,6 +134,12 @@ public sealed record StoreStatus(
     /// <summary>Whether this member refuses new data, because too few reachable voters have room for it.</summary>
     public bool RefusesData { get; init; }
 
+    /// <summary>Whether this member is still copying history files that its peers have.</summary>
+    public bool IsCopyingHistory { get; init; }
+
+    /// <summary>Why this member's last write of a history file has failed; null if it has not.</summary>
+    public string? HistoryError { get; init; }
+
     /// <summary>Why this member's last snapshot has failed; null if it has not.</summary>
     public string? SnapshotError { get; init; }
 

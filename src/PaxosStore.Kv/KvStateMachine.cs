@@ -1,4 +1,3 @@
-using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
@@ -21,7 +20,6 @@ public sealed class KvStateMachine
     public const int MaxLeaseExpiriesPerBatch = 1_000;
 
     private static readonly Author Member = new(ChangeSource.Member);
-    private static readonly string AnonymousUser = AclToken.Anonymous.User;
 
     private readonly ViewPins _pins = new();
     private KvState _state;
@@ -48,6 +46,13 @@ public sealed class KvStateMachine
 
     /// <summary>The memory account of the member that runs this state machine.</summary>
     public MemoryAccount Memory { get; } = new();
+
+    /// <summary>Gets or sets the store that keeps the compacted history, or null. Set it before the first batch.</summary>
+    public IHistoryStore? HistoryStore
+    {
+        get;
+        set => _state.HistorySource = field = value;
+    }
 
     /// <summary>The number of pins that <see cref="Memory"/> has cancelled.</summary>
     public long CancelledPins => _pins.Cancellations;
@@ -109,7 +114,7 @@ public sealed class KvStateMachine
             applied[i] = ApplyOnce(envelopes[i], i);
         }
 
-        ChangeRecorder.RecordCompactions(_state);
+        StoreCompactions();
         if (Store != storeBefore)
         {
             _pins.Clear();
@@ -186,9 +191,10 @@ public sealed class KvStateMachine
         }
 
         newer._isTransferred = true;
+        newer.HistoryStore = HistoryStore;
         _state = newer._state;
         _pins.Clear();
-        Watches.Install(incoming);
+        Watches.Install(_state.TakeView());
         Memory.OnStateChanged(incoming.MemoryBytes, current.UsedBytes);
     }
 
@@ -228,14 +234,25 @@ public sealed class KvStateMachine
                 origin.Source,
                 user,
                 origin.Address
-            )
-            {
-                IsSignedIn = user != AnonymousUser,
-            },
+            ),
             { Origin: { } origin } => origin,
             { Caller.IsMember: true } => Member,
             _ => null,
         };
+
+    /// <summary>Hands over what the batch has compacted, before any view lacks it.</summary>
+    private void StoreCompactions()
+    {
+        foreach (var compaction in Store.Compactions)
+        {
+            if (compaction.ThroughRevision > _state.Cluster.HistoryStart)
+            {
+                HistoryStore?.Add(new CompactedRun(compaction, Store.History.View, _state.LogTime));
+            }
+        }
+
+        Store.Compactions.Clear();
+    }
 
     private void CompactAndExpire()
     {

@@ -36,6 +36,7 @@ internal sealed class DataDirectory : IDisposable
 
     private const string Journal = "journal";
     private const string Snapshots = "snapshots";
+    private const string History = "history";
     private const string LockName = "LOCK";
     private const string Damaged = ".damaged-";
     private const string Replaced = ".replaced-";
@@ -66,8 +67,13 @@ internal sealed class DataDirectory : IDisposable
 
     public string SnapshotPath => System.IO.Path.Combine(Path, Snapshots);
 
+    public string HistoryPath => System.IO.Path.Combine(Path, History);
+
     /// <summary>Gets the total size of the journal and the snapshots on disk.</summary>
     public long Bytes => GetSize(GetJournalPath(Path)) + GetSize(SnapshotPath);
+
+    /// <summary>Gets the size of the history files.</summary>
+    public long HistoryBytes => GetSize(HistoryPath);
 
     /// <summary>The directory of the journal's files within a member's directory.</summary>
     public static string GetJournalPath(string path) => System.IO.Path.Combine(path, Journal);
@@ -203,7 +209,7 @@ internal sealed class DataDirectory : IDisposable
     {
         var target = FindFreePath($"member{Damaged}");
         Durable.CreateDirectory(target);
-        foreach (var name in new[] { Journal, Snapshots, IdentityName }.Where(Has))
+        foreach (var name in new[] { History, Journal, Snapshots, IdentityName }.Where(Has))
         {
             Directory.Move(PathOf(name), System.IO.Path.Combine(target, name));
             Durable.FlushDirectory(target);

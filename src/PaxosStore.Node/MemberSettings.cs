@@ -111,6 +111,12 @@ public sealed record MemberSettings
     /// </summary>
     public required int SnapshotCount { get; init; }
 
+    /// <summary>How long the history files keep a compacted revision, in log time.</summary>
+    public required TimeSpan HistoryRetention { get; init; }
+
+    /// <summary>The size limit of the history files; 0 or less for no files.</summary>
+    public required long HistoryBytes { get; init; }
+
     /// <summary>The schedule of backups; null for none.</summary>
     public BackupSettings? Backups { get; init; }
 
@@ -230,6 +236,8 @@ public sealed record MemberSettings
             QuotaBytes = ReadQuota(values.Get<long>("quota-backend-bytes")),
             MaxFeatureLevel = values.Get<int?>("max-feature-level") ?? FeatureLevel.Latest,
             SnapshotCount = values.Get<int>("snapshot-count"),
+            HistoryRetention = values.Get<TimeSpan>("history-retention"),
+            HistoryBytes = values.Get<long>("history-max-bytes"),
             Backups = ReadBackups(values),
             RequestTimeout = values.Get<TimeSpan>("request-timeout"),
             Paxos = new PaxosOptions

@@ -7,6 +7,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.History;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Maintenance;
 using PaxosStore.Node.Startup;
@@ -56,6 +57,14 @@ public sealed class PaxosMember : IAsyncDisposable
         _progress = new MemberProgress(_state.View);
         _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
         _admin = new StoreAdmin(_context, _store, _progress);
+        _state.HistoryStore = _context.History = new HistoryWorker(
+            _context,
+            _progress,
+            new HistoryDirectory(directory.HistoryPath),
+            directory.Space,
+            maxQueuedBytes: _state.Memory.MaxQuotaBytes / 2,
+            log
+        );
 
         _context.Routes.Links = new PeerLinks(_context, log);
         _system = CreateSystem(_context.Routes.Links);
@@ -175,8 +184,9 @@ public sealed class PaxosMember : IAsyncDisposable
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _housekeeping.ConfigureAwait(false);
 
-        // A backup disk that hangs must not prevent the stop.
-        await Task.WhenAny(_backups, Task.Delay(StopTimeout)).ConfigureAwait(false);
+        // A disk that hangs must not prevent the stop.
+        await Task.WhenAny(Task.WhenAll(_backups, _context.History!.Stopped), Task.Delay(StopTimeout))
+            .ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
         RecordJournalEnd();
         _directory.Dispose();

@@ -25,6 +25,7 @@ public partial class ApplyCostTests
         },
         ["revoke"] = After(AddLease, new LeaseRevokeCommand(1)),
         ["compact"] = After(AddLease, new CompactCommand(2)),
+        ["erase history"] = After(AddLease, new EraseHistoryCommand()),
         ["lease expiry"] = Expiry(AddLease),
         ["keep alive"] = After(AddLease, n => new LeaseKeepAliveCommand(Many(n, _ => 1L))),
         ["sequence"] = (_, n) => new SequenceCommand(Many<KvCommand>(n, i => Registration($"s{i}"))),

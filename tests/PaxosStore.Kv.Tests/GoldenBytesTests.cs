@@ -124,6 +124,7 @@ public class GoldenBytesTests
         ("390300000000000000", new RestoreCancelCommand(3)),
         ("3001", new StandbyCommand(Retires: true)),
         ("310300000000000000", new SwitchCommand(3)),
+        ("3B", new EraseHistoryCommand()),
         ("2F0A", new RaiseIndexCommand(5)),
         (
             "3A0102022F610A0101017603010108016200000105737570657200",
@@ -149,7 +150,7 @@ public class GoldenBytesTests
             }
         ),
         (
-            "FF010001750161FD3000",
+            "FF0101750161FD3000",
             new StandbyCommand { Caller = Caller.Member, Origin = new(ChangeSource.Consul, "u", "a") }
         ),
         ("0D016E010168", new UserAddCommand("n", "h")),

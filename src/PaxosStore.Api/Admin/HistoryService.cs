@@ -30,7 +30,7 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
             OmitsHeartbeats = request.OmitsHeartbeats,
         };
         var since = request.SinceUnixMs;
-        var reply = new ChangesReply { CompactRevision = view.CompactRevision };
+        var reply = new ChangesReply();
         foreach (var change in reader.Newest(filter, since).Concat(reader.Past(filter, since)))
         {
             reply.More = reply.Changes.Count >= request.Limit;
@@ -42,6 +42,8 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
             reply.Changes.Add(change.ToWire());
         }
 
+        var isPast = !reply.More || reply.Changes.LastOrDefault()?.Revision <= view.CompactRevision;
+        reply.Reach = isPast ? ToWire(reader.Reach) : null;
         return reply;
     }
 
@@ -49,8 +51,8 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
     public override async Task<VersionsReply> Versions(VersionsRequest request, ServerCallContext context)
     {
         var filter = (request.Selection ?? throw EtcdErrors.EmptyKey).ToFilter();
-        var (view, reader) = await ReadAsync(context, filter);
-        var reply = new VersionsReply { CompactRevision = view.CompactRevision };
+        var (_, reader) = await ReadAsync(context, filter);
+        var reply = new VersionsReply();
         foreach (var (change, stamp) in reader.Versions(filter))
         {
             reply.More = reply.Versions.Count >= request.Limit;
@@ -64,6 +66,7 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
             reply.Versions.Add(new WireVersion { Event = wire, Stamp = stamp.ToWire() });
         }
 
+        reply.Reach = reply.More ? null : ToWire(reader.Reach);
         return reply;
     }
 
@@ -113,6 +116,20 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
         var result = await context.Store().ExecuteAsync(command, context.CancellationToken);
         return new RevertReply { Revision = result.Revision };
     }
+
+    /// <inheritdoc/>
+    public override async Task<EraseReply> Erase(EraseRequest request, ServerCallContext context)
+    {
+        var result = await context.Store().ExecuteAsync(new EraseHistoryCommand(), context.CancellationToken);
+        return new EraseReply { Revision = result.Revision };
+    }
+
+    private static WireReach ToWire(HistoryReach reach) =>
+        new()
+        {
+            Start = reach.Start,
+            Gaps = { reach.Gaps.Select(gap => new WireGap { After = gap.After, Through = gap.Through }) },
+        };
 
     /// <param name="context">The call.</param>
     /// <param name="demanded">The entries, all of which the caller must be allowed to read; or null.</param>

@@ -293,6 +293,10 @@ internal static class EtcdErrors
             ),
             KvErrorCode.EntryChanged => CreateError(StatusCode.FailedPrecondition, "an entry has changed"),
             KvErrorCode.EntryInvalid => CreateError(StatusCode.InvalidArgument, "an entry has an invalid path or ACL"),
+            KvErrorCode.HistoryGap => CreateError(
+                StatusCode.FailedPrecondition,
+                "the history of this member has a gap"
+            ),
             KvErrorCode.StoreInUse => CreateError(StatusCode.FailedPrecondition, "the store has been used"),
             KvErrorCode.Standby => new RpcException(new Status(StatusCode.Unavailable, StatusStandby)),
             KvErrorCode.Overloaded => TooManyRequests,

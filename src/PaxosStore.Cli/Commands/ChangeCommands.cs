@@ -47,7 +47,7 @@ internal static class ChangeCommands
             "Print the past changes of a key or a znode, oldest first.",
             PrintHistoryAsync,
             [KeySelection.Key, KeySelection.Prefix, KeySelection.Znodes, Limit],
-            "The history includes deleted entries and reaches back to the last compaction. The table shows the time, "
+            "The history includes deleted entries and reaches back a week by default. The table shows the time, "
                 + "the author and the start of each value; JSON has them in full. 'paxosctl get KEY --rev REVISION' "
                 + "prints one version."
         );
@@ -113,11 +113,15 @@ internal static class ChangeCommands
         {
             context.Output.Warn($"note: there are older changes; raise --limit to see them");
         }
-        else if (history.CompactRevision > 0)
+        else if (history.Reach?.ToReach() is { Gaps: [var gap, ..] })
         {
             context.Output.Warn(
-                $"note: compaction removed the older versions before revision {history.CompactRevision}"
+                $"warning: the list ends where this member lacks the revisions {gap}; another member may have them"
             );
+        }
+        else if (history.Reach is { Start: > 1 and var start })
+        {
+            context.Output.Warn($"note: the history lacks the versions that were replaced up to revision {start}");
         }
 
         if (context.Output.IsJson)

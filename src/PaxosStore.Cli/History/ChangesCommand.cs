@@ -54,9 +54,8 @@ internal static class ChangesCommand
             "Print who changed what, one line for each revision.",
             RunAsync,
             [Prefix, Since, Deletes, NoHeartbeats, Limit, Backup],
-            "The list covers the keys that you may read, and the latest changes from before the last compaction. With "
-                + "the role root it also covers znodes and Consul's nodes, services and checks, and has the addresses "
-                + "of other users."
+            "The list covers the keys that you may read, for a week by default. With the role root it also covers "
+                + "znodes and Consul's nodes, services and checks, and has the addresses of other users."
         );
 
     private static async Task<int> RunAsync(CommandContext context)
@@ -70,15 +69,20 @@ internal static class ChangesCommand
             Limit = (int)(context.Get(Limit) ?? DefaultLimit),
         };
         var page = context.Get(Backup) is { } path ? ReadBackup(path, request) : await ReadAsync(context, request);
+        var oldest = page.HasMore ? page.Newest.Last().Revision : 0;
+        foreach (var gap in page.Reach?.Gaps.Where(gap => gap.Through > oldest) ?? [])
+        {
+            context.Output.Warn($"warning: this member lacks the revisions {gap}; another member may have them");
+        }
+
         if (page.HasMore)
         {
             context.Output.Warn("note: there are older changes; raise --limit to see them");
         }
-        else if (page.CompactRevision > 1)
+        else if (page.Reach is { Start: > 1, Gaps: [] } reach)
         {
             context.Output.Warn(
-                $"note: compaction removed the values up to revision {page.CompactRevision}, and the list may lack "
-                    + "some of those changes; --backup reads those of a backup"
+                $"note: the history begins after revision {reach.Start}; --backup reads that of a backup"
             );
         }
 
@@ -115,7 +119,7 @@ internal static class ChangesCommand
     private static async Task<Page> ReadAsync(CommandContext context, ChangesRequest request)
     {
         var reply = await context.GetChangesAsync(request);
-        return new Page(reply.Changes.Select(change => change.ToChange()), reply.More, reply.CompactRevision);
+        return new Page(reply.Changes.Select(change => change.ToChange()), reply.More, reply.Reach?.ToReach());
     }
 
     private static Page ReadBackup(string path, ChangesRequest request)
@@ -127,12 +131,9 @@ internal static class ChangesCommand
             OnlyDeletes = request.OnlyDeletes,
             OmitsHeartbeats = request.OmitsHeartbeats,
         };
-        var found = ChangeReader
-            .Unrestricted(view)
-            .Newest(filter, request.SinceUnixMs)
-            .Take(request.Limit + 1)
-            .ToList();
-        return new Page(found.Take(request.Limit), found.Count > request.Limit, view.CompactRevision);
+        var reader = ChangeReader.Unrestricted(view);
+        var found = reader.Newest(filter, request.SinceUnixMs).Take(request.Limit + 1).ToList();
+        return new Page(found.Take(request.Limit), found.Count > request.Limit, reader.Reach);
     }
 
     private static string Describe(RevisionChange change)
@@ -159,5 +160,5 @@ internal static class ChangesCommand
         return json;
     }
 
-    private sealed record Page(IEnumerable<RevisionChange> Newest, bool HasMore, long CompactRevision);
+    private sealed record Page(IEnumerable<RevisionChange> Newest, bool HasMore, HistoryReach? Reach);
 }

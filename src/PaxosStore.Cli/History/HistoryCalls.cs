@@ -49,6 +49,18 @@ internal static class HistoryCalls
         }
     }
 
+    /// <summary>Erases the history, and returns the revision at which it now begins.</summary>
+    internal static async Task<long> EraseHistoryAsync(this CommandContext context)
+    {
+        var reply = await context.Client.Connection.CallAsync(
+            CallKind.Write,
+            new EraseRequest(),
+            static (member, request, options) => member.History.EraseAsync(request, options),
+            context.Cancellation
+        );
+        return reply.Revision;
+    }
+
     /// <summary>Sends one step of a revert, and returns its revision.</summary>
     internal static async Task<long> RevertAsync(this CommandContext context, RevertCommand command)
     {

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using PaxosStore.Kv.History;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 using Paxosstorepb;
@@ -30,6 +31,9 @@ internal static class HistoryWire
             Changed = wire.Changed,
             Deleted = wire.Deleted,
         };
+
+    internal static HistoryReach ToReach(this WireReach wire) =>
+        new(wire.Start, [.. wire.Gaps.Select(gap => new RevisionRange(gap.After, gap.Through))]);
 
     internal static EntryState ToState(this WireEntry wire) =>
         new(wire.Name.Memory, wire.Revision, ToContent(wire.Content))

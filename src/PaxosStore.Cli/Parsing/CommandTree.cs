@@ -52,6 +52,7 @@ internal static class CommandTree
             ChangeCommands.CreateHistory(),
             ChangesCommand.Create(),
             RevertCommands.Create(),
+            EraseCommand.Create(),
             LockCommand.Create(),
             LeaseCommands.Create(),
             StatusCommand.Create(),

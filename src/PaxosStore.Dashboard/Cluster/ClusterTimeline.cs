@@ -72,6 +72,7 @@ internal sealed class ClusterTimeline
             ClusterEventKind.AlarmRaised => (Bad, $"The alarm {happened.Subject} was raised"),
             ClusterEventKind.AlarmEnded => (Good, $"The alarm {happened.Subject} ended"),
             ClusterEventKind.Restored => (Notable, "A restore replaced the data"),
+            ClusterEventKind.HistoryErased => (Notable, "The history was erased"),
             ClusterEventKind.Switched => (Notable, "The cluster took etcd's place"),
             _ => (Bad, "The cluster was retired"),
         };

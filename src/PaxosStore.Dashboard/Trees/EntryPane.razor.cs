@@ -86,7 +86,7 @@ public sealed partial class EntryPane
 
     private async Task RestoreAsync(Entry entry, EntryVersion version)
     {
-        var effect = "Its value is written as a new version. The current value stays in the history until compaction.";
+        var effect = "Its value is written as a new version. The current value stays in the history.";
         if (await ConfirmAsync("Restore", $"Restore version {version.Number}?", effect))
         {
             await WriteAsync("Restored", () => Source.TrySaveAsync(entry.Name, version.Value.ToArray(), entry.Current));

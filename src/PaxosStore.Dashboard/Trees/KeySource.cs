@@ -60,18 +60,17 @@ internal sealed class KeySource(Visitor visitor, IOptions<EtcdApiOptions> option
         var view = state.View;
         var range = KeyRange.SingleKey(name);
         state.Demand(new RangeOp(range));
-        var live = Read(view, range, view.Revision);
+        var live = view.Range(new RangeOp(range)).Kvs.FirstOrDefault();
         var history = new ChangeReader(view, state.Caller, znodeIds: null);
-        var versions = new List<EntryVersion>();
-        var key = live ?? ReadOlder(view.LastChange(range));
-        while (key is not null && versions.Count < MaxVersions)
+        var (versions, deletion) = (SeesOnlyValues, live) switch
         {
-            var stamp = history.StampAt(Space, name, key.ModRevision);
-            stamp = SeesOnlyValues ? stamp with { Author = null } : stamp;
-            versions.Add(new EntryVersion(key.Value, key.Version, key.ModRevision, key.CreateRevision, stamp));
-            key = key.Version == 1 ? null : ReadOlder(key.ModRevision);
-        }
-
+            (false, _) => ReadVersions(history, name),
+            (true, null) => ([], null),
+            (true, { } key) => (
+                [ToVersion(key, history.StampAt(Space, name, key.ModRevision) with { Author = null })],
+                null
+            ),
+        };
         if (versions.Count == 0)
         {
             return null;
@@ -81,13 +80,11 @@ internal sealed class KeySource(Visitor visitor, IOptions<EtcdApiOptions> option
         return new Entry(name, versions)
         {
             IsDeleted = live is null,
-            Deletion = history.FindDeletion(Space, name)?.Stamp,
+            Deletion = deletion,
             CanWrite = canWrite,
             CanDelete = canWrite,
             Facts = live is { Lease: not 0 } && !SeesOnlyValues ? [DescribeLease(view, live.Lease)] : [],
         };
-
-        KeyValue? ReadOlder(long revision) => SeesOnlyValues ? null : Read(view, range, revision - 1);
     }
 
     internal override ChangeReader? ReadHistory(CallerView state) =>
@@ -133,11 +130,6 @@ internal sealed class KeySource(Visitor visitor, IOptions<EtcdApiOptions> option
             : ("Lease", $"{id:x}");
         return new Fact(label, text, Links.ToSession(text));
     }
-
-    private static KeyValue? Read(KvView view, KeyRange key, long revision) =>
-        revision >= Math.Max(1, view.CompactRevision)
-            ? view.Range(new RangeOp(key) { Revision = revision }).Kvs.FirstOrDefault()
-            : null;
 
     /// <summary>Returns the key up to the first slash after the prefix. A leading slash makes no folder.</summary>
     private static ReadOnlyMemory<byte>? FolderOf(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> prefix)

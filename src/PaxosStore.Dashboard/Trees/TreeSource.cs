@@ -10,7 +10,7 @@ namespace PaxosStore.Dashboard.Trees;
 /// </summary>
 public abstract class TreeSource
 {
-    private protected const int MaxVersions = 50;
+    private const int MaxVersions = 50;
 
     private protected const int MaxLargest = 8;
     private protected const int MaxMeasured = 250_000;
@@ -105,6 +105,48 @@ public abstract class TreeSource
         }
 
         return List(state, bytes, default).Take(MaxLongNames).FirstOrDefault(i => Links.HashOf(i.Name) == hash)?.Name;
+    }
+
+    private protected static EntryVersion ToVersion(KeyValue entry, Stamp stamp) =>
+        new(entry.Value, entry.Version, entry.ModRevision, entry.CreateRevision, stamp);
+
+    /// <summary>Returns an entry's values since its last creation, newest first, and the stamp of its deletion.</summary>
+    private protected (List<EntryVersion> Versions, Stamp? Deletion) ReadVersions(
+        ChangeReader history,
+        ReadOnlyMemory<byte> name
+    )
+    {
+        var versions = new List<EntryVersion>();
+        Stamp? deletion = null;
+        foreach (var (change, stamp) in history.Versions(new EntryFilter(Space, name, IsPrefix: false)))
+        {
+            if (change.IsDelete && versions.Count == 0 && deletion is null)
+            {
+                deletion = stamp;
+                continue;
+            }
+
+            // A change of a znode's ACL keeps the number, so the oldest event of each number has written the value.
+            var isSameValue = versions is [.., var newer] && newer.Number == change.Kv.Version;
+            var isOtherLife = versions is [var newest, ..] && newest.CreateRevision != change.Kv.CreateRevision;
+            if (change.IsDelete || isOtherLife || (versions.Count == MaxVersions && !isSameValue))
+            {
+                break;
+            }
+
+            if (isSameValue)
+            {
+                versions.RemoveAt(versions.Count - 1);
+            }
+
+            versions.Add(ToVersion(change.Kv, stamp));
+            if (change.Kv.ModRevision == change.Kv.CreateRevision)
+            {
+                break;
+            }
+        }
+
+        return (versions, deletion);
     }
 
     /// <exception cref="EditException">The entry is larger than the API allows.</exception>

@@ -63,7 +63,7 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
         var tree = new ZnodeTree(state.View);
         if (!path.StartsWith('/') || tree.Find(path) is not { } znode)
         {
-            return FindDeleted(state, name, path);
+            return FindDeleted(state, name);
         }
 
         if (!Allows(znode, ZnodeRights.Read))
@@ -71,7 +71,7 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
             throw new KvException(KvErrorCode.PermissionDenied);
         }
 
-        return new Entry(name, [.. VersionsOf(state, path, znode).Take(MaxVersions)])
+        return new Entry(name, VersionsOf(state, name, znode))
         {
             CanWrite = Allows(znode, ZnodeRights.Write),
             CanDelete =
@@ -123,15 +123,9 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
     }
 
     /// <summary>Returns a deleted znode as read-only. Only a revert brings it back, with its own ACL.</summary>
-    private Entry? FindDeleted(CallerView state, ReadOnlyMemory<byte> name, string path) =>
-        ReadHistory(state).FindDeletion(Space, name) is { } deletion
-        && new ZnodeTree(state.View, deletion.Event.Kv.ModRevision - 1).Find(path) is { } znode
-        && Allows(znode, ZnodeRights.Read)
-            ? new Entry(name, [.. VersionsOf(state, path, znode).Take(MaxVersions)])
-            {
-                IsDeleted = true,
-                Deletion = deletion.Stamp,
-            }
+    private Entry? FindDeleted(CallerView state, ReadOnlyMemory<byte> name) =>
+        ReadVersions(ReadHistory(state), name) is ([_, ..] versions, { } deletion)
+            ? new Entry(name, versions) { IsDeleted = true, Deletion = deletion }
             : null;
 
     private bool Allows(Znode? znode, ZnodeRights rights) => znode is not null && visitor.Znodes.Allows(znode, rights);
@@ -161,28 +155,19 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
             .Select(name => $"{parent}/{Encoding.UTF8.GetString(name.Span)}");
     }
 
-    /// <summary>Returns the versions, newest first, as long as their ACLs let the visitor read them.</summary>
-    private IEnumerable<EntryVersion> VersionsOf(CallerView state, string path, Znode current)
+    /// <summary>Returns the present version, and the older ones that the visitor may read.</summary>
+    private List<EntryVersion> VersionsOf(CallerView state, ReadOnlyMemory<byte> name, Znode znode)
     {
-        var view = state.View;
+        var stat = znode.Stat;
         var history = ReadHistory(state);
-        var znode = current;
-        while (true)
-        {
-            var stat = znode.Stat;
-            var stamp = history.StampAt(Space, Encoding.UTF8.GetBytes(path), stat.Mzxid) with { UnixMs = stat.Mtime };
-            yield return new EntryVersion(znode.Data ?? default, stat.Version, stat.Mzxid, stat.Czxid, stamp);
-
-            var before = stat.Mzxid - 1;
-            var isKept = before >= Math.Max(1, view.CompactRevision) && before < view.Revision;
-            var older = isKept ? new ZnodeTree(view, before).Find(path) : null;
-            if (older is null || older.Stat.Czxid != stat.Czxid || !Allows(older, ZnodeRights.Read))
-            {
-                yield break;
-            }
-
-            znode = older;
-        }
+        var versions = ReadVersions(history, name).Versions.FindAll(version => version.CreateRevision == stat.Czxid);
+        var stamp = versions.Find(version => version.Revision == stat.Mzxid)?.Stamp
+            ?? history.StampAt(Space, name, stat.Mzxid);
+        return
+        [
+            new(znode.Data ?? default, stat.Version, stat.Mzxid, stat.Czxid, stamp with { UnixMs = stat.Mtime }),
+            .. versions.Where(version => version.Revision < stat.Mzxid),
+        ];
     }
 
     private static IEnumerable<Fact> FactsOf(Znode znode)

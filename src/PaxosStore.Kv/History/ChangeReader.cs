@@ -12,12 +12,13 @@ namespace PaxosStore.Kv.History;
 /// <summary>
 /// Reads the history of a view for one caller. It omits the entries that the caller may not read. Only an administrator
 /// sees the catalog, and the addresses of other users. Every method charges the view's budget, and throws
-/// <see cref="KvErrorCode.Compacted"/> if a compaction overtakes it.
+/// <see cref="KvErrorCode.Compacted"/> if a compaction overtakes it. Compacted revisions come from the member's
+/// <see cref="IHistoryStore"/>, which may throw <see cref="KvErrorCode.HistoryGap"/>.
 /// </summary>
 /// <param name="view">The state.</param>
 /// <param name="caller">The caller, who must be valid in this state.</param>
 /// <param name="znodeIds">The identities that znode ACLs are checked against, or null to omit all znodes.</param>
-public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<AclId>? znodeIds)
+public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableArray<AclId>? znodeIds)
 {
     /// <summary>The error for a time for which <see cref="RevisionAt"/> finds no single revision.</summary>
     public const string AmbiguousTime =
@@ -29,10 +30,17 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
 
     private readonly bool _isAdmin = view.Auth.CheckAdmin(caller) == KvErrorCode.None;
 
+    /// <summary>The state whose ACLs count as the present ones. It differs from the view if that is rewound.</summary>
+    private KvView Present
+    {
+        get => field ?? view;
+        init;
+    }
+
     /// <summary>Returns a reader that sees everything.</summary>
     public static ChangeReader Unrestricted(KvView view) => new(view, Caller.Member, [AclId.Super]);
 
-    /// <summary>Enumerates the revisions that changed selected entries, newest first.</summary>
+    /// <summary>Enumerates the uncompacted revisions that changed selected entries, newest first.</summary>
     /// <param name="filter">The entries.</param>
     /// <param name="sinceUnixMs">The time of the oldest revision to return.</param>
     public IEnumerable<RevisionChange> Newest(EntryFilter filter, long sinceUnixMs = 0)
@@ -59,35 +67,6 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
     }
 
-    /// <summary>
-    /// Enumerates the compacted revisions that the store remembers, newest first. Each counts all its entries, and is
-    /// listed if any of them may be selected.
-    /// </summary>
-    /// <inheritdoc cref="Newest" path="/param"/>
-    public IEnumerable<RevisionChange> Past(EntryFilter filter, long sinceUnixMs = 0)
-    {
-        for (var i = view.PastChanges.Length - 1; i >= 0; i--)
-        {
-            var change = view.PastChanges[i];
-            view.Reader.ChargeVisits(1);
-            var isSelected =
-                (filter.Space is null || change.Space is null || filter.Space == change.Space)
-                && (change.Deleted > 0 || !filter.OnlyDeletes)
-                && (filter.Matches(change.Prefix) || change.Range.Contains(filter.Name.Span));
-            if (isSelected && change.UnixMs >= sinceUnixMs && MayRead(change))
-            {
-                view.Reader.ChargeRecords(2);
-                var stamp = StampOf(change.UnixMs, change.Author);
-                yield return new RevisionChange(change.Revision, stamp, change.Space, change.Prefix)
-                {
-                    Created = change.Created,
-                    Changed = change.Changed,
-                    Deleted = change.Deleted,
-                };
-            }
-        }
-    }
-
     /// <summary>Enumerates the later revisions that changed any entry, oldest first.</summary>
     /// <param name="revision">A revision that is not below the compact revision.</param>
     /// <param name="maxNames">The number of names to list for each revision.</param>
@@ -108,46 +87,32 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
     }
 
     /// <summary>
-    /// Enumerates the versions and deletions of keys or znodes, newest first. The last ones are the versions that
-    /// compaction has kept.
+    /// Enumerates the versions and deletions of keys or znodes, newest first. The last ones are the versions that were
+    /// live at the start of <see cref="Reach"/>.
     /// </summary>
     public IEnumerable<StampedEvent> Versions(EntryFilter filter)
     {
-        var first = view.History.Seek(view.CompactRevision + 1);
-        for (var position = EndOf(filter) - 1; position >= first; position--)
+        foreach (var version in FindUncompacted(filter))
         {
-            var version = At(position);
             if (Select(version, filter) is { } name)
             {
-                yield return ToEvent(version, name);
+                var stamped = ToEvent(version, name);
+                view.Trim.ThrowIfTrimmed(view.CompactRevision);
+                yield return stamped;
             }
         }
 
-        var ranges = view.CompactRevision > 0 ? EntryNames.RangesOf(filter) : [];
-        var kept = ranges.SelectMany(range => view.Reader.LiveAt(range, view.CompactRevision));
-        var sorted = kept.OrderBy(version => version.ModRevision).Reverse().ToList();
-        view.Trim.ThrowIfTrimmed(view.CompactRevision);
-        foreach (var version in sorted)
+        foreach (var stamped in view.CompactRevision > 0 ? PastVersions(filter) : [])
         {
-            if (Select(version, filter) is { } name)
-            {
-                yield return ToEvent(version, name);
-            }
+            yield return stamped;
         }
+
+        view.Trim.ThrowIfTrimmed(view.CompactRevision);
     }
 
     /// <summary>Returns the stamp of the version that a key or a znode had at a revision.</summary>
     public Stamp StampAt(KeySpace space, ReadOnlyMemory<byte> name, long revision) =>
         Find(space, name, revision) is { } version ? StampOf(version) : default;
-
-    /// <summary>Returns the deletion of a missing key or znode, or null if the history has none.</summary>
-    public StampedEvent? FindDeletion(KeySpace space, ReadOnlyMemory<byte> name) =>
-        EntryNames.ToKey(space, name) is { } key
-        && KeyTree.Find(view.Root, key) is { IsTombstone: true } tombstone
-        && tombstone.ModRevision > view.CompactRevision
-        && MayRead(tombstone)
-            ? ToEvent(tombstone, name)
-            : null;
 
     /// <summary>Returns when a live key was created, or 0 if that is unknown.</summary>
     public long CreatedAtUnixMs(ReadOnlyMemory<byte> key) =>
@@ -162,33 +127,20 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
     /// <exception cref="KvException"><see cref="KvErrorCode.Compacted"/>: the history begins later.</exception>
     public long? RevisionAt(long unixMs, long nowUnixMs)
     {
-        KeyVersion? last = null;
-        var hasPassed = false;
+        var search = new TimeSearch(unixMs, nowUnixMs);
         for (var position = view.History.Seek(view.CompactRevision); position < view.History.End; position++)
         {
             var version = At(position);
-            if (version.ModifiedAtUnixMs > unixMs)
-            {
-                hasPassed |= version.ModifiedAtUnixMs <= nowUnixMs;
-            }
-            else if (hasPassed)
-            {
-                return null;
-            }
-            else
-            {
-                last = version;
-            }
+            search.Add(version.ModRevision, version.ModifiedAtUnixMs);
         }
 
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
-
-        // The history of an etcd has no times.
-        return last switch
+        return search switch
         {
-            { ModifiedAtUnixMs: > 0 } => last.ModRevision,
-            null when view.CompactRevision <= 1 => 1,
-            _ => throw Compacted(),
+            { IsAmbiguous: true } => null,
+            { Revision: { } revision } => revision,
+            { HasUnknownTime: true } => throw Compacted(),
+            _ => PastRevisionAt(unixMs, nowUnixMs),
         };
     }
 
@@ -206,17 +158,49 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
     )
     {
         RequireReadable(revision);
-        var page = new PageCollector(this, filter, revision, maxBytes);
         byte[] next = after.IsEmpty ? [] : [.. EntryNames.ToKey(filter.Space!.Value, after) ?? [0xFF], 0];
-        foreach (var range in EntryNames.RangesOf(filter))
-        {
-            var isBegun = range.Start.Span.SequenceCompareTo(next) < 0;
-            if (isBegun && !range.Contains(next))
-            {
-                continue;
-            }
+        return revision < view.CompactRevision
+            ? ListPast(filter, revision, next, maxBytes)
+            : ListPage(filter, revision, next, end: null, maxBytes);
+    }
 
-            if (!KeyTree.Walk(view.Root, isBegun ? range with { Start = next } : range, revision, ref page))
+    /// <summary>Plans to put the selected entries that a revision changed back as they were before it.</summary>
+    public RevertPlan PlanUndo(EntryFilter filter, long revision)
+    {
+        RequireReadable(revision - 1);
+        var space = filter.Space!.Value;
+        var (reader, names) =
+            revision <= view.CompactRevision ? RewindChange(filter, revision) : (this, GetChanged(filter, revision));
+        var then = Math.Max(revision - 1, view.CompactRevision);
+        var before = new List<EntryState>();
+        var now = new List<EntryState>();
+        foreach (var name in names)
+        {
+            // A version that the caller may not read must not pass for a missing one.
+            if (reader.MayReadAt(space, name, then) && MayReadAt(space, name, view.Revision))
+            {
+                before.AddRange(reader.FindState(filter, name, then));
+                now.AddRange(FindState(filter, name, view.Revision));
+            }
+        }
+
+        view.Trim.ThrowIfTrimmed(then);
+        return new RevertPlan(space, before, now);
+    }
+
+    /// <summary>Returns the parts of ranges from a key on.</summary>
+    private static IEnumerable<KeyRange> From(KeyRange[] ranges, byte[] next) =>
+        from range in ranges
+        let isBegun = range.Start.Span.SequenceCompareTo(next) < 0
+        where !isBegun || range.Contains(next)
+        select isBegun ? range with { Start = next } : range;
+
+    private List<EntryState> ListPage(EntryFilter filter, long revision, byte[] next, byte[]? end, long maxBytes)
+    {
+        var page = new PageCollector(this, filter, revision, end, maxBytes);
+        foreach (var range in From(EntryNames.RangesOf(filter), next))
+        {
+            if (!KeyTree.Walk(view.Root, range, revision, ref page))
             {
                 break;
             }
@@ -226,13 +210,33 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
         return page.Entries;
     }
 
-    /// <summary>Plans to put the selected entries that a revision changed back as they were before it.</summary>
-    public RevertPlan PlanUndo(EntryFilter filter, long revision)
+    /// <summary>Enumerates at least the uncompacted versions of the selected entries, newest first.</summary>
+    private IEnumerable<KeyVersion> FindUncompacted(EntryFilter filter)
     {
-        RequireReadable(revision - 1);
-        var space = filter.Space!.Value;
-        var before = new List<EntryState>();
-        var now = new List<EntryState>();
+        if (filter.IsPrefix)
+        {
+            var first = view.History.Seek(view.CompactRevision + 1);
+            for (var position = EndOf(filter) - 1; position >= first; position--)
+            {
+                yield return At(position);
+            }
+
+            yield break;
+        }
+
+        var version = EntryNames.ToKey(filter.Space!.Value, filter.Name) is { } key
+            ? KeyTree.Find(view.Root, key)
+            : null;
+        for (; version?.ModRevision > view.CompactRevision; version = version.Previous)
+        {
+            view.Reader.ChargeVisits(1);
+            yield return version;
+        }
+    }
+
+    private List<ReadOnlyMemory<byte>> GetChanged(EntryFilter filter, long revision)
+    {
+        var names = new List<ReadOnlyMemory<byte>>();
         var seen = new HashSet<byte[]>(ReferenceEqualityComparer.Instance);
         var end = view.History.Seek(revision + 1);
         for (var position = view.History.Seek(revision); position < end; position++)
@@ -241,28 +245,20 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
             var version = At(position);
             if (seen.Add(version.Key) && Select(version, filter) is { } name)
             {
-                // A version that the caller may not read must not pass for a missing one.
-                if (MayReadAt(name, revision - 1) && MayReadAt(name, view.Revision))
-                {
-                    Add(before, name, revision - 1);
-                    Add(now, name, view.Revision);
-                }
+                names.Add(name);
             }
         }
 
-        view.Trim.ThrowIfTrimmed(revision - 1);
-        return new RevertPlan(space, before, now);
-
-        bool MayReadAt(ReadOnlyMemory<byte> name, long at) => Find(space, name, at) is not { } found || MayRead(found);
-
-        void Add(List<EntryState> entries, ReadOnlyMemory<byte> name, long at)
-        {
-            if (Find(space, name, at) is { } found && ToState(found, filter, at) is { } entry)
-            {
-                entries.Add(entry);
-            }
-        }
+        return names;
     }
+
+    private bool MayReadAt(KeySpace space, ReadOnlyMemory<byte> name, long revision) =>
+        Find(space, name, revision) is not { } found || MayRead(found);
+
+    private EntryState[] FindState(EntryFilter filter, ReadOnlyMemory<byte> name, long revision) =>
+        Find(filter.Space!.Value, name, revision) is { } found && ToState(found, filter, revision) is { } entry
+            ? [entry]
+            : [];
 
     private KvException Compacted() =>
         new(KvErrorCode.Compacted, compactRevision: Math.Max(view.CompactRevision, view.Trim.Through));
@@ -274,9 +270,9 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
             throw new KvException(KvErrorCode.FutureRevision);
         }
 
-        if (revision < Math.Max(1, view.CompactRevision))
+        if (revision < Math.Max(1, view.CompactRevision) && revision < Reach.Start)
         {
-            throw Compacted();
+            throw Files.Unreachable(revision);
         }
     }
 
@@ -315,29 +311,20 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
             }
         }
 
-        if (sum.First is not { } first)
-        {
-            return null;
-        }
+        return sum.First is { } first ? ToChange(sum, view.AuthorOf(first)) with { Names = names } : null;
+    }
 
+    private RevisionChange ToChange(in ChangeSum sum, Author? author)
+    {
         view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + sum.Prefix.Length, 0);
-        return new RevisionChange(first.ModRevision, StampOf(first), sum.Space, sum.Prefix)
+        var stamp = StampOf(sum.First!.ModifiedAtUnixMs, author);
+        return new RevisionChange(sum.First.ModRevision, stamp, sum.Space, sum.Prefix)
         {
             Created = sum.Created,
             Changed = sum.Changed,
             Deleted = sum.Deleted,
-            Names = names,
         };
     }
-
-    /// <summary>The names are gone, so the caller must be allowed to read all that may have changed.</summary>
-    private bool MayRead(PastChange change) =>
-        change.Space switch
-        {
-            KeySpace.User => view.Auth.Check(caller, Access.Read, change.Range) == KvErrorCode.None,
-            KeySpace.Znodes => znodeIds?.Contains(AclId.Super) == true,
-            _ => _isAdmin,
-        };
 
     /// <summary>Returns the name of a selected version that the caller may read; otherwise, null.</summary>
     private ReadOnlyMemory<byte>? Select(KeyVersion version, EntryFilter filter)
@@ -362,22 +349,21 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
             _ => false,
         };
 
-    /// <summary>Requires the ACL of that time, the present one, and the parent's, which protects the name.</summary>
-    private bool MayReadZnode(KeyVersion version, ImmutableArray<AclId> ids)
-    {
-        if ((version.IsTombstone ? version.Previous : version) is not { IsTombstone: false } record)
-        {
-            return false;
-        }
+    private bool MayReadZnode(KeyVersion version, ImmutableArray<AclId> ids) =>
+        (version.IsTombstone ? version.Previous : version) is { IsTombstone: false } record
+        && MayReadZnode(version.Key, record, version.ModRevision - (version.IsTombstone ? 1 : 0), ids);
 
-        var path = ZnodeKeys.GetPath(version.Key);
+    /// <summary>Requires the ACL of that time, the present one, and the parent's, which protects the name.</summary>
+    private bool MayReadZnode(byte[] key, KeyVersion? record, long revision, ImmutableArray<AclId> ids)
+    {
+        var path = ZnodeKeys.GetPath(key);
         var parentPath = ZnodePaths.GetParent(path);
-        var now = new ZnodeTree(view);
-        var then = Math.Max(view.CompactRevision, version.ModRevision - (version.IsTombstone ? 1 : 0));
+        var now = new ZnodeTree(Present);
+        var then = Math.Max(view.CompactRevision, revision);
         var parent = now.Find(parentPath) ?? new ZnodeTree(view, then).Find(parentPath);
         return parent is not null
             && Allows(parent)
-            && Allows(Znode.Decode(record.Value))
+            && (record is null || Allows(Znode.Decode(record.Value)))
             && (now.Find(path) is not { } present || Allows(present));
 
         bool Allows(Znode znode)
@@ -451,7 +437,8 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
         };
     }
 
-    private struct PageCollector(ChangeReader reader, EntryFilter filter, long revision, long maxBytes) : IKeyVisitor
+    private struct PageCollector(ChangeReader reader, EntryFilter filter, long revision, byte[]? end, long maxBytes)
+        : IKeyVisitor
     {
         private long _bytes;
 
@@ -459,6 +446,11 @@ public sealed class ChangeReader(KvView view, Caller? caller, ImmutableArray<Acl
 
         public bool Visit(KeyVersion version)
         {
+            if (end is not null && version.Key.AsSpan().SequenceCompareTo(end) >= 0)
+            {
+                return false;
+            }
+
             if (reader.ToState(version, filter, revision) is { } entry)
             {
                 Entries.Add(entry);

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -23,10 +24,13 @@ public sealed record EntryFilter(KeySpace? Space, ReadOnlyMemory<byte> Name, boo
     public bool OmitsHeartbeats { get; init; }
 
     internal bool MatchesKind(KeyVersion version) =>
-        version.IsTombstone || (!OnlyDeletes && !(OmitsHeartbeats && IsHeartbeat(version)));
+        MatchesKind(version.IsTombstone, OmitsHeartbeats && IsHeartbeat(version, version.Previous));
 
-    private static bool IsHeartbeat(KeyVersion version) =>
-        version.Previous is { IsTombstone: false } previous
+    internal bool MatchesKind(bool isDelete, bool isHeartbeat) =>
+        isDelete || (!OnlyDeletes && !(OmitsHeartbeats && isHeartbeat));
+
+    internal static bool IsHeartbeat(KeyVersion version, KeyVersion? previous) =>
+        previous is { IsTombstone: false }
         && previous.Lease == version.Lease
         && (version.Lease != 0 || previous.Value.Span.SequenceEqual(version.Value.Span));
 
@@ -80,3 +84,8 @@ public sealed record RevisionChange(long Revision, Stamp Stamp, KeySpace? Space,
     public (string Verb, int Count)[] Verbs() =>
         Array.FindAll([("created", Created), ("changed", Changed), ("deleted", Deleted)], part => part.Item2 > 0);
 }
+
+/// <summary>How far back a member's history goes.</summary>
+/// <param name="Start">The oldest revision whose state can be read.</param>
+/// <param name="Gaps">The missing revisions before it, newest first, if the member has still older ones.</param>
+public sealed record HistoryReach(long Start, IReadOnlyList<RevisionRange> Gaps);

@@ -32,6 +32,27 @@ internal static class EntryNames
         }
     }
 
+    /// <summary>Returns whether an internal key belongs to a node, a service or a check.</summary>
+    public static bool IsCatalogEntry(ReadOnlySpan<byte> key) =>
+        key is [(byte)KeySpace.Catalog, CatalogKeys.Nodes or CatalogKeys.Services or CatalogKeys.Checks, .., 0];
+
+    /// <summary>Returns whether an internal key belongs to the counters of a znode.</summary>
+    public static bool IsCounters(ReadOnlySpan<byte> key) => key is [(byte)KeySpace.Znodes, ZnodeKeys.Counters, ..];
+
+    /// <summary>Returns the range of internal keys that holds the counters of the selected znodes.</summary>
+    public static KeyRange CountersOf(EntryFilter filter) =>
+        KeyRange.Prefix((byte[])[(byte)KeySpace.Znodes, ZnodeKeys.Counters, .. filter.Name.Span]);
+
+    /// <summary>Returns ranges of internal keys that hold at least the selected entries of any space.</summary>
+    public static KeyRange[] BoundsOf(EntryFilter filter) =>
+        filter.Space switch
+        {
+            KeySpace.User => RangesOf(filter),
+            KeySpace.Znodes => [.. RangesOf(filter), KeyRange.Prefix(ZnodeKeys.Of(ZnodeKeys.BuiltIn, ""))],
+            KeySpace.Catalog => [KeyRange.Prefix(new[] { (byte)KeySpace.Catalog })],
+            _ => [.. Enum.GetValues<KeySpace>().SelectMany(space => BoundsOf(filter with { Space = space }))],
+        };
+
     /// <summary>Returns the internal key of a key or a znode, or null if the name is no valid path.</summary>
     public static byte[]? ToKey(KeySpace space, ReadOnlyMemory<byte> name) =>
         space == KeySpace.User ? KeyRange.InternalKey(space, name.Span)

@@ -73,6 +73,14 @@ public sealed record ClusterMetadata
     /// </summary>
     public long IndexFloor { get; internal init; }
 
+    /// <summary>
+    /// The revision before which no history counts, also not in a member's files. A restore and an erasure raise it.
+    /// </summary>
+    public long HistoryStart { get; internal init; }
+
+    /// <summary>The slot of the last <see cref="History.EraseHistoryCommand"/>; or 0.</summary>
+    public long ErasedAtSlot { get; internal init; }
+
     /// <summary>How far this store is in taking the place of another one.</summary>
     public MigrationPhase Move { get; internal init; }
 
@@ -106,7 +114,7 @@ public sealed record ClusterMetadata
         && !IsFull
         && !AwaitsRevisionJump
         && Timeline.IsEmpty
-        && (RestoreId, IndexFloor, Move) is (0, 0, MigrationPhase.None);
+        && (RestoreId, IndexFloor, HistoryStart, ErasedAtSlot, Move) is (0, 0, 0, 0, MigrationPhase.None);
 
     /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
     public int SupportedLevel(IEnumerable<ulong> members) => CommonLevel(members, member => member.SupportedLevel);
@@ -174,6 +182,8 @@ public sealed record ClusterMetadata
             RestoreId = reader.Fixed64(),
             IndexFloor = reader.Signed(),
             Move = reader.Enum<MigrationPhase>(),
+            HistoryStart = reader.Signed(),
+            ErasedAtSlot = reader.Signed(),
             Timeline = reader.List(ClusterEvent.Read),
             Settings = settings,
             RequiredFreeBytes = requiredFreeBytes,
@@ -191,6 +201,7 @@ public sealed record ClusterMetadata
         }
 
         writer.Fixed64(MovedFrom).Flag(AwaitsRevisionJump).Fixed64(RestoreId).Signed(IndexFloor).Byte((byte)Move);
+        writer.Signed(HistoryStart).Signed(ErasedAtSlot);
         writer.List(Timeline, static (writer, happened) => happened.Write(writer));
     }
 

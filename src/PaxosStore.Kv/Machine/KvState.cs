@@ -52,8 +52,8 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>Users, roles and tokens.</summary>
     public AuthState Auth { get; set; } = AuthState.Initial;
 
-    /// <summary>The compacted revisions that the store remembers, oldest first.</summary>
-    public ImmutableArray<PastChange> PastChanges { get; set; } = [];
+    /// <summary>The compacted history, or null. It is local, and no command uses it.</summary>
+    public IHistorySource? HistorySource { get; set; }
 
     /// <summary>The restore that is being received, or null.</summary>
     public StagedRestore? Restore { get; set; }
@@ -133,7 +133,12 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             Store.CompactAll(RestoreOptions.DefaultRevisionBump);
         }
 
-        Cluster = Cluster with { AwaitsRevisionJump = false, IndexFloor = Store.Revision };
+        Cluster = Cluster with
+        {
+            AwaitsRevisionJump = false,
+            IndexFloor = Store.Revision,
+            HistoryStart = Store.CompactRevision,
+        };
     }
 
     /// <summary>Drops the unfinished restore, if there is one.</summary>
@@ -153,10 +158,12 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         var replaced = Store;
         Store = restored.Store;
         Store.Succeed(replaced);
-        PastChanges = [];
         Store.Leases.Restart(LogTime);
         Budget.Record(Store.Leases.Table.Count);
-        Cluster = Cluster.AfterRestore(offer, restored.Cluster.MovedFrom);
+        Cluster = Cluster.AfterRestore(offer, restored.Cluster.MovedFrom) with
+        {
+            HistoryStart = Math.Max(0, Store.CompactRevision),
+        };
         if (offer.IsMove)
         {
             Auth = restored.Auth;
@@ -193,6 +200,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
                 MovedFrom = keepsSignedTokens ? Cluster.LastIncarnation : 0,
                 AwaitsRevisionJump = options.RevisionBump >= RestoreOptions.DefaultRevisionBump,
                 IndexFloor = options.RevisionBump > 0 ? Store.Revision : 0,
+                HistoryStart = Math.Max(0, Store.CompactRevision),
             },
             Auth = Auth.With(AuthTokens.None),
             Term = Term,

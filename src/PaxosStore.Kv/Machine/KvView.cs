@@ -36,7 +36,7 @@ public sealed class KvView
         NextLeaseDeadline = Restore is null || leaseDeadline < Restore.Deadline ? leaseDeadline : Restore.Deadline;
         History = store.History.View;
         Authors = store.Authors.ById;
-        PastChanges = state.PastChanges;
+        HistorySource = state.HistorySource;
         EarlyCompactRevision = store.EarlyCompactRevision;
         WallClockUnixMs = store.WallClockUnixMs;
         DataBytes = store.DataBytes;
@@ -152,8 +152,8 @@ public sealed class KvView
     /// <inheritdoc cref="AuthorTable.ById"/>
     internal ImmutableDictionary<int, Author> Authors { get; }
 
-    /// <inheritdoc cref="KvState.PastChanges"/>
-    internal ImmutableArray<PastChange> PastChanges { get; }
+    /// <inheritdoc cref="KvState.HistorySource"/>
+    internal IHistorySource? HistorySource { get; }
 
     internal ImmutableSortedDictionary<ulong, ClientSession> Sessions { get; }
 
@@ -166,6 +166,14 @@ public sealed class KvView
     {
         var view = (KvView)MemberwiseClone();
         view._reader = _reader with { Budget = budget };
+        return view;
+    }
+
+    /// <summary>Returns this view with another tree, which only a <see cref="ChangeReader"/> may read.</summary>
+    internal KvView WithRoot(KeyNode? root)
+    {
+        var view = (KvView)MemberwiseClone();
+        view._reader = _reader with { Root = root };
         return view;
     }
 

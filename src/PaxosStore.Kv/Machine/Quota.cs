@@ -38,8 +38,8 @@ internal readonly struct Quota(KvState state)
     public long ChargedBytes => LiveBytes + (CompactsAutomatically ? 0 : state.Store.SupersededBytes);
 
     /// <summary>
-    /// The size of each table that evicts its oldest entries instead of refusing new ones: tokens, past changes,
-    /// and the results that applications may ask for again.
+    /// The size of each table that evicts its oldest entries instead of refusing new ones: tokens, and the
+    /// results that applications may ask for again.
     /// </summary>
     public long CacheBytes => Math.Clamp(Limit / 8, MinCacheBytes, MaxCacheBytes);
 

@@ -7,8 +7,8 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="Revisions">The minimum number of revisions to keep, or 0 to disable.</param>
 public readonly record struct Retention(TimeSpan Age = default, long Revisions = 0)
 {
-    /// <summary>The retention of a cluster in which no member sets one: a day.</summary>
-    public static Retention Default { get; } = new(TimeSpan.FromDays(1)) { IsDefault = true };
+    /// <summary>The retention of a cluster in which no member sets one: an hour.</summary>
+    public static Retention Default { get; } = new(TimeSpan.FromHours(1)) { IsDefault = true };
 
     /// <summary>Gets whether this is <see cref="Default"/>, which yields to any member's own setting.</summary>
     public bool IsDefault { get; private init; }
@@ -22,7 +22,7 @@ public readonly record struct Retention(TimeSpan Age = default, long Revisions =
     public override string ToString() =>
         (Age > TimeSpan.Zero, Revisions > 0) switch
         {
-            _ when IsDefault => "default (24h)",
+            _ when IsDefault => "default (1h)",
             (true, true) => $"{Age.TotalSeconds}s,{Revisions}rev",
             (true, false) => $"{Age.TotalSeconds}s",
             (false, true) => $"{Revisions}rev",

@@ -62,12 +62,6 @@ internal static class StateDigest
             Flush(writer, hash, FlushAt);
         }
 
-        foreach (var change in view.PastChanges)
-        {
-            change.Write(writer);
-            Flush(writer, hash, FlushAt);
-        }
-
         Flush(writer, hash, 0);
         return hash.GetHashAndReset();
     }

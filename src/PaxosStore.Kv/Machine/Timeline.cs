@@ -29,13 +29,16 @@ public enum ClusterEventKind : byte
 
     /// <summary>A member that had served without a vote got one.</summary>
     MemberPromoted = 7,
+
+    /// <summary>An administrator erased the history.</summary>
+    HistoryErased = 8,
 }
 
 /// <summary>An entry of the cluster's timeline. It informs people; no result depends on it.</summary>
 /// <param name="Kind">What happened.</param>
 /// <param name="UnixMs">The leader's wall clock.</param>
 /// <param name="Subject">The name of the member or the alarm; otherwise empty.</param>
-/// <param name="Author">Who restored or moved the data; null for other events, or if it is unknown.</param>
+/// <param name="Author">Who restored, moved or erased; null for other events, or if it is unknown.</param>
 public sealed record ClusterEvent(ClusterEventKind Kind, long UnixMs, string Subject, Author? Author)
 {
     internal static ClusterEvent Read(ref ByteReader reader) =>
@@ -83,6 +86,11 @@ internal readonly struct TimelineRecorder(KvState state)
         if (cluster.RestoreId != _cluster.RestoreId && cluster.Move != MigrationPhase.Copied)
         {
             Add(ClusterEventKind.Restored, "", author);
+        }
+
+        if (cluster.ErasedAtSlot != _cluster.ErasedAtSlot)
+        {
+            Add(ClusterEventKind.HistoryErased, "", author);
         }
 
         if (cluster.Move != _cluster.Move && cluster.Move is MigrationPhase.Switched or MigrationPhase.Retired)

@@ -7,7 +7,15 @@ namespace PaxosStore.Kv.Mvcc;
 /// <param name="Start">The position of the first event.</param>
 /// <param name="End">The position after the last event.</param>
 /// <param name="Authors">The authors from before the compaction.</param>
-internal readonly record struct Compaction(long Start, long End, ImmutableDictionary<int, Author> Authors);
+/// <param name="AfterRevision">The compact revision before it, or 0.</param>
+/// <param name="ThroughRevision">The new compact revision.</param>
+internal readonly record struct Compaction(
+    long Start,
+    long End,
+    ImmutableDictionary<int, Author> Authors,
+    long AfterRevision,
+    long ThroughRevision
+);
 
 /// <summary>
 /// The mutable multi-version store: key tree, event history, revisions and leases. It is single-threaded; views capture
@@ -262,7 +270,15 @@ internal sealed class MvccStore
         }
 
         var history = History.View;
-        Compactions.Add(new Compaction(history.Seek(CompactRevision + 1), history.Seek(revision + 1), Authors.ById));
+        Compactions.Add(
+            new Compaction(
+                history.Seek(CompactRevision + 1),
+                history.Seek(revision + 1),
+                Authors.ById,
+                Math.Max(0, CompactRevision),
+                revision
+            )
+        );
         var bytesBefore = SupersededBytes;
         foreach (var version in Uncompacted(through: revision))
         {

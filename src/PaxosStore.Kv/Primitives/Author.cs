@@ -74,9 +74,6 @@ public sealed record Author
             _ => "timer expired",
         };
 
-    /// <summary>Gets whether the store has authenticated the user. Other clients choose their own names.</summary>
-    internal bool IsSignedIn { get; init; }
-
     /// <summary>Gets the memory of this author. Those without a name or an address are too few to count.</summary>
     internal long Bytes => User.Length + Address.Length is > 0 and var length ? Overhead + (2L * length) : 0;
 
@@ -85,14 +82,14 @@ public sealed record Author
 
     internal static Author Read(ref ByteReader reader)
     {
-        var (source, isSignedIn) = (reader.Enum<ChangeSource>(), reader.Flag());
+        var source = reader.Enum<ChangeSource>();
         var (user, address) = (reader.Text(), reader.Text());
         return user.Length <= MaxUserLength && address.Length <= MaxAddressLength
-            ? new Author(source, user, address) { IsSignedIn = isSignedIn }
+            ? new Author(source, user, address)
             : throw ByteReader.Malformed("author is too long");
     }
 
-    internal void Write(ByteWriter writer) => writer.Byte((byte)Source).Flag(IsSignedIn).Text(User).Text(Address);
+    internal void Write(ByteWriter writer) => writer.Byte((byte)Source).Text(User).Text(Address);
 
     private static string Clip(string text, int maxLength)
     {

@@ -193,6 +193,9 @@ public enum KvErrorCode
     /// <summary>A revert holds an invalid path or ACL.</summary>
     EntryInvalid = 121,
 
+    /// <summary>This member's history files lack some of the revisions that a read needs.</summary>
+    HistoryGap = 123,
+
     // Availability errors.
     /// <summary>A request queue is full. The request had no effect and can be retried later.</summary>
     Overloaded = 50,

@@ -92,6 +92,7 @@ public sealed class KvException : Exception
             KvErrorCode.Standby => "The store is on standby until a migration ends.",
             KvErrorCode.EntryChanged => "An entry has changed since it was read.",
             KvErrorCode.EntryInvalid => "An entry has an invalid path or ACL.",
+            KvErrorCode.HistoryGap => "The history of this member has a gap. Another member may have it.",
             KvErrorCode.Overloaded => "The member is overloaded. Retry later.",
             KvErrorCode.NoLeader => "The cluster has no leader.",
             KvErrorCode.Timeout => "The request timed out.",

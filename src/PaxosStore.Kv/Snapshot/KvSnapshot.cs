@@ -240,13 +240,6 @@ public static class KvSnapshot
                 yield return piece;
             }
         }
-
-        foreach (var change in view.PastChanges)
-        {
-            Begin(writer, SnapshotTag.PastChange);
-            change.Write(writer);
-            yield return default;
-        }
     }
 
     private static IEnumerable<ReadOnlyMemory<byte>> EnumerateAuthRecords(AuthState auth, ByteWriter writer)

@@ -73,9 +73,6 @@ internal enum SnapshotTag : byte
     /// </summary>
     Author = 19,
 
-    /// <summary>A compacted revision that the store remembers. Sorted by revision.</summary>
-    PastChange = 20,
-
     /// <summary>
     /// A flag for Base, Put and Delete: the key is not a user key, and is prefixed with its key space.
     /// </summary>

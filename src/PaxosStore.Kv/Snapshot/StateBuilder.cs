@@ -18,7 +18,6 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         LogTime = header.LogTime,
     };
     private readonly List<Author> _authors = [];
-    private readonly List<PastChange> _pastChanges = [];
     private Author? _author;
     private SnapshotTag _last;
     private SnapshotCounters _counters;
@@ -112,9 +111,6 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
             case SnapshotTag.RestorePiece:
                 TakeRestorePiece(reader.Rest());
                 break;
-            case SnapshotTag.PastChange:
-                Take(PastChange.Read(ref reader));
-                break;
             default:
                 throw new FormatException($"record {(byte)tag} is unknown");
         }
@@ -149,7 +145,6 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
             _state.Auth = _auth.Finish();
         }
 
-        _state.PastChanges = [.. _pastChanges];
         store.FinishRestore(header.Revision, header.CompactRevision, _counters.WallClockUnixMs);
         if (store.AttachKeys() is [var orphan, ..])
         {
@@ -182,7 +177,6 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         tag
             is (>= SnapshotTag.Session and <= SnapshotTag.Alarm)
                 or SnapshotTag.Token
-                or SnapshotTag.PastChange
                 or (>= SnapshotTag.RetryClient and <= SnapshotTag.RestorePiece);
 
     private void Take(StagedRestore restore)
@@ -203,13 +197,6 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
             loader.Add(piece.Span);
             _state.Restore = _state.Restore.Add(piece.ToArray());
         }
-    }
-
-    private void Take(PastChange change)
-    {
-        Require(_pastChanges.Count == 0 || change.Revision > _pastChanges[^1].Revision, "changes are not in order");
-        Require(change.Revision <= header.CompactRevision, "a past change has not been compacted");
-        _pastChanges.Add(change);
     }
 
     private void Take(KeyLease lease)

@@ -93,6 +93,9 @@ internal sealed class AcceptorActor : UntypedPersistentActor
                 _context.Health.CompareDisks(_context.Newest);
                 PublishDoneVersion();
                 break;
+            case RenewJournal when _context.Settings.Sql is null:
+                Journal.Tell(message);
+                break;
             case DeleteMessagesFailure m:
                 _log.JournalTruncationFailed(m.Cause.GetBaseException().Message);
                 break;

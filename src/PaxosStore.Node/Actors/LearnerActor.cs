@@ -4,7 +4,9 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Node.History;
 using PaxosStore.Node.Integrity;
+using PaxosStore.Node.Journal;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
@@ -47,6 +49,7 @@ internal sealed class LearnerActor : UntypedActor
     private readonly Roles _roles;
     private readonly ChecksumLedger _checksums;
     private readonly SnapshotTrigger _snapshotTrigger;
+    private readonly ErasureTracker _erasure;
     private readonly LogThrottle _rejections = new(TimeProvider.System);
     private readonly ICancelable _watchdogTimer;
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
@@ -84,6 +87,7 @@ internal sealed class LearnerActor : UntypedActor
         var snapshotBytes = startup.Snapshots is [var newest, ..] ? newest.Bytes : 0;
         _snapshotTrigger = new SnapshotTrigger(context.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
         _snapshotTrigger.OnApplied(startup.ReplayedBytes);
+        _erasure = new ErasureTracker(startup.JournalBase.Number);
         _checksums = new ChecksumLedger(context.Self, context.Settings.HeartbeatInterval);
         _checksums.Record(Learner.LastDeliveredSlot, Learner.Base.Hash, state.View.Checksum);
 
@@ -245,7 +249,16 @@ internal sealed class LearnerActor : UntypedActor
         var view = _state.View;
         _disk.RecordState(view);
         var budget = _disk.Budget;
-        var isDue = _snapshotTrigger.IsDue(view.HistoryBytes, budget.NeedsSnapshot) || _needsSnapshot;
+        var now = _context.Elapsed;
+        if (_erasure.TryBegin(view.Cluster.ErasedAtSlot, now))
+        {
+            _context.Routes.Forward(new RenewJournal(), Role.Acceptor);
+        }
+
+        var isDue =
+            _snapshotTrigger.IsDue(view.HistoryBytes, budget.NeedsSnapshot)
+            || _needsSnapshot
+            || _erasure.NeedsSnapshot(view.AppliedSlot, now);
         if (_snapshotTrigger.IsRunning)
         {
             return;
@@ -256,11 +269,12 @@ internal sealed class LearnerActor : UntypedActor
             _snapshots.Tell(KeepOneSnapshot.Instance);
         }
 
-        if (isDue && _context.Elapsed >= _nextSnapshotAt && !Learner.IsFetchingSnapshot)
+        if (isDue && now >= _nextSnapshotAt && !Learner.IsFetchingSnapshot)
         {
             EndTransfer();
             _needsSnapshot = false;
-            _snapshotStartedAt = _context.Elapsed;
+            _snapshotStartedAt = now;
+            _erasure.OnSnapshotStarted(view.AppliedSlot, now);
             _snapshotTrigger.OnSnapshotStarted();
             _snapshots.Tell(new TakeSnapshot(_state.PinView(isOptional: false), Learner.Base));
         }
@@ -270,6 +284,11 @@ internal sealed class LearnerActor : UntypedActor
     private void OnSnapshotTaken(SnapshotTaken m)
     {
         _snapshotTrigger.OnSnapshotFinished(m.Bytes);
+        if (m.Bytes > 0 && _erasure.OnSnapshotWritten())
+        {
+            _snapshots.Tell(KeepOneSnapshot.Instance);
+        }
+
         if (m.HasFailed)
         {
             var delay = RetryDelayInAttempts * (_context.Elapsed - _snapshotStartedAt);

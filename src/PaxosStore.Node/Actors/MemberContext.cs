@@ -5,6 +5,7 @@ using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Node.Diagnostics;
+using PaxosStore.Node.History;
 
 namespace PaxosStore.Node.Actors;
 
@@ -39,6 +40,9 @@ internal sealed class MemberContext
     public LocalStatus Status { get; } = new();
 
     public MemberHealth Health { get; } = new();
+
+    /// <summary>Keeps the compacted history. The member sets it before any actor runs.</summary>
+    public HistoryWorker? History { get; set; }
 
     public MemberIdentity Identity => Volatile.Read(ref _identity);
 

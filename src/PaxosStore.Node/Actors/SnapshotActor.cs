@@ -141,7 +141,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 
         MakeRoom(view.SnapshotBytes);
         _writingBytes = view.SnapshotBytes;
-        WriteAsync(_files, m.Pin, m.Base, _disk, _deleting, _stopping)
+        var after = Task.WhenAll(_deleting, _context.History?.FlushAsync() ?? Task.CompletedTask);
+        WriteAsync(_files, m.Pin, m.Base, _disk, after, _stopping)
             .PipeTo(
                 Self,
                 ActorRefs.NoSender,

@@ -6,6 +6,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Actors;
+using PaxosStore.Node.History;
 using PaxosStore.Node.Meeting;
 using PaxosStore.Node.Wire;
 
@@ -94,6 +95,10 @@ internal sealed class KvFacadeActor : UntypedActor
                 when _context.Routes.Accepts(m) && _context.IsMember(m.From):
                 _context.Health.SetDiskLevel(m.From, status.Disk);
                 _context.Health.SetReport(m.From, status.Report, now);
+                break;
+            case PeerMessage { Message: HistoryRequest or HistoryPiece } m
+                when _context.Routes.Accepts(m) && _context.IsMember(m.From):
+                _context.History?.Post(m.From, m.Message);
                 break;
             case PeerMessage m when _context.Routes.Accepts(m):
                 _requests.Step(m.Message, now);

@@ -109,6 +109,8 @@ internal sealed class PaxosKvStore : IKvStore
                 IsReplica = configuration.Find(_context.Self)?.Kind == MemberKind.ReadReplica,
                 IsDatabaseDown = _context.Health.IsDatabaseDown,
                 RefusesData = _context.Health.QuorumDiskLevel >= DiskLevel.RefusesData,
+                IsCopyingHistory = _context.History?.IsCopying == true,
+                HistoryError = _context.History?.Error,
                 SnapshotError = _context.Status.SnapshotError,
                 MissingDiskBytes = _context.Status.MissingDiskBytes,
                 FounderUrls = _context.Settings.FounderUrls,

@@ -13,6 +13,9 @@ internal sealed class FileJournalSetup(DataDirectory directory) : Setup
     public DataDirectory Directory => directory;
 }
 
+/// <inheritdoc cref="SegmentLog.Renew"/>
+internal sealed record RenewJournal : INoSerializationVerificationNeeded;
+
 /// <summary>
 /// A file-based Akka.Persistence journal for a member's acceptor. Writes block, so it needs a dedicated thread.
 /// </summary>
@@ -109,6 +112,12 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
 
     protected override bool ReceivePluginInternal(object message)
     {
+        if (message is RenewJournal)
+        {
+            _log?.Renew();
+            return true;
+        }
+
         if (message is not Idle)
         {
             return false;

@@ -22,6 +22,7 @@ internal sealed class SegmentLog : IDisposable
     private ISegment? _tail;
     private SegmentFormat _format;
     private long _end;
+    private long _renewedAfter = -1;
     private bool _hasSpare;
     private bool _hasUnflushedMark;
     private byte[] _buffer = [];
@@ -209,22 +210,28 @@ internal sealed class SegmentLog : IDisposable
         }
     }
 
+    /// <summary>
+    /// Makes the next record begin a new file, and keeps no present file for reuse. A truncation then removes all the
+    /// bytes that the log holds now.
+    /// </summary>
+    public void Renew() => _renewedAfter = Math.Max(Last, TailFirst);
+
     /// <summary>Deletes the files that contain no record after the given number. Keeps one of them for reuse.</summary>
     public void Truncate(long through)
     {
         while (_segments.Count > 1 && _segments[1] <= through + 1)
         {
             var name = GetFileName(_segments[0]);
-            if (_hasSpare)
+            if (_hasSpare || _segments[0] <= _renewedAfter)
             {
                 _disk.Delete(name);
             }
             else
             {
                 _disk.Rename(name, Spare);
+                _hasSpare = true;
             }
 
-            _hasSpare = true;
             _segments.RemoveAt(0);
         }
     }
@@ -246,7 +253,9 @@ internal sealed class SegmentLog : IDisposable
         return isNumber && name == GetFileName(first) ? first : null;
     }
 
-    private bool NeedsNewFile(int bytes) => _end + SegmentFormat.GetSize(bytes) + BlockBytes > TailBytes;
+    private bool IsRenewing => TailFirst <= _renewedAfter && TailFirst <= Last;
+
+    private bool NeedsNewFile(int bytes) => IsRenewing || _end + SegmentFormat.GetSize(bytes) + BlockBytes > TailBytes;
 
     /// <summary>Reads the records of some files, and returns the offset of the last one in the last file.</summary>
     private long Replay(List<long> segments, Action<long, ReadOnlyMemory<byte>> onRecord)
@@ -321,7 +330,7 @@ internal sealed class SegmentLog : IDisposable
     private void Begin(long number, int minBytes)
     {
         _tail?.Dispose();
-        _tail = _hasSpare ? _disk.Open(Spare) : null;
+        _tail = _hasSpare && !IsRenewing ? _disk.Open(Spare) : null;
         if (_tail is null || _tail.Length < minBytes)
         {
             _tail?.Dispose();

@@ -316,7 +316,8 @@ internal sealed partial class Housekeeper(
         118,
         LogLevel.Information,
         "the history gave way to newer data before its retention ended: compacted to revision={Revision} "
-            + "data={DataBytes} quota={QuotaBytes}; to keep more history, raise --quota-backend-bytes on all members"
+            + "data={DataBytes} quota={QuotaBytes}; undo is not affected. To let watches reach further back, raise "
+            + "--quota-backend-bytes on all members"
     )]
     private static partial void LogEarlyCompaction(ILogger log, long revision, long dataBytes, long quotaBytes);
 

@@ -3,6 +3,7 @@ using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Actors;
@@ -21,6 +22,9 @@ internal sealed record StartupState(Roles Roles, KvStateMachine? State, IReadOnl
 {
     /// <summary>The size of the log that <see cref="State"/> has applied after the newest snapshot.</summary>
     public long ReplayedBytes { get; init; }
+
+    /// <summary>The slot at which the journal began at the start.</summary>
+    public Slot JournalBase { get; } = Roles.Acceptor.Base;
 }
 
 /// <summary>
@@ -238,11 +242,17 @@ internal sealed class MemberStart
         }
 
         var startup = new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.Usable);
-        return Replay(startup, source, cancellation);
+        context.History?.Start(cancellation);
+        return Replay(startup, source, context.History, cancellation);
     }
 
     /// <summary>Applies the part of the log that is too long for the memory. The learner applies the rest.</summary>
-    private StartupState Replay(StartupState startup, JournalSource source, CancellationToken cancellation)
+    private StartupState Replay(
+        StartupState startup,
+        JournalSource source,
+        IHistoryStore? history,
+        CancellationToken cancellation
+    )
     {
         var state = startup.State;
         var bytes = 0L;
@@ -250,7 +260,9 @@ internal sealed class MemberStart
         foreach (var chosen in startup.Roles.Replay(source).SelectMany(output => output.ValuesToApply))
         {
             cancellation.ThrowIfCancellationRequested();
-            ApplyFailedException.ApplyOrThrow(state ??= new KvStateMachine(), LearnerActor.ToBatch(chosen));
+            state ??= new KvStateMachine();
+            state.HistoryStore = history;
+            ApplyFailedException.ApplyOrThrow(state, LearnerActor.ToBatch(chosen));
             bytes += chosen.Value.Size;
             if (Stopwatch.GetElapsedTime(loggedAt) >= ProgressInterval)
             {

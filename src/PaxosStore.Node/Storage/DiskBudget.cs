@@ -24,7 +24,7 @@ internal enum DiskLevel
 /// <param name="FreeBytes">The free space of the disk.</param>
 internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
 {
-    /// <summary>The size of the member's journal and snapshots on this disk, including an unfinished one.</summary>
+    /// <summary>The size of the member's journal, snapshots and history files on this disk.</summary>
     public long OwnBytes { get; init; }
 
     /// <inheritdoc cref="Consensus.Roles.JournalBytes"/>
@@ -60,6 +60,9 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
 
     /// <summary>The bytes that the disk lacks before its level is <see cref="DiskLevel.Ample"/>; or less than 1.</summary>
     public long ShortBytes => (2 * StateBytes) + LogMargin + (3 * SegmentBytes) - (Room + OwnBytes);
+
+    /// <summary>The bytes of history files to erase, before anything else gives way; or less than 1.</summary>
+    public long HistoryExcessBytes => StateBytes + LogMargin + (2 * SegmentBytes) - Room;
 
     /// <summary>The level, as long as the journal can be written.</summary>
     public DiskLevel Level =>

@@ -19,7 +19,7 @@ internal sealed class DiskSpace(TimeProvider time, Func<(long Total, long Free)>
     private long _unmeasuredBytes;
 
     public DiskSpace(DataDirectory directory, TimeProvider time)
-        : this(time, () => Measure(directory.Path), () => directory.Bytes) { }
+        : this(time, () => Measure(directory.Path), () => directory.Bytes + directory.HistoryBytes) { }
 
     /// <summary>Gets the budget, from a recent measurement.</summary>
     public DiskBudget Budget

@@ -4,6 +4,7 @@ using Google.Protobuf.Collections;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.History;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Wire;
@@ -183,6 +184,12 @@ internal static class WireCodec
             case ReconfigureRejected b:
                 wire.ReconfigureRejected = new WireRequestRejected { Number = b.Number, Reason = (int)b.Reason };
                 break;
+            case HistoryRequest b:
+                wire.HistoryRequest = ToWire(b, default);
+                break;
+            case HistoryPiece b:
+                wire.HistoryPiece = ToWire(b.Request, b.Data);
+                break;
             case MemberStatus b:
                 wire.Status = ToWire(b.Report);
                 wire.Status.DiskLevel = (int)b.Disk;
@@ -324,6 +331,11 @@ internal static class WireCodec
                 w.SnapshotRequest.Index
             ),
             WirePeerMessage.BodyOneofCase.SnapshotPiece => FromWire(w.SnapshotPiece),
+            WirePeerMessage.BodyOneofCase.HistoryRequest => FromWire(w.HistoryRequest),
+            WirePeerMessage.BodyOneofCase.HistoryPiece => new HistoryPiece(
+                FromWire(w.HistoryPiece),
+                w.HistoryPiece.Data.Memory
+            ),
             WirePeerMessage.BodyOneofCase.SnapshotGone => new SnapshotGone(new Slot(w.SnapshotGone.Slot)),
             WirePeerMessage.BodyOneofCase.JournalReport => new JournalReport(
                 w.JournalReport.Run,
@@ -577,6 +589,19 @@ internal static class WireCodec
 
         return values.MoveToImmutable();
     }
+
+    private static WireHistoryPiece ToWire(HistoryRequest b, ReadOnlyMemory<byte> data) =>
+        new()
+        {
+            After = b.Gap.After,
+            Through = b.Gap.Through,
+            Name = b.Name,
+            Offset = b.Offset,
+            End = b.End,
+            Data = UnsafeByteOperations.UnsafeWrap(data),
+        };
+
+    private static HistoryRequest FromWire(WireHistoryPiece w) => new(new(w.After, w.Through), w.Name, w.Offset, w.End);
 
     private static WireMemberStatus ToWire(MemberReport report)
     {

@@ -46,6 +46,7 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
             await DeleteAsync();
             await FindFlooderAsync();
             await CheckAuditLogAsync();
+            await CompactAsync(root);
             foreach (var node in cluster.Nodes)
             {
                 node.Kill();
@@ -63,8 +64,8 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
             await DeleteAsync();
             var backup = Path.Combine(_files.FullName, "backup");
             await PaxosctlAsync("snapshot", "save", backup);
-            var status = await cluster.Clients[2].Kv.PutAsync(new() { Key = Text("last") }, root);
-            await cluster.Clients[2].Kv.CompactAsync(new() { Revision = status.Header.Revision }, root);
+            await PaxosctlAsync("erase-history", "--yes");
+            Assert.DoesNotContain("eraser", await PaxosctlAsync("changes"), StringComparison.Ordinal);
             await RevertAsync(root, await FindEraserAsync("--backup", backup), "--backup", backup);
         });
     }
@@ -179,6 +180,12 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
             changes.EnumerateArray().Select(change => Field(change, "user", "address", "via", "deleted", "prefix"))
         );
         return [.. changes.EnumerateArray().Select(change => change.GetProperty("revision").GetInt64())];
+    }
+
+    private async Task CompactAsync(Metadata root)
+    {
+        var last = await _cluster.Clients[2].Kv.PutAsync(new() { Key = Text("last") }, root);
+        await _cluster.Clients[2].Kv.CompactAsync(new() { Revision = last.Header.Revision }, root);
     }
 
     private async Task RevertAsync(Metadata root, long[] deletions, params string[] flags)

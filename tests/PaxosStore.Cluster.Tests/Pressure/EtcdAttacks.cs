@@ -19,7 +19,7 @@ internal static class EtcdAttacks
     private const int TextBytes = 400_000;
 
     private static readonly JsonFormatter Json = new(JsonFormatter.Settings.Default);
-    private static readonly string[] EndsTheTest = ["Auth/AuthDisable", "Apis/Switch"];
+    private static readonly string[] EndsTheTest = ["Auth/AuthDisable", "Apis/Switch", "History/Erase"];
     private static readonly string[] Streams = ["KV/RangeStream", "Watch/Watch", "Maintenance/Snapshot"];
 
     public static IEnumerable<Attack> All =>

@@ -14,6 +14,7 @@ public class ChangesTests(Chromium chromium)
             var page = await profile.OpenAsync(cluster, "keys");
             await RevertKeysAsync(cluster, page);
             await RevertZnodesAsync(cluster, page);
+            await RevertCompactedAsync(cluster, page);
             await EndSessionsAsync(cluster, page);
         });
 
@@ -66,6 +67,25 @@ public class ChangesTests(Chromium chromium)
         await Expect(page.Having(".tree .row", "/config")).ToBeVisibleAsync();
         Assert.Equal("v1", (await client.DoAsync(ZkRequest.GetData("/config"))).Data);
         await client.DoAsync(ZkRequest.CloseSession());
+    }
+
+    private static async Task RevertCompactedAsync(AllApisCluster cluster, IPage page)
+    {
+        (await cluster.Consul.DeleteAsync("kv/flags/?recurse")).EnsureSuccessStatusCode();
+        await cluster.SetAsync("config/timeout", "60s");
+        var revision = await cluster.Grpc.ReadRevisionAsync(AllApisCluster.Timeout);
+        await cluster.Grpc.Kv.CompactAsync(new() { Revision = revision });
+
+        await page.Link("Keys").ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Search older changes" }).ClickAsync();
+        await page.CaptureAsync("dashboard-older-changes");
+        await RevertOf(page, "300 keys").ClickAsync();
+        await page.ConfirmAsync("Revert");
+        await Expect(page.Locator(".changes .author").First).ToHaveTextAsync("127.0.0.1 · dashboard");
+        Assert.Equal("on", await cluster.GetAsync("consul/flags/299"));
+
+        await page.Link("config/timeout").First.ClickAsync();
+        await Expect(page.Locator(".versions")).ToContainTextAsync("30s");
     }
 
     private static async Task EndSessionsAsync(AllApisCluster cluster, IPage page)

@@ -54,10 +54,7 @@ public class AuthorTests
         _machine.Run(Write("a", Bob) with { Caller = Caller.Guest(ClientApi.Consul) });
         _machine.Run(Write("a", null) with { Caller = Caller.Member });
 
-        Assert.Equal(
-            [new Author(ChangeSource.Member), Bob, Bob.As("carol") with { IsSignedIn = true }],
-            Authors(_machine.View)
-        );
+        Assert.Equal([new Author(ChangeSource.Member), Bob, Bob.As("carol")], Authors(_machine.View));
     }
 
     [Fact]
@@ -192,7 +189,7 @@ public class AuthorTests
             "node/a",
             Bytes.Text(ChangeReader.Unrestricted(_machine.View).Newest(EntryFilter.All).Last().Prefix)
         );
-        Assert.Null(reader.FindDeletion(KeySpace.User, Bytes.Of("secret")));
+        Assert.Empty(reader.Versions(new(KeySpace.User, Bytes.Of("secret"), IsPrefix: false)));
     }
 
     [Fact]
@@ -230,75 +227,6 @@ public class AuthorTests
 
         Assert.Equal([2, null, 4], new long[] { 15_000, 25_000, 35_000 }.Select(time => reader.RevisionAt(time, Now)));
         Assert.Equal([5, 3], reader.Newest(EntryFilter.All, sinceUnixMs: 25_000).Select(change => change.Revision));
-    }
-
-    [Fact]
-    public void Who_changed_what_outlives_the_values_and_a_snapshot()
-    {
-        Put("app/a", Alice);
-        Put("app/b", Alice);
-        _machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.AllKeys)) { Origin = Bob });
-        var changes = ChangeReader.Unrestricted(_machine.View).Newest(EntryFilter.All).Select(Describe).ToList();
-
-        _machine.RunBatch([new CompactCommand(2), new CompactCommand(4)]);
-        _machine.Tick(1);
-
-        var reader = ChangeReader.Unrestricted(Bytes.Restore(Bytes.Snapshot(_machine.View)).View);
-        Assert.Empty(reader.Newest(EntryFilter.All));
-        Assert.Equal(changes, reader.Past(EntryFilter.All).Select(Describe));
-        Assert.Equal([4, 3], reader.Past(new(null, Bytes.Of("app/b"))).Select(change => change.Revision));
-        Assert.Empty(reader.Past(new(null, Bytes.Of("other"))));
-
-        static object Describe(RevisionChange change) =>
-            (change.Revision, change.Stamp, Bytes.Text(change.Prefix), change.Created, change.Deleted);
-    }
-
-    [Fact]
-    public void Sessions_and_heartbeats_of_others_do_not_displace_what_a_user_did()
-    {
-        _machine.Configure(quotaBytes: 1 << 20, Retention.Default);
-        _machine.Run(Write("config", Alice) with { Caller = new Caller("alice", 1) });
-        Put("old", Bob);
-        _machine.Run(new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("old")))) { Origin = Bob });
-
-        // The impostor has chosen the name of a user.
-        var heartbeat = Write("heartbeat", Alice);
-        for (var i = 0; i < 100; i++)
-        {
-            var connect = new ZnodeConnectCommand(0, new byte[32], 1) { Caller = Caller.Member };
-            _machine.RunAll([.. Enumerable.Repeat(heartbeat, 100), .. Enumerable.Repeat(connect, 100)]);
-            _machine.Tick(1);
-        }
-
-        var past = ChangeReader.Unrestricted(_machine.View).Past(EntryFilter.All);
-        Assert.Equal([4, 2], past.Where(change => change.Revision <= 5).Select(change => change.Revision));
-        Assert.InRange(_machine.View.PastChanges.Sum(change => change.Bytes), 1, 2 << 20);
-    }
-
-    [Fact]
-    public void A_user_sees_a_past_change_only_if_it_may_read_all_that_was_changed()
-    {
-        _machine.RunAll([
-            new UserAddCommand("root", null),
-            new UserRoleCommand("root", "root", Grant: true),
-            new UserAddCommand("alice", null),
-            new RoleAddCommand("r"),
-            new RoleGrantCommand("r", new Permission(Access.Read, KeyRange.SingleKey(Bytes.Of("a")))),
-            new UserRoleCommand("alice", "r", Grant: true),
-            ExtremeCommandTests.RegisterNode with
-            {
-                Origin = Bob,
-            },
-        ]);
-        Put("a", Bob);
-        Put("a/secret", Bob);
-        _machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.AllKeys)) { Origin = Bob });
-        _machine.RunAll([new CompactCommand(_machine.View.Revision), new AuthSwitchCommand(Enable: true)]);
-
-        var reader = new ChangeReader(_machine.View, new Caller("alice", _machine.View.Auth.Revision), znodeIds: null);
-
-        var change = Assert.Single(reader.Past(EntryFilter.All));
-        Assert.Equal((3, ""), (change.Revision, change.Stamp.Author!.Address));
     }
 
     private void PutAtSeconds(params long[] seconds)

@@ -214,7 +214,7 @@ public class ChecksumTests
             [
                 "176740842816DD4A178A2C85D00DD640",
                 "F377DA3C",
-                "5E0EE9127F1F066F236ACB29CFB22C4B",
+                "7E3E27551808D28BCE4B39DA17E0A875",
                 "2178B0A864E463C3214E959B856ED86D",
                 "88AFA114F91D9517E55B435B400DEC75",
             ],

@@ -47,11 +47,16 @@ public class ReadBackPropertyTests
         var states = Profile.Choose(quick: 800, ci: 2_400, full: 100_000);
         var accepted = new List<Type>();
 
-        Assert.All(Enumerable.Range(0, states / StatesPerHistory), seed => RunHistory(seed, accepted));
-
         // Random values make no snapshot. RestoreTests sends real ones.
         Type[] needSnapshot = [typeof(RestorePieceCommand), typeof(RestoreCommitCommand), typeof(SwitchCommand)];
-        Assert.Empty(CommandTypes.Except(accepted).Except(needSnapshot));
+        var missing = CommandTypes.Except(accepted).Except(needSnapshot);
+
+        // Some commands seldom succeed, so the test goes on until each has.
+        var histories = states / StatesPerHistory;
+        var seeds = Enumerable.Range(0, 5 * histories).TakeWhile(seed => seed < histories || missing.Any());
+        Assert.All(seeds, seed => RunHistory(seed, accepted));
+
+        Assert.Empty(missing);
         Assert.True(accepted.Count > states, $"Only {accepted.Count} commands were accepted.");
     }
 

@@ -157,7 +157,12 @@ internal static class Samples
                     Configuration.With([new Member(Ballot.Member, MemberKind.Voter, "a", 0xEF)], 1, "me")
                 )
             ),
-            ("MemberStatus+AuthOff", new MemberStatus(false, new MemberReport(5, 6, null) { RequestsAuthOff = true })),
+            (
+                "MemberStatus+AuthOff",
+                new MemberStatus(default, new MemberReport(5, 6, null) { RequestsAuthOff = true })
+            ),
+            ("HistoryRequest", new Node.History.HistoryRequest(new(3, 9), "f", 4, 5)),
+            ("HistoryPiece", new Node.History.HistoryPiece(new(new(3, 9), "f", 4, 5), new byte[] { 6 })),
             ("NotMember", new NotMember(4)),
             ("TakeOver", new TakeOver(Ballot)),
             ("Reconfigure", new Reconfigure(6, Configuration)),

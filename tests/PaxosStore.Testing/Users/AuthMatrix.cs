@@ -525,6 +525,7 @@ internal static class AuthMatrix
         yield return Row("/paxosstorepb.History/Revert", ReadsAndWrites, (c, m) =>
             c.History.RevertAsync(new() { Entries = { new Paxosstorepb.WireEntry { Name = key.Name } } }, m)
         );
+        yield return Row("/paxosstorepb.History/Erase", RootWrites, (c, m) => c.History.EraseAsync(new(), m));
         yield return Row("/paxosstorepb.Load/Top", RootReads, (c, m) => c.Load.TopAsync(new(), m));
         yield return Row("/paxosstorepb.Report/Health", Everybody, (c, m) => c.Report.HealthAsync(new(), m));
         yield return new AuthRow("/paxosstorepb.Report/Health", "with names", RootReads, async (c, m) =>

@@ -185,6 +185,16 @@ internal static class ConsensusChecks
             {
                 MayPass = true,
             },
+            { Self.IsCopyingHistory: true } => new Finding(
+                Problem(
+                    $"member {member.Name} is copying the history from its peers",
+                    "It does that by itself. Replace no other member until then.",
+                    member
+                )
+            )
+            {
+                MayPass = true,
+            },
             _ => null,
         };
 }

@@ -97,6 +97,8 @@ internal sealed class SelfObserver : IDisposable
             IsDatabaseDown = status.IsDatabaseDown,
             SnapshotError = status.SnapshotError ?? "",
             MissingDiskBytes = status.MissingDiskBytes,
+            IsCopyingHistory = status.IsCopyingHistory,
+            HistoryError = status.HistoryError ?? "",
             RefusesData = status.RefusesData,
             Flushes = DescribeFlushes(),
             AwaitsFirstBackup =

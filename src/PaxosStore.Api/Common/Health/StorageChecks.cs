@@ -116,6 +116,15 @@ internal static class StorageChecks
             );
         }
 
+        if (member.Self.HistoryError.Length > 0)
+        {
+            yield return Problem(
+                $"member {member.Name} can't write its history files: {member.Self.HistoryError}",
+                "It can't undo older changes. Mend the cause, and it copies what it lacks from its peers.",
+                member
+            );
+        }
+
         if (member.Self.SnapshotError.Length > 0)
         {
             yield return Problem(
@@ -129,7 +138,7 @@ internal static class StorageChecks
     private static bool IsAlmostFull(KvView view) =>
         view.Cluster.Settings.QuotaBytes is > 0 and var quota && view.ChargedBytes > quota * AlmostFull;
 
-    /// <summary>A compaction ends all undo, so only a store that it would help gets that advice.</summary>
+    /// <summary>A compaction ends the watches that lag, so only a store that it would help gets that advice.</summary>
     private static Finding AdviseOnSpace(Diagnosis cluster, KvView view, string message)
     {
         var historyBytes = view.Cluster.Settings.Retention.IsAutomatic ? 0 : view.UsedBytes - view.DataBytes;

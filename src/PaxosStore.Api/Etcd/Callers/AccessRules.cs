@@ -73,6 +73,7 @@ internal static class AccessRules
             .. Service("paxosstorepb.Restore", AccessRule.Anyone, "Status"),
             .. Service("paxosstorepb.Restore", AccessRule.Root, "Summary", "Step"),
             .. Service("paxosstorepb.History", AccessRule.ByContent, "Changes", "Versions", "List", "Revert"),
+            .. Service("paxosstorepb.History", AccessRule.Root, "Erase"),
             .. Service("paxosstorepb.Load", AccessRule.LocalRoot, "Top"),
             // A request without names passes no rule; see CallInterceptor.
             .. Service("paxosstorepb.Report", AccessRule.LocalRoot, "Health"),

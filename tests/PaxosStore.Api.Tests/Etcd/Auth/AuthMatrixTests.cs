@@ -25,6 +25,7 @@ public sealed class AuthMatrixTests
         "/paxosstorepb.History/Versions",
         "/paxosstorepb.History/List",
         "/paxosstorepb.History/Revert",
+        "/paxosstorepb.History/Erase",
         "/paxosstorepb.Load/Top",
         "/paxosstorepb.Report/Health",
         "/grpc.health.v1.Health/Check",

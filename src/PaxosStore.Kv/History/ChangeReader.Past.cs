@@ -1,0 +1,236 @@
+using System.Text;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
+
+namespace PaxosStore.Kv.History;
+
+// Reads the revisions that are compacted in the view.
+public sealed partial class ChangeReader
+{
+    /// <summary>Gets how far back the history goes on this member.</summary>
+    public HistoryReach Reach => Files.Reach;
+
+    private PastReader Files => field ??= new PastReader(view);
+
+    /// <summary>
+    /// Enumerates the compacted revisions that changed selected entries, newest first. It passes over the gaps of
+    /// <see cref="Reach"/>, so the caller must report them.
+    /// </summary>
+    /// <inheritdoc cref="Newest" path="/param"/>
+    public IEnumerable<RevisionChange> Past(EntryFilter filter, long sinceUnixMs = 0)
+    {
+        var sum = default(ChangeSum);
+        Author? author = null;
+        var all = new RevisionRange(0, view.CompactRevision);
+        foreach (var (block, past) in FindPast(filter, () => all, sinceUnixMs))
+        {
+            if (sum.First is { } first && first.ModRevision != past.Revision)
+            {
+                yield return ToChange(sum, author);
+                sum = default;
+            }
+
+            if (!filter.MatchesKind(past.IsDelete, past.IsHeartbeat) || past.UnixMs < sinceUnixMs)
+            {
+                continue;
+            }
+
+            var outline = past.ToOutline();
+            if (EntryNames.Of(outline) is { } name && filter.Matches(name.Span) && MayRead(outline, block, past))
+            {
+                sum.Add(outline, name);
+                author = past.Author;
+            }
+        }
+
+        if (sum.First is not null)
+        {
+            yield return ToChange(sum, author);
+        }
+    }
+
+    private static KeySelector Within(KeyRange[] ranges) =>
+        key =>
+        {
+            foreach (var range in ranges)
+            {
+                if (range.Contains(key))
+                {
+                    return true;
+                }
+            }
+
+            return false;
+        };
+
+    /// <summary>Enumerates at least the events of the selected entries, newest first.</summary>
+    private IEnumerable<(HistoryBlock Block, PastEvent Event)> FindPast(
+        EntryFilter filter,
+        Func<RevisionRange> wanted,
+        long sinceUnixMs = 0
+    )
+    {
+        var ranges = EntryNames.BoundsOf(filter);
+        foreach (var (block, revisions) in Files.GetBlocks(wanted, isNewestFirst: true))
+        {
+            if (block.Summary.MaxUnixMs >= sinceUnixMs && ranges.Any(range => block.Summary.MayHave(range)))
+            {
+                foreach (var past in Enumerable.Reverse(Files.ReadEvents(block, revisions, Within(ranges))))
+                {
+                    yield return (block, past);
+                }
+            }
+        }
+    }
+
+    /// <summary>The ACL that the event wrote is unknown, so the one before it counts. The parent must still exist.</summary>
+    private bool MayRead(KeyVersion outline, HistoryBlock block, in PastEvent past)
+    {
+        if (outline.Space != KeySpace.Znodes || znodeIds is not { } ids || ids.Contains(AclId.Super))
+        {
+            return MayRead(outline);
+        }
+
+        return MayReadZnode(outline.Key, Files.ReadReplaced(block, past, outline.Key), view.CompactRevision, ids);
+    }
+
+    /// <summary>Enumerates the compacted versions, and then those that were live at the start of the history.</summary>
+    private IEnumerable<StampedEvent> PastVersions(EntryFilter filter)
+    {
+        // The version that each key had before the events that have been read.
+        var older = new Dictionary<byte[], KeyVersion?>(KeyEquality.Instance);
+        var wanted = new RevisionRange(Reach.Start, view.CompactRevision);
+        if (!filter.IsPrefix && Find(filter.Space!.Value, filter.Name, view.CompactRevision) is { } live)
+        {
+            wanted = wanted with { Through = live.ModRevision };
+        }
+
+        foreach (var (block, past) in FindPast(filter, () => wanted))
+        {
+            var outline = past.ToOutline();
+            if (EntryNames.Of(outline) is not { } name || !filter.Matches(name.Span))
+            {
+                continue;
+            }
+
+            view.Reader.Budget?.Charge(IReadBudget.RecordBytes + past.Key.Length + past.ReplacedBytes, 0);
+            var replaced = outline.Previous = Files.ReadReplaced(block, past, outline.Key);
+            var version = past.IsDelete ? outline : older.GetValueOrDefault(outline.Key) ?? FindKept(outline.Key);
+            older[outline.Key] = replaced;
+            if (!filter.IsPrefix && replaced is not null)
+            {
+                wanted = wanted with { Through = replaced.ModRevision };
+            }
+
+            if (filter.MatchesKind(past.IsDelete, past.IsHeartbeat) && MayRead(version))
+            {
+                yield return ToEvent(version, name) with
+                {
+                    Stamp = StampOf(past.UnixMs, past.Author),
+                };
+            }
+        }
+
+        var kept = EntryNames
+            .RangesOf(filter)
+            .SelectMany(range => view.Reader.LiveAt(range, view.CompactRevision))
+            .Where(version => !older.ContainsKey(version.Key))
+            .Concat(older.Values.OfType<KeyVersion>())
+            .OrderBy(version => version.ModRevision)
+            .ThenBy(version => version.Key, ByteOrder.Instance)
+            .Reverse()
+            .ToList();
+        view.Trim.ThrowIfTrimmed(view.CompactRevision);
+        foreach (var version in kept)
+        {
+            if (Select(version, filter) is { } name)
+            {
+                yield return ToEvent(version, name);
+            }
+        }
+    }
+
+    private KeyVersion FindKept(byte[] key) =>
+        KeyTree.Find(view.Root, key)?.LiveAt(view.CompactRevision) ?? throw Compacted();
+
+    /// <summary>Returns the compacted revision that the store had at a time, or null if the time is ambiguous.</summary>
+    private long? PastRevisionAt(long unixMs, long nowUnixMs)
+    {
+        var search = new TimeSearch(unixMs, nowUnixMs);
+        var whole = new RevisionRange(Reach.Start, view.CompactRevision);
+        foreach (var (block, revisions) in Files.GetBlocks(() => whole, isNewestFirst: false))
+        {
+            var summary = block.Summary;
+            if (summary.MaxUnixMs <= unixMs)
+            {
+                search.Add(revisions.Through, summary.MaxUnixMs);
+            }
+            else if (summary.MinUnixMs > unixMs)
+            {
+                search.Add(revisions.Through, summary.MinUnixMs);
+            }
+            else
+            {
+                Files.ReadEvents(block, revisions, _ => true).ForEach(past => search.Add(past.Revision, past.UnixMs));
+            }
+        }
+
+        return search.IsAmbiguous
+            ? null
+            : search.Revision ?? (Reach.Start <= 1 && !search.HasUnknownTime ? 1 : throw Files.Unreachable(null));
+    }
+
+    /// <summary>Lists entries at a compacted revision. Each step rewinds as many of them as a page may hold.</summary>
+    private List<EntryState> ListPast(EntryFilter filter, long revision, byte[] next, long maxBytes)
+    {
+        var ranges = EntryNames.RangesOf(filter);
+        KeyRange[] counters = filter.Space == KeySpace.Znodes ? [EntryNames.CountersOf(filter)] : [];
+        while (true)
+        {
+            KeyRange[] rest = [.. counters, .. From(ranges, next)];
+            var (past, end) = Files.Rewind(revision, rest, Within(rest), maxBytes);
+            var entries = For(past).ListPage(filter, view.CompactRevision, next, end, maxBytes);
+            if (entries.Count > 0 || end is null)
+            {
+                return entries;
+            }
+
+            next = end;
+        }
+    }
+
+    /// <summary>Returns a reader of the state before a compacted revision, and the selected names that it changed.</summary>
+    private (ChangeReader Before, List<ReadOnlyMemory<byte>> Names) RewindChange(EntryFilter filter, long revision)
+    {
+        var names = new List<ReadOnlyMemory<byte>>();
+        var keys = new HashSet<byte[]>(KeyEquality.Instance);
+        var seen = new HashSet<byte[]>(KeyEquality.Instance);
+        var only = new RevisionRange(revision - 1, revision);
+        foreach (var (block, past) in FindPast(filter, () => only))
+        {
+            var outline = past.ToOutline();
+            view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + (4 * past.Key.Length), 0);
+            if (EntryNames.Of(outline) is not { } name || !filter.Matches(name.Span) || !seen.Add(outline.Key))
+            {
+                continue;
+            }
+
+            names.Add(name);
+            keys.Add(outline.Key);
+            if (filter.Space == KeySpace.Znodes && Encoding.UTF8.GetString(name.Span) is var path and not "/")
+            {
+                keys.Add(ZnodeKeys.Of(ZnodeKeys.Counters, path));
+                keys.Add(ZnodeKeys.Node(ZnodePaths.GetParent(path)));
+            }
+        }
+
+        var lookup = keys.GetAlternateLookup<ReadOnlySpan<byte>>();
+        var space = KeyRange.Prefix(new[] { (byte)filter.Space!.Value });
+        return (For(Files.Rewind(revision - 1, [space], lookup.Contains, long.MaxValue).View), names);
+    }
+
+    private ChangeReader For(KvView past) => new(past, caller, znodeIds) { Present = Present };
+}

@@ -1,0 +1,141 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
+
+namespace PaxosStore.Kv.History;
+
+/// <summary>An event with what compaction takes from it: the live version before it, and its author.</summary>
+internal readonly record struct CompactedEvent(KeyVersion Version, KeyVersion? Replaced, Author? Author);
+
+/// <summary>The events of one compaction, still in memory. It is immutable, and encodes its blocks on demand.</summary>
+public sealed class CompactedRun : IHistoryRun
+{
+    private const int BlockBytes = 256 << 10;
+    private const int EventBytes = 48;
+    private const int MaxSummaryKeyBytes = 128;
+
+    private readonly CompactedEvent[] _events;
+    private readonly TimeSpan _logTime;
+
+    /// <summary>Captures a compaction of the current batch. The next batch unlinks its versions.</summary>
+    internal CompactedRun(Compaction compaction, HistoryView history, TimeSpan logTime)
+    {
+        Revisions = new RevisionRange(compaction.AfterRevision, compaction.ThroughRevision);
+        _logTime = logTime;
+        _events = new CompactedEvent[compaction.End - compaction.Start];
+        var count = 0;
+        for (var position = compaction.Start; position < compaction.End; position++)
+        {
+            var version = history[position]!;
+            var replaced = version.Previous is { IsTombstone: false } live ? live : null;
+            MemoryBytes += replaced?.HeldBytes ?? KeyVersion.Overhead;
+            if (IsKept(version))
+            {
+                _events[count++] = new(version, replaced, compaction.Authors.GetValueOrDefault(version.AuthorId));
+            }
+        }
+
+        Array.Resize(ref _events, count);
+    }
+
+    /// <inheritdoc/>
+    public RevisionRange Revisions { get; }
+
+    /// <summary>Gets the approximate memory that only this run keeps.</summary>
+    public long MemoryBytes { get; }
+
+    /// <inheritdoc/>
+    public IReadOnlyList<HistoryBlock> ReadBlocks()
+    {
+        var blocks = new List<HistoryBlock>();
+        var start = 0;
+        do
+        {
+            var end = start;
+            for (var bytes = 0L; end < _events.Length && bytes < BlockBytes; end++)
+            {
+                bytes += EventBytes + _events[end].Version.Key.Length + GetValue(_events[end]).Length;
+            }
+
+            blocks.Add(new Block(Summarize(start, end), _events.AsMemory(start..end)));
+            start = end;
+        } while (start < _events.Length);
+
+        return blocks;
+    }
+
+    /// <summary>Keeps the entries and the counters of znodes. Other records are indexes or secrets.</summary>
+    private static bool IsKept(KeyVersion version) =>
+        version.Key
+            is [(byte)KeySpace.User, ..]
+                or [(byte)KeySpace.Znodes, ZnodeKeys.Nodes or ZnodeKeys.BuiltIn or ZnodeKeys.Counters, ..]
+        || EntryNames.IsCatalogEntry(version.Key);
+
+    private static ReadOnlyMemory<byte> GetValue(in CompactedEvent compacted) =>
+        PastEvent.GetKeptValue(compacted.Replaced);
+
+    private BlockSummary Summarize(int start, int end)
+    {
+        var revisions = new RevisionRange(
+            start == 0 ? Revisions.After : _events[start - 1].Version.ModRevision,
+            end == _events.Length ? Revisions.Through : _events[end].Version.ModRevision - 1
+        );
+        if (start == end)
+        {
+            return new BlockSummary(revisions, 0, 0, 0, 0, KeyRange.Prefix(new byte[] { 0xFE }), _logTime);
+        }
+
+        var first = _events[start].Version;
+        var (minKey, maxKey) = (first.Key, first.Key);
+        var (minUnixMs, maxUnixMs) = (first.ModifiedAtUnixMs, first.ModifiedAtUnixMs);
+        foreach (var (version, _, _) in _events.AsSpan(start..end))
+        {
+            minKey = version.Key.AsSpan().SequenceCompareTo(minKey) < 0 ? version.Key : minKey;
+            maxKey = version.Key.AsSpan().SequenceCompareTo(maxKey) > 0 ? version.Key : maxKey;
+            minUnixMs = Math.Min(minUnixMs, version.ModifiedAtUnixMs);
+            maxUnixMs = Math.Max(maxUnixMs, version.ModifiedAtUnixMs);
+        }
+
+        var keys = new KeyRange(Clip(minKey), KeyRange.After(Clip(maxKey).Span));
+        var lastRevision = _events[end - 1].Version.ModRevision;
+        return new BlockSummary(revisions, first.ModRevision, lastRevision, minUnixMs, maxUnixMs, keys, _logTime);
+
+        static ReadOnlyMemory<byte> Clip(byte[] key) => key.AsMemory(0, Math.Min(key.Length, MaxSummaryKeyBytes));
+    }
+
+    private sealed class Block(BlockSummary summary, ReadOnlyMemory<CompactedEvent> events) : HistoryBlock(summary)
+    {
+        public override ReadOnlyMemory<byte> ReadEvents()
+        {
+            var writer = new ByteWriter(Math.Max(16, events.Length * EventBytes));
+            CompactedEvent? last = null;
+            foreach (var compacted in events.Span)
+            {
+                PastEvent.Write(writer, compacted, last);
+                last = compacted;
+            }
+
+            return writer.WrittenMemory;
+        }
+
+        public override ReadOnlyMemory<byte> ReadValues()
+        {
+            var length = 0;
+            foreach (var compacted in events.Span)
+            {
+                length += GetValue(compacted).Length;
+            }
+
+            var values = GC.AllocateUninitializedArray<byte>(length);
+            var rest = values.AsSpan();
+            foreach (var compacted in events.Span)
+            {
+                GetValue(compacted).Span.CopyTo(rest);
+                rest = rest[GetValue(compacted).Length..];
+            }
+
+            return values;
+        }
+    }
+}

@@ -1,0 +1,107 @@
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Machine;
+
+/// <summary>
+/// Holds what compaction has discarded. It is local to a member, so no command may read it. The present state and the
+/// events after a revision give the state at that revision.
+/// </summary>
+public interface IHistorySource
+{
+    /// <summary>Returns all runs, in any order. They may overlap. Thread-safe.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.NotReady"/>: the source is still loading.</exception>
+    IReadOnlyList<IHistoryRun> GetRuns();
+}
+
+/// <summary>The events of consecutive revisions, without a gap.</summary>
+public interface IHistoryRun
+{
+    /// <summary>Gets the revisions that are complete. The blocks may also hold parts of their neighbors.</summary>
+    RevisionRange Revisions { get; }
+
+    /// <summary>Returns the blocks, oldest first.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.HistoryGap"/>: the run is damaged or gone.</exception>
+    IReadOnlyList<HistoryBlock> ReadBlocks();
+}
+
+/// <summary>The revisions after one revision, up to and including another.</summary>
+public readonly record struct RevisionRange(long After, long Through)
+{
+    /// <summary>Gets whether the range has no revision.</summary>
+    public bool IsEmpty => Through <= After;
+
+    /// <summary>Returns the revisions that both ranges have.</summary>
+    public RevisionRange Intersect(RevisionRange other) =>
+        new(Math.Max(After, other.After), Math.Min(Through, other.Through));
+
+    /// <summary>Divides this range among runs, newest first. A part that no run holds is a gap, and has null.</summary>
+    public IEnumerable<(RevisionRange Part, TRun? Run)> Divide<TRun>(IEnumerable<TRun> runs)
+        where TRun : class, IHistoryRun
+    {
+        var rest = this;
+        foreach (var run in runs.OrderByDescending(run => run.Revisions.Through))
+        {
+            if (rest.Intersect(run.Revisions) is { IsEmpty: false } part)
+            {
+                if (part.Through < rest.Through)
+                {
+                    yield return (rest with { After = part.Through }, null);
+                }
+
+                yield return (part, run);
+                rest = rest with { Through = part.After };
+            }
+        }
+
+        if (!rest.IsEmpty)
+        {
+            yield return (rest, null);
+        }
+    }
+
+    /// <inheritdoc/>
+    public override string ToString() => After + 1 == Through ? $"{Through}" : $"{After + 1} to {Through}";
+}
+
+/// <summary>Describes a <see cref="HistoryBlock"/>, so that a reader can pass over it.</summary>
+/// <param name="Revisions">
+/// The revisions that a run has if it begins or ends with this block. A large revision spans several blocks.
+/// </param>
+/// <param name="FirstRevision">The revision of the first event, or 0 if there is none.</param>
+/// <param name="LastRevision">The revision of the last event, or 0 if there is none.</param>
+/// <param name="MinUnixMs">The earliest time of an event.</param>
+/// <param name="MaxUnixMs">The latest time of an event.</param>
+/// <param name="Keys">A range that holds the internal keys of all events.</param>
+/// <param name="LogTime">The log time of the compaction.</param>
+public readonly record struct BlockSummary(
+    RevisionRange Revisions,
+    long FirstRevision,
+    long LastRevision,
+    long MinUnixMs,
+    long MaxUnixMs,
+    KeyRange Keys,
+    TimeSpan LogTime
+)
+{
+    /// <summary>Returns whether the block may have an event for a range of internal keys.</summary>
+    internal bool MayHave(in KeyRange range) =>
+        Keys.Contains(range.Start.Span) || (!range.IsSingle && range.Contains(Keys.Start.Span));
+}
+
+/// <summary>
+/// Some consecutive events, each with the version that it replaced. The values are apart, because most readers need
+/// few of them.
+/// </summary>
+public abstract class HistoryBlock(BlockSummary summary)
+{
+    /// <summary>Gets the summary.</summary>
+    public BlockSummary Summary => summary;
+
+    /// <summary>Returns the encoded events.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.HistoryGap"/>: the block is damaged or gone.</exception>
+    public abstract ReadOnlyMemory<byte> ReadEvents();
+
+    /// <summary>Returns the replaced values, one after the other.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.HistoryGap"/>: the block is damaged or gone.</exception>
+    public abstract ReadOnlyMemory<byte> ReadValues();
+}

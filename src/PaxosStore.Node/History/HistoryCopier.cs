@@ -1,0 +1,163 @@
+using PaxosStore.Consensus;
+using PaxosStore.Kv.Machine;
+
+namespace PaxosStore.Node.History;
+
+/// <summary>Asks for a piece of a run.</summary>
+/// <param name="Gap">The revisions that the sender lacks.</param>
+/// <param name="Name">The file of a copy that has begun; empty to ask for the newest run in the gap.</param>
+/// <param name="Offset">The position of the piece in that file.</param>
+/// <param name="End">The position at which the run ends.</param>
+internal sealed record HistoryRequest(RevisionRange Gap, string Name = "", long Offset = 0, long End = 0) : Message;
+
+/// <summary>Answers a <see cref="HistoryRequest"/>.</summary>
+/// <param name="Request">The request, with the file and the positions that the sender has chosen.</param>
+/// <param name="Data">The piece; empty if the sender has none.</param>
+internal sealed record HistoryPiece(HistoryRequest Request, ReadOnlyMemory<byte> Data) : DataMessage(Data);
+
+/// <summary>
+/// Fills a member's gaps with copies of its peers' runs, one piece at a time, and serves their requests. It asks each
+/// peer for each gap, newest first, and then pauses.
+/// </summary>
+internal sealed class HistoryCopier(HistoryFiles files)
+{
+    private const int PieceBytes = 128 << 10;
+
+    private static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(10);
+
+    private readonly Dictionary<(long Through, MemberId Peer), TimeSpan> _failedAt = [];
+    private (MemberId Peer, HistoryRequest Request, TimeSpan SentAt)? _pending;
+    private bool _hasLastFailed;
+
+    /// <summary>Gets whether a peer is sending a run, or probably has the next one.</summary>
+    public bool IsCopying => HasBegun || (_pending is not null && !_hasLastFailed);
+
+    private bool HasBegun => _pending?.Request.Name.Length > 0;
+
+    /// <summary>Returns the next request, or null while one is pending or none is due.</summary>
+    /// <param name="gaps">The gaps, newest first.</param>
+    /// <param name="peers">The members to ask.</param>
+    /// <param name="now">The elapsed time.</param>
+    public Outgoing? Tick(IEnumerable<RevisionRange> gaps, IReadOnlyList<MemberId> peers, TimeSpan now)
+    {
+        if (_pending is { } pending && now - pending.SentAt < ReplyTimeout)
+        {
+            return null;
+        }
+
+        GiveUp(now);
+        foreach (var (attempt, _) in _failedAt.Where(failure => now - failure.Value >= RetryInterval).ToList())
+        {
+            _failedAt.Remove(attempt);
+        }
+
+        foreach (var gap in gaps)
+        {
+            foreach (var peer in peers.Where(peer => !_failedAt.ContainsKey((gap.Through, peer))))
+            {
+                return Send(peer, new HistoryRequest(gap), now);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Stores a piece, and returns the request for the next one, or null.</summary>
+    public Outgoing? OnPiece(MemberId from, HistoryPiece piece, TimeSpan now)
+    {
+        var answered = piece.Request;
+        if (
+            _pending is not var (peer, asked, _)
+            || peer != from
+            || asked.Gap != answered.Gap
+            || (HasBegun && asked != answered)
+        )
+        {
+            return null;
+        }
+
+        if (!HasBegun && !piece.Data.IsEmpty)
+        {
+            files.BeginCopy(asked.Gap);
+        }
+
+        if (piece.Data.IsEmpty || !files.AppendCopy(piece.Data.Span))
+        {
+            GiveUp(now);
+            return null;
+        }
+
+        var next = answered with { Offset = answered.Offset + piece.Data.Length };
+        if (next.Offset < next.End)
+        {
+            return Send(peer, next, now);
+        }
+
+        // A peer whose run is damaged would send it again and again.
+        var before = CountMissing(asked.Gap);
+        files.CompleteCopy();
+        _hasLastFailed = false;
+        if (CountMissing(asked.Gap) == before)
+        {
+            GiveUp(now);
+        }
+
+        _pending = null;
+        return null;
+    }
+
+    /// <summary>Ends the copy, after <see cref="OnPiece"/> has thrown.</summary>
+    public void OnDiskFailed(TimeSpan now) => GiveUp(now);
+
+    /// <summary>Reads the piece that a peer has asked for.</summary>
+    public HistoryPiece Serve(HistoryRequest request)
+    {
+        var runs = files.Runs.Where(run => !run.Revisions.Intersect(request.Gap).IsEmpty).ToList();
+        if (request.Name.Length == 0 && runs.MaxBy(run => run.Revisions.Through) is { } newest)
+        {
+            request = new HistoryRequest(request.Gap, newest.Name, newest.Offset, newest.End);
+        }
+
+        var (_, name, offset, end) = request;
+        if (!runs.Exists(run => run.Name == name && run.Offset <= offset && offset < end && end <= run.End))
+        {
+            return new HistoryPiece(request, default);
+        }
+
+        var data = new byte[Math.Min(PieceBytes, end - offset)];
+        try
+        {
+            using var file = files.Disk.Open(name);
+            file.Position = offset;
+            file.ReadExactly(data);
+            return new HistoryPiece(request, data);
+        }
+        catch (IOException)
+        {
+            // The check of the file reports it, and the peer asks another member.
+            files.Suspect(name);
+            return new HistoryPiece(request, default);
+        }
+    }
+
+    private long CountMissing(RevisionRange gap) =>
+        gap.Divide(files.Runs).Where(part => part.Run is null).Sum(part => part.Part.Through - part.Part.After);
+
+    private Outgoing Send(MemberId peer, HistoryRequest request, TimeSpan now)
+    {
+        _pending = (peer, request, now);
+        return new Outgoing(peer, Role.Facade, request);
+    }
+
+    private void GiveUp(TimeSpan now)
+    {
+        if (_pending is var (peer, request, _))
+        {
+            _failedAt[(request.Gap.Through, peer)] = now;
+            _hasLastFailed = true;
+            _pending = null;
+            files.AbandonCopy();
+        }
+    }
+}

@@ -1,0 +1,426 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Kv.History;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Actors;
+using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Storage;
+
+namespace PaxosStore.Node.History;
+
+/// <summary>
+/// Keeps a member's compacted history in files, on a thread of its own: it writes, erases, and fills gaps from the
+/// peers. Nothing waits for it without a limit, so a slow or full disk costs only history.
+/// </summary>
+internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
+{
+    private const int MaxQueuedRuns = 4096;
+    private const int MaxQueuedMessages = 64;
+
+    // Files expire and give way as a whole, so one of them holds only this part of the limits.
+    private const int MinFiles = 8;
+
+    private static readonly TimeSpan TickInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxFlushWait = TimeSpan.FromSeconds(5);
+
+    private readonly MemberContext _context;
+    private readonly MemberProgress _progress;
+    private readonly DiskSpace _space;
+    private readonly long _maxQueuedBytes;
+    private readonly ILogger _log;
+    private readonly HistoryFiles _files;
+    private readonly HistoryCopier _copier;
+    private readonly LogThrottle _logThrottle = new(TimeProvider.System);
+    private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly object _gate = new();
+    private ImmutableList<(MemberId From, Message Message)> _messages = [];
+
+    // A run leaves the queue only once the files hold it, so that readers always find it.
+    private ImmutableList<CompactedRun> _queued = [];
+    private long _queuedBytes;
+    private long _addedRuns;
+    private long _handledRuns;
+    private (long AfterRuns, TaskCompletionSource Done)? _flush;
+
+    // The member does not copy again what its limits have erased.
+    private long _erasedThrough;
+    private TimeSpan _nextTickAt;
+
+    /// <param name="maxQueuedBytes">The memory of the compactions that wait for the disk, unless there is only one.</param>
+    public HistoryWorker(
+        MemberContext context,
+        MemberProgress progress,
+        IHistoryDisk disk,
+        DiskSpace space,
+        long maxQueuedBytes,
+        ILogger log
+    )
+    {
+        _context = context;
+        _progress = progress;
+        _space = space;
+        _maxQueuedBytes = maxQueuedBytes;
+        _log = log;
+        _files = new HistoryFiles(disk, MemberIdentity.CreateRandomId)
+        {
+            FileTime = Settings.HistoryRetention / MinFiles,
+        };
+        _files.FileBytes = Math.Min(_files.FileBytes, Settings.HistoryBytes / MinFiles);
+        _copier = new HistoryCopier(_files);
+    }
+
+    /// <summary>Completes when the worker has stopped, or at once if it never started.</summary>
+    public Task Stopped { get; private set; } = Task.CompletedTask;
+
+    /// <inheritdoc cref="Kv.StoreStatus.IsCopyingHistory"/>
+    public bool IsCopying
+    {
+        get => Volatile.Read(ref field);
+        private set => Volatile.Write(ref field, value);
+    }
+
+    /// <inheritdoc cref="Kv.StoreStatus.HistoryError"/>
+    public string? Error
+    {
+        get => Volatile.Read(ref field);
+        private set => Volatile.Write(ref field, value);
+    }
+
+    private MemberSettings Settings => _context.Settings;
+
+    /// <summary>Starts the thread, once the directory belongs to this member.</summary>
+    public void Start(CancellationToken stopping) =>
+        Stopped = OwnThread.RunAsync(() => Run(stopping), CancellationToken.None);
+
+    public void Add(CompactedRun run)
+    {
+        lock (_gate)
+        {
+            if (Settings.HistoryBytes <= 0)
+            {
+                return;
+            }
+
+            if (
+                !_queued.IsEmpty && (_queuedBytes + run.MemoryBytes > _maxQueuedBytes || _queued.Count >= MaxQueuedRuns)
+            )
+            {
+                ReportGap(run.Revisions, "the disk is too slow");
+                return;
+            }
+
+            _queued = _queued.Add(run);
+            _queuedBytes += run.MemoryBytes;
+            _addedRuns++;
+            Monitor.Pulse(_gate);
+        }
+    }
+
+    public IReadOnlyList<IHistoryRun> GetRuns()
+    {
+        // A read of the files has a thread that may block, and loading takes far less than this on most disks.
+        if (!_loaded.Task.Wait(TickInterval))
+        {
+            throw new KvException(KvErrorCode.NotReady);
+        }
+
+        lock (_gate)
+        {
+            return [.. _files.Runs, .. _queued];
+        }
+    }
+
+    /// <summary>Takes a <see cref="HistoryRequest"/> or a <see cref="HistoryPiece"/>. Its sender repeats a lost one.</summary>
+    public void Post(MemberId from, Message message)
+    {
+        lock (_gate)
+        {
+            if (_messages.Count < MaxQueuedMessages)
+            {
+                _messages = _messages.Add((from, message));
+                Monitor.Pulse(_gate);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Completes when the compactions so far are durable, or after a few seconds. A snapshot waits for it, because no
+    /// replay can write the versions that the snapshot lacks.
+    /// </summary>
+    public Task FlushAsync()
+    {
+        lock (_gate)
+        {
+            if (_addedRuns == 0)
+            {
+                return Task.CompletedTask;
+            }
+
+            var done = _flush?.Done ?? new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            _flush = (_addedRuns, done);
+            Monitor.Pulse(_gate);
+            return Task.WhenAny(done.Task, Task.Delay(MaxFlushWait));
+        }
+    }
+
+    public void Dispose() => _files.Dispose();
+
+    private void Run(CancellationToken stopping)
+    {
+        using var files = this;
+        Try(() => ReportDamage(_files.Load()));
+        _loaded.SetResult();
+        using var registration = stopping.Register(Wake);
+        while (WaitForWork(stopping))
+        {
+            WriteNext(stopping);
+            FlushIfAsked();
+            var hasMessages = Volatile.Read(ref _messages) is [_, ..];
+            if (hasMessages || _context.Elapsed >= _nextTickAt)
+            {
+                Try(HandleMessages);
+                Try(Maintain);
+            }
+        }
+    }
+
+    private void Wake()
+    {
+        lock (_gate)
+        {
+            Monitor.Pulse(_gate);
+        }
+    }
+
+    private bool WaitForWork(CancellationToken stopping)
+    {
+        lock (_gate)
+        {
+            if (_queued.IsEmpty && _messages.IsEmpty && _flush is null && !stopping.IsCancellationRequested)
+            {
+                Monitor.Wait(_gate, TickInterval);
+            }
+        }
+
+        return !stopping.IsCancellationRequested;
+    }
+
+    private void WriteNext(CancellationToken stopping)
+    {
+        if (Volatile.Read(ref _queued) is not [var run, ..])
+        {
+            return;
+        }
+
+        if (!_files.Holds(run.Revisions))
+        {
+            Error = Try(() => Write(run, stopping));
+        }
+
+        lock (_gate)
+        {
+            _queued = _queued.RemoveAt(0);
+            _queuedBytes -= run.MemoryBytes;
+            _handledRuns++;
+        }
+    }
+
+    private void Write(CompactedRun run, CancellationToken stopping)
+    {
+        var isFirst = true;
+        foreach (var block in run.ReadBlocks())
+        {
+            if (stopping.IsCancellationRequested || run.Revisions.Through <= _progress.View.Cluster.HistoryStart)
+            {
+                return;
+            }
+
+            var excessBytes = _space.Measure().HistoryExcessBytes;
+            if (excessBytes > 0 || _files.Bytes > Settings.HistoryBytes)
+            {
+                Erase();
+            }
+
+            if (excessBytes > 0 && _files.Bytes == 0)
+            {
+                ReportGap(run.Revisions, "the disk is short of space");
+                return;
+            }
+
+            _files.Append(block, isFirst);
+            isFirst = false;
+        }
+    }
+
+    private void FlushIfAsked()
+    {
+        TaskCompletionSource done;
+        lock (_gate)
+        {
+            if (_flush is not { } flush || flush.AfterRuns > _handledRuns)
+            {
+                return;
+            }
+
+            done = flush.Done;
+            _flush = null;
+        }
+
+        Error = Try(_files.Flush) ?? Error;
+        done.SetResult();
+    }
+
+    private void HandleMessages()
+    {
+        ImmutableList<(MemberId, Message)> messages;
+        lock (_gate)
+        {
+            messages = _messages;
+            _messages = [];
+        }
+
+        foreach (var (from, message) in messages)
+        {
+            if (message is HistoryRequest request)
+            {
+                _context.Routes.Send(new Outgoing(from, Role.Facade, _copier.Serve(request)));
+            }
+            else if (message is HistoryPiece piece)
+            {
+                Store(from, piece);
+            }
+        }
+    }
+
+    private void Store(MemberId from, HistoryPiece piece)
+    {
+        var error = Try(() =>
+        {
+            if (_copier.OnPiece(from, piece, _context.Elapsed) is { } next)
+            {
+                _context.Routes.Send(next);
+            }
+        });
+        Error = piece.Data.IsEmpty ? Error : error;
+        if (error is not null)
+        {
+            _copier.OnDiskFailed(_context.Elapsed);
+        }
+    }
+
+    private void Maintain()
+    {
+        var view = _progress.View;
+        if (_context.Elapsed >= _nextTickAt)
+        {
+            _nextTickAt = _context.Elapsed + (TickInterval / 2);
+            ReportDamage(_files.CheckSuspects());
+            Erase();
+        }
+
+        var peers = _context.Newest.Voters.Where(v => v != _context.Self && !_context.Health.IsUnreachable(v)).ToList();
+        if (_copier.Tick(FindGaps(view), peers, _context.Elapsed) is { } request)
+        {
+            _context.Routes.Send(request);
+        }
+
+        IsCopying = _copier.IsCopying;
+    }
+
+    private IEnumerable<RevisionRange> FindGaps(KvView view)
+    {
+        // A copy needs room for a whole file, or it would displace itself. A corrupt member's history may differ.
+        var hasRoom = Settings.HistoryBytes > 0 && _space.Budget.HistoryExcessBytes + (2 * _files.FileBytes) < 0;
+        if (!hasRoom || !_progress.HasCaughtUp || view.HasAlarm(AlarmKind.Corrupt))
+        {
+            yield break;
+        }
+
+        foreach (
+            var (part, run) in new RevisionRange(
+                Math.Max(_erasedThrough, view.Cluster.HistoryStart),
+                view.CompactRevision
+            ).Divide(GetRuns())
+        )
+        {
+            if (run is null)
+            {
+                yield return part;
+            }
+        }
+    }
+
+    private void Erase()
+    {
+        var view = _progress.View;
+        var start = view.Cluster.HistoryStart;
+        var erased = _files.Erase(IsWanted, Math.Max(0, Settings.HistoryBytes));
+        _erasedThrough = Math.Max(_erasedThrough, erased);
+        if (_files.Bytes > 0 && _space.Measure().HistoryExcessBytes is > 0 and var excess)
+        {
+            var through = _files.Erase(IsWanted, _files.Bytes - excess);
+            if (_logThrottle.ShouldLog(nameof(LogGaveWay)))
+            {
+                LogGaveWay(_log, through);
+            }
+        }
+
+        bool IsWanted(FileRun run) =>
+            run.Revisions.After >= start && view.LogTime - run.LogTime < Settings.HistoryRetention;
+    }
+
+    /// <summary>Runs a step, and returns the error of the disk, or null.</summary>
+    private string? Try(Action step)
+    {
+        try
+        {
+            step();
+            return null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            if (_logThrottle.ShouldLog(nameof(LogFailed)))
+            {
+                LogFailed(_log, e.Message);
+            }
+
+            return e.Message;
+        }
+    }
+
+    private void ReportGap(RevisionRange revisions, string reason)
+    {
+        if (_logThrottle.ShouldLog(reason))
+        {
+            LogGap(_log, revisions, reason);
+        }
+    }
+
+    private void ReportDamage(List<string> names) => names.ForEach(name => LogDamaged(_log, name));
+
+    [LoggerMessage(
+        190,
+        LogLevel.Warning,
+        "the history files lack the revisions {Revisions}, because {Reason}; the member copies them from a peer if it can"
+    )]
+    private static partial void LogGap(ILogger log, RevisionRange revisions, string reason);
+
+    [LoggerMessage(191, LogLevel.Warning, "the history files can't be used, which leaves a gap in them: {Reason}")]
+    private static partial void LogFailed(ILogger log, string reason);
+
+    [LoggerMessage(
+        192,
+        LogLevel.Warning,
+        "a part of the history file {Name} is damaged or torn; the member copies it from a peer if it can"
+    )]
+    private static partial void LogDamaged(ILogger log, string name);
+
+    [LoggerMessage(
+        193,
+        LogLevel.Warning,
+        "the disk is short of space, so the member has erased its history files through revision={Revision}"
+    )]
+    private static partial void LogGaveWay(ILogger log, long revision);
+}

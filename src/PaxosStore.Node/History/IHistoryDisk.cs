@@ -1,0 +1,45 @@
+namespace PaxosStore.Node.History;
+
+/// <summary>The history files, in a directory or on a simulated disk. Every method may throw an I/O error.</summary>
+internal interface IHistoryDisk
+{
+    /// <summary>Returns the names and the lengths of the files.</summary>
+    IReadOnlyList<(string Name, long Bytes)> List();
+
+    /// <summary>Opens a file for reading. Another thread may append to it or delete it meanwhile.</summary>
+    Stream Open(string name);
+
+    /// <summary>Creates a file for appending. Until <see cref="Flush"/>, a crash may lose any part of it.</summary>
+    Stream Create(string name);
+
+    /// <summary>Makes a created file durable, with its name.</summary>
+    void Flush(Stream file);
+
+    void Delete(string name);
+}
+
+/// <summary>The history files in a directory, which the first file creates.</summary>
+internal sealed class HistoryDirectory(string path) : IHistoryDisk
+{
+    private const FileShare Shared = FileShare.ReadWrite | FileShare.Delete;
+
+    public IReadOnlyList<(string Name, long Bytes)> List() =>
+        Directory.Exists(path) ? [.. new DirectoryInfo(path).EnumerateFiles().Select(f => (f.Name, f.Length))] : [];
+
+    public Stream Open(string name) =>
+        new FileStream(Path.Combine(path, name), FileMode.Open, FileAccess.Read, Shared, bufferSize: 0);
+
+    public Stream Create(string name)
+    {
+        Durable.CreateDirectory(path);
+        return Durable.OpenPrivate(Path.Combine(path, name), FileMode.CreateNew, Shared);
+    }
+
+    public void Flush(Stream file)
+    {
+        Durable.Flush((FileStream)file);
+        Durable.FlushDirectory(path);
+    }
+
+    public void Delete(string name) => File.Delete(Path.Combine(path, name));
+}

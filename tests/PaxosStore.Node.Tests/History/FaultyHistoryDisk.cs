@@ -1,0 +1,94 @@
+using PaxosStore.Node.History;
+
+namespace PaxosStore.Node.Tests.History;
+
+/// <summary>A disk in memory that can fill up, flip bits, and lose or tear whatever was not flushed.</summary>
+internal sealed class FaultyHistoryDisk : IHistoryDisk
+{
+    private const int SectorBytes = 512;
+
+    private readonly Dictionary<string, StoredFile> _files = [];
+
+    /// <summary>Gets or sets the number of writes and flushes until one fails halfway; negative for none.</summary>
+    public int FailsAfter { get; set; } = -1;
+
+    /// <summary>Gets or sets whether a flush does nothing.</summary>
+    public bool IgnoresFlushes { get; set; }
+
+    public IReadOnlyList<(string Name, long Bytes)> List() => [.. _files.Select(file => (file.Key, file.Value.Length))];
+
+    public Stream Open(string name) =>
+        _files.TryGetValue(name, out var file)
+            ? new MemoryStream(file.GetBuffer(), 0, (int)file.Length, writable: false)
+            : throw new FileNotFoundException(name);
+
+    public Stream Create(string name) => _files[name] = new StoredFile(this);
+
+    public void Flush(Stream file)
+    {
+        if (FailsAfter-- == 0)
+        {
+            throw new IOException("the flush has failed");
+        }
+
+        ((StoredFile)file).FlushedBytes = IgnoresFlushes ? 0 : file.Length;
+    }
+
+    public void Delete(string name) => _files.Remove(name);
+
+    /// <summary>Loses files that were never flushed, and the end and some sectors of the unflushed parts.</summary>
+    public void LosePower(Random random)
+    {
+        foreach (var (name, file) in _files.ToList())
+        {
+            file.SetLength(random.NextInt64(file.FlushedBytes, file.Length + 1));
+            for (var at = file.FlushedBytes; at < file.Length; at += SectorBytes)
+            {
+                if (random.Next(20) == 0)
+                {
+                    file.GetBuffer().AsSpan((int)at, (int)Math.Min(SectorBytes, file.Length - at)).Clear();
+                }
+            }
+
+            if (file.FlushedBytes == 0 && random.Next(2) == 0)
+            {
+                _files.Remove(name);
+            }
+
+            file.FlushedBytes = file.Length;
+        }
+    }
+
+    public void FlipBit(Random random)
+    {
+        if (_files.Values.Where(file => file.Length > 0).ToList() is [_, ..] files)
+        {
+            var file = files[random.Next(files.Count)];
+            file.GetBuffer()[random.NextInt64(file.Length)] ^= (byte)(1 << random.Next(8));
+        }
+    }
+
+    [System.Diagnostics.CodeAnalysis.SuppressMessage(
+        "Usage",
+        "CA2215",
+        Justification = "The file outlives its handle."
+    )]
+    private sealed class StoredFile(FaultyHistoryDisk disk) : MemoryStream
+    {
+        public long FlushedBytes { get; set; }
+
+        public override void Write(ReadOnlySpan<byte> buffer) => Write(buffer.ToArray(), 0, buffer.Length);
+
+        public override void Write(byte[] buffer, int offset, int count)
+        {
+            var fails = disk.FailsAfter-- == 0;
+            base.Write(buffer, offset, fails ? count / 2 : count);
+            if (fails)
+            {
+                throw new IOException("no space left on device");
+            }
+        }
+
+        protected override void Dispose(bool disposing) { }
+    }
+}
