@@ -41,7 +41,8 @@ public sealed class PaxosStoreClientOptions
 
     /// <summary>
     /// How long the client waits for a response before it tries the next member. Applies only to requests that are safe
-    /// to retry, and doubles after each timeout. The default is 2 seconds.
+    /// to retry, and doubles after each timeout. The default is 2 seconds. A large request gets one more second for
+    /// each 2 MiB.
     /// </summary>
     public TimeSpan AttemptTimeout { get; set; } = TimeSpan.FromSeconds(2);
 

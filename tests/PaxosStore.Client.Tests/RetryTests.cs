@@ -113,6 +113,29 @@ public class RetryTests
     }
 
     [Fact]
+    public async Task A_large_request_gets_more_time_before_it_is_repeated()
+    {
+        var attempts = 0;
+        await using var slow = await ApiHost.StartAsync(
+            configure: options => options.MaxRequestBytes = 8 << 20,
+            before: _ => Interlocked.Increment(ref attempts)
+        );
+        slow.Store.Stall = new TaskCompletionSource();
+        using var client = new PaxosStoreClient(
+            new PaxosStoreClientOptions
+            {
+                Endpoints = [slow.Endpoint],
+                AttemptTimeout = TimeSpan.FromMilliseconds(100),
+                RequestTimeout = TimeSpan.FromSeconds(1.5),
+            }
+        );
+
+        await FailsAsync(StoreError.Unavailable, client.GetAsync(new byte[4 << 20]));
+
+        Assert.InRange(attempts, 0, 1);
+    }
+
+    [Fact]
     public async Task A_watch_resumes_until_compaction_overtakes_it()
     {
         await using var server = await StartStoreAsync();

@@ -129,7 +129,8 @@ internal sealed class Connection : IDisposable
             name,
             kind,
             (member, options) => send(member, request, options).ResponseAsync,
-            cancellationToken
+            cancellationToken,
+            request.CalculateSize()
         );
     }
 
@@ -138,14 +139,15 @@ internal sealed class Connection : IDisposable
         string name,
         CallKind kind,
         Func<Endpoint, CallOptions, Task<T>> send,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        int requestBytes = 0
     )
     {
         using var activity = Telemetry.Tracing.StartActivity(name, ActivityKind.Client);
         activity?.SetTag("db.system.name", "paxosstore").SetTag("db.operation.name", name);
         var tags = new TagList { { "db.system.name", "paxosstore" }, { "db.operation.name", name } };
         var start = Stopwatch.GetTimestamp();
-        using var call = new RetryingCall<T>(this, name, kind, send);
+        using var call = new RetryingCall<T>(this, name, kind, requestBytes, send);
         try
         {
             return await call.RunAsync(activity, cancellationToken).ConfigureAwait(false);

@@ -8,6 +8,7 @@ internal sealed class RetryingCall<T>(
     Connection connection,
     string name,
     CallKind kind,
+    int requestBytes,
     Func<Endpoint, CallOptions, Task<T>> send
 ) : IDisposable
 {
@@ -15,7 +16,11 @@ internal sealed class RetryingCall<T>(
     private const int BackoffStepMilliseconds = 20;
     private const int MaxBackoffMilliseconds = 300;
 
-    private TimeSpan _attemptTimeout = connection.AttemptTimeout;
+    // The members must carry and store every copy of a large request, so an early retry only delays the answer.
+    private const int BytesPerExtraSecond = 2 << 20;
+
+    private TimeSpan _attemptTimeout =
+        connection.AttemptTimeout + TimeSpan.FromSeconds(requestBytes / BytesPerExtraSecond);
     private string? _token;
     private int _signInCount;
     private Registration? _registration;

@@ -100,6 +100,7 @@ internal sealed class RequestTracker
     private long _lastBatch;
     private long _lastBarrier;
     private MemberId? _leader;
+    private MemberId? _lastLeader;
     private TimeSpan _pausedUntil;
 
     private KvView _view;
@@ -161,9 +162,19 @@ internal sealed class RequestTracker
         _pausedUntil = TimeSpan.Zero;
         foreach (var batch in _batches.ToArray())
         {
-            Requeue(batch);
+            // A leader that was only silent still has the batch, and a second copy would slow it further.
+            if (leader is null || leader == _lastLeader)
+            {
+                batch.QueryAt = now;
+            }
+            else
+            {
+                Requeue(batch);
+            }
         }
 
+        _lastLeader = leader ?? _lastLeader;
+        QueryBatches(now);
         RequeueReads(_ => true);
         Flush(now);
     }

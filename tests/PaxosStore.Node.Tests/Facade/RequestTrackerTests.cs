@@ -111,6 +111,23 @@ public sealed class RequestTrackerTests
     }
 
     [Fact]
+    public void A_leader_that_was_silent_is_asked_before_a_proposal_is_resent()
+    {
+        _harness.OpenSession();
+        var write = _harness.Write("key");
+        var sent = _harness.ExpectProposal();
+
+        _harness.Tracker.OnLeaderChanged(null, _harness.Now);
+        _harness.Tracker.OnLeaderChanged(TrackerHarness.Leader, _harness.Now);
+        Assert.Equal([new ProposeQuery(sent.Batch)], _harness.TakeSent());
+
+        // It has been elected again meanwhile.
+        _harness.Tracker.Step(new ProposeStatus(sent.Batch, IsReceived: false), _harness.Now);
+        _harness.Choose(_harness.ExpectProposal());
+        AssertCompleted(write);
+    }
+
+    [Fact]
     public void Proposals_that_timed_out_occupy_the_link_until_the_leader_answers_a_query()
     {
         _harness.OpenSession();
