@@ -29,7 +29,11 @@ public enum MemberKind
 /// The ID of the only data directory that may run as this member, or null until one has claimed it. It never changes
 /// afterward, so the member's promises and votes can't outlive their journal.
 /// </param>
-public sealed record Member(MemberId Id, MemberKind Kind, string Address = "", ulong? Directory = null);
+public sealed record Member(MemberId Id, MemberKind Kind, string Address = "", ulong? Directory = null)
+{
+    /// <summary>Gets the voter that this member has replaced, or null. This library does not interpret it.</summary>
+    public MemberId? Replaces { get; init; }
+}
 
 /// <summary>
 /// The members of the cluster. A configuration comes from the log, never from gossip. Voters form quorums; non-voting

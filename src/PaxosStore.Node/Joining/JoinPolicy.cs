@@ -91,7 +91,12 @@ internal sealed record JoinPolicy
         {
             null => new Member(newId, MemberKind.NonVoting, request.PeerUrl),
             { Directory: null } => previous,
-            { Kind: MemberKind.Voter } => previous with { Id = newId, Kind = MemberKind.Candidate },
+            { Kind: MemberKind.Voter } => previous with
+            {
+                Id = newId,
+                Kind = MemberKind.Candidate,
+                Replaces = previous.Id,
+            },
             _ => previous with { Id = newId },
         };
         var members = Newest.Members.Where(m => m != previous).Append(member with { Directory = request.Directory });

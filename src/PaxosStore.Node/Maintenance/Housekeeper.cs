@@ -202,7 +202,7 @@ internal sealed partial class Housekeeper(
         {
             var removed = view
                 .Members.Keys.Concat(view.Cluster.Published.Keys)
-                .Except(members.MemberIds.Select(id => id.Value));
+                .Except(Promotion.GetRememberedIds(members));
             return removed.Select(id => new ForgetMemberCommand(id)).FirstOrDefault();
         }
 

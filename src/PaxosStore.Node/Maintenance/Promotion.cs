@@ -38,6 +38,20 @@ internal static class Promotion
 
         var before = cluster.Combine(voters);
         var after = cluster.Combine(voters.Add(member.Value));
+
+        // A replacement may have the settings of its predecessor, unless the data has outgrown them since.
+        var former =
+            members.Find(member)?.Replaces?.Value is { } id && view.ChargedBytes <= GetLimit(cluster.Combine([id]))
+                ? cluster.Combine(voters.Add(id))
+                : before;
+        if (IsShorter(after.Retention, before.Retention) && IsShorter(after.Retention, former.Retention))
+        {
+            return new(
+                KvErrorCode.MemberDoesNotFit,
+                "its --auto-compaction-retention would shorten the history: give it the retention of the voters"
+            );
+        }
+
         var chargesHistory = before.Retention.IsAutomatic && !after.Retention.IsAutomatic;
         if (chargesHistory && WithRoom(view.UsedBytes) > GetLimit(after))
         {
@@ -50,7 +64,7 @@ internal static class Promotion
 
         // The history of a busy store fills the quota, and equal machines derive slightly different quotas.
         var mostHistory = view.UsedBytes - (view.UsedBytes / 8);
-        var required = Math.Min(GetLimit(before), Math.Max(WithRoom(view.ChargedBytes), mostHistory));
+        var required = Math.Min(GetLimit(former), Math.Max(WithRoom(view.ChargedBytes), mostHistory));
         return GetLimit(after) < required
             ? new(
                 KvErrorCode.MemberDoesNotFit,
@@ -63,6 +77,19 @@ internal static class Promotion
     /// <summary>Returns the members whose settings count.</summary>
     public static ImmutableArray<ulong> GetVoterIds(Configuration members) =>
         [.. members.Voters.Select(voter => voter.Value)];
+
+    /// <summary>Returns the members whose settings must be kept, with the voters that candidates replace.</summary>
+    public static IEnumerable<ulong> GetRememberedIds(Configuration members) =>
+        members
+            .Members.Where(member => member.Kind == MemberKind.Candidate)
+            .Select(member => member.Replaces)
+            .OfType<MemberId>()
+            .Concat(members.MemberIds)
+            .Select(id => id.Value);
+
+    /// <summary>A number of revisions may cover any time, so it does not make up for a lower age.</summary>
+    private static bool IsShorter(Retention one, Retention other) =>
+        one.IsAutomatic && (!other.IsAutomatic || one.Age < other.Age);
 
     private static long WithRoom(long bytes) => bytes + Math.Max(bytes / 4, MinFreeBytes);
 

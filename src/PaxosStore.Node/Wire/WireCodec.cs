@@ -494,11 +494,19 @@ internal static class WireCodec
             wire.Directory = directory;
         }
 
+        if (m.Replaces is { } replaced)
+        {
+            wire.Replaces = replaced.Value;
+        }
+
         return wire;
     }
 
     private static Member FromWire(WireMember m) =>
-        new(new MemberId(m.Id), (MemberKind)m.Kind, m.Address, m.HasDirectory ? m.Directory : null);
+        new(new MemberId(m.Id), (MemberKind)m.Kind, m.Address, m.HasDirectory ? m.Directory : null)
+        {
+            Replaces = m.HasReplaces ? new MemberId(m.Replaces) : null,
+        };
 
     /// <exception cref="InvalidDataException">The configuration is missing or invalid.</exception>
     private static Configuration FromWire(WireConfiguration? c)

@@ -120,7 +120,8 @@ public sealed class JoinTests
         Assert.IsType<JoinStep.Ask>(Run(attempt));
         var next = Assert.Single(_changes.Select(change => change.Next).Distinct());
         Assert.Equal([Id("a"), Id("b"), NewId], next.MemberIds.ToArray());
-        Assert.Equal(new Member(NewId, expected, "url-c", Founder.Directory), next.Find(NewId));
+        var member = new Member(NewId, expected, "url-c", Founder.Directory);
+        Assert.Equal(member with { Replaces = old == MemberKind.Voter ? Id("c") : null }, next.Find(NewId));
 
         RunMembers(next, "ab");
 

@@ -48,6 +48,49 @@ public sealed class PromotionTests : IDisposable
         Assert.Equal(fits ? null : KvErrorCode.MemberDoesNotFit, obstacle?.Code);
     }
 
+    [Theory]
+    [InlineData(0, 1, false)]
+    [InlineData(23, 0, false)]
+    [InlineData(24, 0, true)]
+    public async Task A_retention_must_not_shorten_the_default(int hours, int revisions, bool fits)
+    {
+        await FillAsync(data: 0, history: 0);
+
+        var obstacle = await PublishAsync(Voter with { Retention = new(TimeSpan.FromHours(hours), revisions) });
+
+        Assert.Equal(fits ? null : KvErrorCode.MemberDoesNotFit, obstacle?.Code);
+    }
+
+    [Fact]
+    public async Task A_member_must_not_start_the_compaction_that_the_voters_have_switched_off()
+    {
+        await RunAsync(new PublishSettingsCommand(1, Voter with { Retention = default }));
+
+        var obstacle = await PublishAsync(Voter with { Retention = new(TimeSpan.FromDays(7)) });
+
+        Assert.Equal(KvErrorCode.MemberDoesNotFit, obstacle?.Code);
+    }
+
+    [Theory]
+    [InlineData(7, 8, true)]
+    [InlineData(7, 7, false)]
+    [InlineData(9, 8, false)]
+    public async Task A_replacement_may_have_the_old_settings_while_the_data_fits(int data, int quota, bool fits)
+    {
+        var old = Voter with { QuotaBytes = 8 * Megabyte, Retention = new(TimeSpan.FromHours(1)) };
+        var members = Members.With(
+            [Members.Members[0], new Member(new MemberId(2), MemberKind.Candidate) { Replaces = new MemberId(3) }],
+            change: 1
+        );
+        await FillAsync(data, history: 0);
+        await RunAsync(new PublishSettingsCommand(3, old));
+        await RunAsync(new PublishSettingsCommand(2, old with { QuotaBytes = quota * Megabyte }));
+
+        Assert.Equal(fits, Promotion.FindObstacle(_store.View, members, new MemberId(2)) is null);
+        Assert.Contains(3UL, Promotion.GetRememberedIds(members));
+        Assert.DoesNotContain(3UL, Promotion.GetRememberedIds(members.With(new MemberId(2), MemberKind.Voter)));
+    }
+
     [Fact]
     public async Task A_member_must_support_the_level_to_which_the_voters_are_rising()
     {

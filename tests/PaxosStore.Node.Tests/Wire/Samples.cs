@@ -157,6 +157,13 @@ internal static class Samples
                     Configuration.With([new Member(Ballot.Member, MemberKind.Voter, "a", 0xEF)], 1, "me")
                 )
             ),
+            (
+                "Reconfigure+Replaces",
+                new Reconfigure(
+                    6,
+                    Configuration.With([new Member(Ballot.Member, MemberKind.Voter) { Replaces = new(5) }], 1)
+                )
+            ),
             ("MemberStatus+AuthOff", new MemberStatus(false, new MemberReport(5, 6, null) { RequestsAuthOff = true })),
             ("NotMember", new NotMember(4)),
             ("TakeOver", new TakeOver(Ballot)),
