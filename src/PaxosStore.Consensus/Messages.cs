@@ -106,7 +106,14 @@ public sealed record AcceptRejected(Ballot Ballot, Ballot Promised) : Message;
 /// The highest configuration version whose change is done: a quorum of its voters durably holds all slots before it
 /// governs, and has recorded them as chosen.
 /// </param>
-public sealed record Confirm(Ballot Ballot, long Number, Slot Chosen, long DoneVersion = 0) : Message;
+/// <param name="RoundTrip">The time in which a quorum answers the leader, rounded down to heartbeat intervals.</param>
+public sealed record Confirm(
+    Ballot Ballot,
+    long Number,
+    Slot Chosen,
+    long DoneVersion = 0,
+    TimeSpan RoundTrip = default
+) : Message;
 
 /// <summary>The acceptor had promised no newer ballot when confirmation <paramref name="Number"/> arrived.</summary>
 /// <param name="Ballot">The ballot confirmed.</param>
@@ -243,7 +250,9 @@ public sealed record LocallyAccepted(Ballot Ballot, Slot First, ImmutableArray<V
 public sealed record Learned(Slot First, Slot Through, ImmutableArray<(Slot Slot, Value Value)> Missing) : Message;
 
 /// <summary>Acceptor to its proposer: a leader with this ballot is alive.</summary>
-public sealed record LeaderSeen(Ballot Ballot) : Message;
+/// <param name="Ballot">The leader's ballot.</param>
+/// <param name="RoundTrip">The round trip in the latest <see cref="Confirm"/>.</param>
+public sealed record LeaderSeen(Ballot Ballot, TimeSpan RoundTrip = default) : Message;
 
 /// <summary>Acceptor to its proposer: the proposer of a ballot that can still win is alive and runs phase 1.</summary>
 public sealed record ElectionSeen(Ballot Ballot) : Message;

@@ -27,6 +27,7 @@ public sealed partial class Acceptor
 
     private TimeSpan _electionRunsUntil = TimeSpan.MinValue;
 
+    private TimeSpan _leaderRoundTrip;
     private Ballot _leaderRelayed;
     private TimeSpan _leaderRelayedAt = TimeSpan.MinValue;
 
@@ -417,6 +418,7 @@ public sealed partial class Acceptor
             return;
         }
 
+        _leaderRoundTrip = m.RoundTrip;
         var durable = _rules.ReportedAsDurable(_chosenDurable, _log.Chosen);
         _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen, durable));
         if (m.Chosen > _log.Chosen)
@@ -591,7 +593,7 @@ public sealed partial class Acceptor
 
         _leaderRelayed = ballot;
         _leaderRelayedAt = now;
-        _effects.Send(_self, Role.Proposer, new LeaderSeen(ballot));
+        _effects.Send(_self, Role.Proposer, new LeaderSeen(ballot, _leaderRoundTrip));
     }
 
     private static Ballot Max(Ballot a, Ballot b) => a > b ? a : b;

@@ -81,7 +81,8 @@ internal sealed class Followers(int window)
             : null;
     }
 
-    private int CountHeartbeatsAfter(long number)
+    /// <summary>Returns the number of heartbeats sent after a confirmation.</summary>
+    public int CountHeartbeatsAfter(long number)
     {
         var count = 0;
         while (count < _heartbeats.Count && _heartbeats[^(count + 1)].Number > number)

@@ -23,6 +23,8 @@ internal sealed class Leadership
     private readonly ImmutableArray<Value> _adoptedValues;
     private readonly ReadRounds _reads;
     private readonly Followers _followers;
+    private readonly Pace _pace;
+    private readonly QuorumContact _quorum;
 
     // _configurations includes all changes proposed under this ballot. _activeConfigurations holds those that govern
     // the slots after _chosenSlot, and _recipients holds their members.
@@ -38,7 +40,6 @@ internal sealed class Leadership
     private int _inFlightBytes;
     private Slot _chosenSlot;
     private Slot _announcedSlot;
-    private readonly Slot _chosenAtStart;
 
     // The slot that each member's latest commands will probably get. The member waits for its watermark.
     private readonly Dictionary<MemberId, Slot> _awaitedSlot = [];
@@ -53,8 +54,6 @@ internal sealed class Leadership
     // The last slot whose votes are also sent to the learners.
     private Slot _lastSentToLearners;
 
-    // Highest slot that each member has voted in under this ballot.
-    private readonly Dictionary<MemberId, Slot> _votedSlot = [];
     private readonly Dictionary<MemberId, SendWindow> _windows = [];
 
     // The highest configuration version whose change is known to be done; see Confirm.
@@ -77,9 +76,7 @@ internal sealed class Leadership
     private TimeSpan _waitsSince;
 
     private TimeSpan _heartbeatAt = TimeSpan.MinValue;
-    private int _heartbeatsWithoutQuorum;
     private int _heartbeatsBehind;
-    private long _quorumNumberSeen;
 
     public Leadership(
         MemberId self,
@@ -97,7 +94,9 @@ internal sealed class Leadership
         _stopwatch = new LeaderStopwatch(options.ElectionTimeout);
         _followers = new Followers(HeartbeatsInElectionTimeout);
         _queue = new CommandQueue(options);
-        _chosenSlot = _announcedSlot = _chosenAtStart = preparation.ChosenThrough;
+        _chosenSlot = _announcedSlot = preparation.ChosenThrough;
+        _pace = new Pace(self, _chosenSlot, options, rules, _followers, _slotTimes, _windows);
+        _quorum = new QuorumContact(HeartbeatsInElectionTimeout);
         _adoptedValues = [.. preparation.Adopted(now.WallClock)];
         FirstOwnSlot = _chosenSlot + _adoptedValues.Length + 1;
         _configurations = new ConfigurationHistory(preparation.InitialConfigurations);
@@ -116,19 +115,13 @@ internal sealed class Leadership
     /// </summary>
     public Slot FirstOwnSlot { get; }
 
-    /// <summary>
-    /// Whether no quorum has replied for an election timeout. The time is measured in heartbeats sent, so a process
-    /// suspension does not count.
-    /// </summary>
-    public bool HasLostQuorum => _heartbeatsWithoutQuorum > HeartbeatsInElectionTimeout + 1;
+    /// <summary>Whether no quorum has replied for an election timeout and a round trip.</summary>
+    public bool HasLostQuorum => _quorum.IsLost;
 
     /// <summary>Whether this member has lagged for an election timeout while a quorum kept up.</summary>
     public bool IsLagging => _heartbeatsBehind > HeartbeatsInElectionTimeout;
 
     private int HeartbeatsInElectionTimeout => CountHeartbeats(_options.ElectionTimeout);
-
-    /// <summary>Gets how much longer than a quorum a sound member may take to vote: it may wait for a flush.</summary>
-    private TimeSpan VoteAllowance => 2 * _slotTimes.Latest;
 
     private int CountHeartbeats(TimeSpan time) => (int)(time / _options.HeartbeatInterval);
 
@@ -136,11 +129,7 @@ internal sealed class Leadership
     public Configuration LatestConfiguration => _configurations.LatestConfiguration;
 
     /// <summary>Returns the most up-to-date live voter other than this member, or null if there is none.</summary>
-    public MemberId? FindBestSuccessor() =>
-        LatestConfiguration
-            .Voters.Where(voter => voter != _self && _followers.IsAlive(voter))
-            .Cast<MemberId?>()
-            .MaxBy(voter => (KeepsUp(voter!.Value), _followers.GetChosenSlot(voter.Value)));
+    public MemberId? FindBestSuccessor() => _pace.FindBestSuccessor(LatestConfiguration);
 
     /// <summary>Returns whether this leadership has taken a member's recent batch.</summary>
     public bool HasReceived(MemberId from, long batch) => _queue.HasReceived(from, batch);
@@ -154,7 +143,7 @@ internal sealed class Leadership
     /// <param name="effects">Receives the messages.</param>
     public void Start(Instant now, TimeSpan roundTrip, Effects effects)
     {
-        _heartbeatsWithoutQuorum = -CountHeartbeats(roundTrip);
+        _quorum.Start(CountHeartbeats(roundTrip));
         foreach (var value in _adoptedValues)
         {
             Track(value, now);
@@ -214,7 +203,7 @@ internal sealed class Leadership
             return;
         }
 
-        _votedSlot[from] = Slot.Max(_votedSlot.GetValueOrDefault(from), m.First + (m.Count - 1));
+        _pace.RecordVote(from, m.First + (m.Count - 1));
         var offset = m.First - _chosenSlot.Next;
         for (var i = Math.Max(0, offset); i < _inFlight.Count && i < offset + m.Count; i++)
         {
@@ -260,12 +249,12 @@ internal sealed class Leadership
             return;
         }
 
-        if (HasVoted(to, slot) && HasApplied(to) && HasCaughtUp(to, now))
+        if (_pace.HasVoted(to, slot) && _pace.HasApplied(to) && _pace.HasCaughtUp(to, now))
         {
             _handOver = null;
             effects.Send(to, Role.Proposer, new TakeOver(Ballot));
         }
-        else if (now - askedAt > GetVoteTimeout(to) + VoteAllowance)
+        else if (now - askedAt > _pace.GetVoteTimeout(to) + _pace.VoteAllowance)
         {
             // The second allowance covers the slot that was in flight at the request.
             _handOver = null;
@@ -313,11 +302,11 @@ internal sealed class Leadership
     private void Announce(bool mayDelay, Effects effects)
     {
         var chosen = new ChosenUpTo(Ballot, _chosenSlot);
-        var areVotesCounted = _chosenSlot == _lastSentToLearners && HasVoted(_self, _chosenSlot);
+        var areVotesCounted = _chosenSlot == _lastSentToLearners && _pace.HasVoted(_self, _chosenSlot);
         _announceAt = null;
         foreach (var member in _recipients)
         {
-            var hasCounted = areVotesCounted && HasVoted(member, _chosenSlot);
+            var hasCounted = areVotesCounted && _pace.HasVoted(member, _chosenSlot);
             if (member != _self && (hasCounted || _windows[member].Last < _chosenSlot))
             {
                 continue;
@@ -339,8 +328,6 @@ internal sealed class Leadership
     // After an election, all members wait for the leader's first slot.
     private bool Awaits(MemberId member, Slot from) => _awaitedSlot.GetValueOrDefault(member, FirstOwnSlot) >= from;
 
-    private bool HasVoted(MemberId member, Slot slot) => _votedSlot.GetValueOrDefault(member) >= slot;
-
     public void OnConfirmed(MemberId from, Confirmed m, Effects effects)
     {
         if (!_rules.ConfirmationCounts(Ballot, m.Ballot))
@@ -354,13 +341,7 @@ internal sealed class Leadership
             _doneVersion = LatestConfiguration.Version;
         }
 
-        var quorumNumber = _reads.Confirm(from, m.Number, _activeConfigurations, effects);
-        if (quorumNumber > _quorumNumberSeen)
-        {
-            _quorumNumberSeen = quorumNumber;
-            _heartbeatsWithoutQuorum = 0;
-        }
-
+        _quorum.OnConfirmed(_reads.Confirm(from, m.Number, _activeConfigurations, effects), _followers);
         StartReadRound(effects);
     }
 
@@ -429,7 +410,7 @@ internal sealed class Leadership
             return Rejection.UnsafeChange;
         }
 
-        if (next.Voters.Any(v => !LatestConfiguration.IsVoter(v) && !HasCaughtUp(v, now)))
+        if (next.Voters.Any(v => !LatestConfiguration.IsVoter(v) && !_pace.HasCaughtUp(v, now)))
         {
             return Rejection.NotCaughtUp;
         }
@@ -441,7 +422,7 @@ internal sealed class Leadership
 
         // Clients would wait for the laggards, and the change would not be done before they have caught up.
         var removesVoter = next.Voters.Length < LatestConfiguration.Voters.Length;
-        if (removesVoter && !_rules.StandsAlone(next.Voters.Count(v => HasCaughtUp(v, now)), next))
+        if (removesVoter && !_rules.StandsAlone(next.Voters.Count(v => _pace.HasCaughtUp(v, now)), next))
         {
             return Rejection.TooFewCaughtUp;
         }
@@ -453,7 +434,11 @@ internal sealed class Leadership
     {
         foreach (var member in LatestConfiguration.Members)
         {
-            if (member.Kind != MemberKind.Candidate || !HasCaughtUp(member.Id, now.Elapsed) || !mayPromote(member.Id))
+            if (
+                member.Kind != MemberKind.Candidate
+                || !_pace.HasCaughtUp(member.Id, now.Elapsed)
+                || !mayPromote(member.Id)
+            )
             {
                 continue;
             }
@@ -462,19 +447,6 @@ internal sealed class Leadership
             return;
         }
     }
-
-    /// <summary>
-    /// Returns whether a member is close to the leader and can write. It learns and answers heartbeats even while its
-    /// disk is full or stalled, so it must also owe no vote for too long.
-    /// </summary>
-    private bool HasCaughtUp(MemberId member, TimeSpan now) =>
-        member == _self
-            ? KeepsUp(member)
-            : _rules.HasCaughtUp(_followers.Lag(member))
-                && !(now - _windows.GetValueOrDefault(member)?.WaitsSince > GetVoteTimeout(member));
-
-    private TimeSpan GetVoteTimeout(MemberId member) =>
-        (_followers.GetWindow(member) * _options.HeartbeatInterval) + VoteAllowance;
 
     /// <summary>
     /// Rejects the pending reads. Queued and in-flight commands have an unknown outcome, and their senders retry.
@@ -661,7 +633,7 @@ internal sealed class Leadership
     /// slots, and would block on one that cannot reach a quorum, for example because a disk is full.
     /// </summary>
     private bool AreAllVotersCurrent(Configuration configuration) =>
-        configuration.Voters.All(v => HasVoted(v, _chosenSlot + -MaxVoteLag));
+        configuration.Voters.All(v => _pace.HasVoted(v, _chosenSlot + -MaxVoteLag));
 
     private void Track(Value value, Instant now)
     {
@@ -685,13 +657,14 @@ internal sealed class Leadership
     private void SendHeartbeat(Instant now, Effects effects)
     {
         _heartbeatAt = now.Elapsed;
-        _heartbeatsWithoutQuorum++;
+        _quorum.OnHeartbeat();
         var number = _reads.NextNumber();
         _followers.RecordHeartbeat(number, _chosenSlot);
         effects.SendTo(_recipients, Role.Acceptor, CreateConfirm(number));
     }
 
-    private Confirm CreateConfirm(long number) => new(Ballot, number, _chosenSlot, Math.Max(_doneVersion, 0));
+    private Confirm CreateConfirm(long number) =>
+        new(Ballot, number, _chosenSlot, Math.Max(_doneVersion, 0), _quorum.RoundTrip * _options.HeartbeatInterval);
 
     private void StartReadRound(Effects effects)
     {
@@ -717,7 +690,9 @@ internal sealed class Leadership
     /// local acceptor has voted. This proposer receives that vote before any learner can count it.
     /// </summary>
     private Slot Barrier =>
-        HasVoted(_self, _lastSentToLearners) ? _rules.ReadBarrierSlot(_chosenSlot, _lastSentToLearners) : _chosenSlot;
+        _pace.HasVoted(_self, _lastSentToLearners)
+            ? _rules.ReadBarrierSlot(_chosenSlot, _lastSentToLearners)
+            : _chosenSlot;
 
     /// <summary>Sends a member the lost and new values that are not chosen, as far as its window allows.</summary>
     /// <param name="newest">The message for the last slot, which all members share that need only this slot.</param>
@@ -769,7 +744,7 @@ internal sealed class Leadership
         {
             // Votes beyond a gap would fill the memory of a member that lags, and the link that it needs to catch up.
             var window = _windows[member];
-            window.IsPaused = member != _self && hasQuorumKeptUp && !HasApplied(member);
+            window.IsPaused = member != _self && hasQuorumKeptUp && !_pace.HasApplied(member);
             Replicate(member, now, effects);
             if (now - window.WaitsSince >= _options.HeartbeatInterval || !_followers.IsAlive(member))
             {
@@ -789,7 +764,7 @@ internal sealed class Leadership
     /// </summary>
     private void HandOverIfBehind(Effects effects)
     {
-        _heartbeatsBehind = !KeepsUp(_self) && HasQuorumKeptUp ? _heartbeatsBehind + 1 : 0;
+        _heartbeatsBehind = !_pace.KeepsUp(_self) && HasQuorumKeptUp ? _heartbeatsBehind + 1 : 0;
         if (IsLagging && FindBestSuccessor() is { } successor)
         {
             effects.Send(successor, Role.Proposer, new TakeOver(Ballot));
@@ -797,20 +772,7 @@ internal sealed class Leadership
     }
 
     private bool HasQuorumKeptUp =>
-        _activeConfigurations.All(g => g.Configuration.Voters.Count(KeepsUp) >= g.Configuration.QuorumSize);
-
-    /// <summary>
-    /// Returns whether a member has stored and applied what was chosen an election timeout ago, or earlier if its link
-    /// or the quorum's disks are slow.
-    /// </summary>
-    private bool KeepsUp(MemberId member)
-    {
-        var due = _followers.GetOldestChosen(member, CountHeartbeats(VoteAllowance));
-        var hasStored = HasVoted(member, due) || (member == _self && due == _chosenAtStart);
-        return _followers.IsAlive(member) && hasStored && HasApplied(member);
-    }
-
-    private bool HasApplied(MemberId member) => _followers.GetChosenSlot(member) >= _followers.GetOldestChosen(member);
+        _activeConfigurations.All(g => g.Configuration.Voters.Count(_pace.KeepsUp) >= g.Configuration.QuorumSize);
 
     private sealed class InFlight(Value value, Configuration configuration)
     {

@@ -59,6 +59,9 @@ public sealed class Proposer
     private bool _isLeaderAlive;
     private TimeSpan? _leaderSeenAt;
 
+    // As the leader has reported it. A link that loses a packet is silent for that long, so the timeouts include it.
+    private TimeSpan _leaderRoundTrip;
+
     // Until this time the member refuses probes, because it follows a leader or waits for the end of an election.
     private TimeSpan _followsUntil = TimeSpan.MinValue;
     private TimeSpan? _deadline;
@@ -169,7 +172,7 @@ public sealed class Proposer
         switch (message)
         {
             case LeaderSeen m:
-                OnLeaderSeen(m.Ballot, now);
+                OnLeaderSeen(m.Ballot, m.RoundTrip, now);
                 break;
             case ElectionSeen m:
                 OnElectionSeen(m.Ballot, now.Elapsed);
@@ -260,7 +263,7 @@ public sealed class Proposer
         }
         else
         {
-            if (_isLeaderAlive && _leaderSeenAt is { } seen && now.Elapsed - seen >= _options.ElectionTimeout)
+            if (now.Elapsed - _leaderSeenAt >= _options.ElectionTimeout + _leaderRoundTrip)
             {
                 _isLeaderAlive = false;
             }
@@ -327,6 +330,7 @@ public sealed class Proposer
         _failedAttempts = 0;
         _ballotsWithoutLeader = 0;
         _roundTrip = TimeSpan.Zero;
+        _leaderRoundTrip = TimeSpan.Zero;
         _ownPromiseTime = TimeSpan.Zero;
         _ownPromiseAskedAt = null;
         _promisesTimeout = PromisesInElections * _options.ElectionTimeout;
@@ -545,7 +549,7 @@ public sealed class Proposer
         }
     }
 
-    private void OnLeaderSeen(Ballot ballot, Instant now)
+    private void OnLeaderSeen(Ballot ballot, TimeSpan roundTrip, Instant now)
     {
         _highestRound = Math.Max(_highestRound, ballot.Round);
 
@@ -570,6 +574,7 @@ public sealed class Proposer
         // Another proposer completed phase 1, so follow it.
         ResetTimeouts();
         _isLeaderAlive = true;
+        _leaderRoundTrip = roundTrip;
         _leaderSeenAt = now.Elapsed;
         Follow(now.Elapsed);
     }
@@ -587,8 +592,8 @@ public sealed class Proposer
     private void Follow(TimeSpan now)
     {
         _phase = ProposerPhase.Idle;
-        _followsUntil = now + _options.ElectionTimeout;
-        _deadline = now + GetRandomTimeout();
+        _followsUntil = now + _leaderRoundTrip + _options.ElectionTimeout;
+        _deadline = now + _leaderRoundTrip + GetRandomTimeout();
     }
 
     /// <summary>
@@ -657,6 +662,8 @@ public sealed class Proposer
             return;
         }
 
+        // No probe has measured the round trip.
+        _roundTrip = _leaderRoundTrip > _roundTrip ? _leaderRoundTrip : _roundTrip;
         Prepare(now.Elapsed);
     }
 

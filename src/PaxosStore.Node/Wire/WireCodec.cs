@@ -61,6 +61,7 @@ internal static class WireCodec
                     Number = b.Number,
                     Chosen = b.Chosen.Number,
                     DoneVersion = b.DoneVersion,
+                    RoundTripTicks = b.RoundTrip.Ticks,
                 };
                 break;
             case Confirmed b:
@@ -247,7 +248,8 @@ internal static class WireCodec
                 FromWire(w.Confirm.Ballot),
                 w.Confirm.Number,
                 new Slot(w.Confirm.Chosen),
-                w.Confirm.DoneVersion
+                w.Confirm.DoneVersion,
+                new TimeSpan(w.Confirm.RoundTripTicks)
             ),
             WirePeerMessage.BodyOneofCase.Confirmed => new Confirmed(
                 FromWire(w.Confirmed.Ballot),

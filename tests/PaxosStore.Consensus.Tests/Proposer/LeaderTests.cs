@@ -139,6 +139,30 @@ public class LeaderTests
         Assert.Equal(30 + options.ElectionTimeout.TotalMilliseconds, ProposeAndReadStopwatch());
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(4)]
+    public void A_leader_waits_for_a_silent_quorum_for_an_election_timeout_and_a_round_trip(int roundTrip)
+    {
+        Lead(new PaxosOptions());
+        for (var i = 0; i <= roundTrip; i++)
+        {
+            TickAt(_ms + 100);
+        }
+
+        Step(N1, new Confirmed(_leader.Ballot, 2, Slot.Zero));
+        Step(N2, new Confirmed(_leader.Ballot, 2, Slot.Zero));
+        var heardAt = _ms;
+        while (_leader.Phase == ProposerPhase.Leading)
+        {
+            TickAt(_ms + 100);
+        }
+
+        Assert.Equal(800 + (100 * roundTrip), _ms - heardAt);
+        var heartbeat = _all.Select(sent => sent.Message).OfType<Confirm>().Last();
+        Assert.Equal(100 * roundTrip, heartbeat.RoundTrip.TotalMilliseconds);
+    }
+
     private double ProposeAndReadStopwatch()
     {
         Propose(1);

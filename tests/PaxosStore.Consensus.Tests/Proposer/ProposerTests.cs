@@ -286,6 +286,34 @@ public class ProposerTests
     }
 
     [Fact]
+    public void A_follower_adds_the_round_trip_in_the_heartbeat_to_its_timeouts()
+    {
+        const int RoundTrip = 1500;
+        var acceptor = new Acceptor(N1, LogBase.Initial(Three[0].Configuration), new PaxosOptions());
+        var heartbeat = new Confirm(new Ballot(1, N2), 1, Slot.Zero, RoundTrip: TimeSpan.FromMilliseconds(RoundTrip));
+        Step(N1, acceptor.Step(N2, heartbeat, TimeSpan.Zero).ImmediateMessages.Single(o => o.To == N1).Message);
+
+        TickAt(RoundTrip + Timeout - 1);
+        Assert.Equal((ProposerPhase.Idle, N2), (_proposer.Phase, _proposer.Leader));
+        Assert.False(Answer(N3).Granted);
+        UntilPhase(ProposerPhase.Probing, Timeout + Heartbeat);
+    }
+
+    [Fact]
+    public void A_successor_allows_for_the_round_trip_of_the_leader_that_hands_over()
+    {
+        var ballot = new Ballot(1, N2);
+        Step(N1, new LeaderSeen(ballot, TimeSpan.FromMilliseconds(1500)));
+        Step(N2, new TakeOver(ballot));
+        Promises(N1);
+
+        TickAt(1500);
+        Promises(N2);
+
+        Assert.Equal(ProposerPhase.Leading, _proposer.Phase);
+    }
+
+    [Fact]
     public void A_proposer_that_is_too_far_behind_gives_up_its_ballot()
     {
         Prepares();

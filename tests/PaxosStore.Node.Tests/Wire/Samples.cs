@@ -147,6 +147,7 @@ internal static class Samples
             ("SnapshotPiece", new SnapshotPiece(Base, 3, 2, new byte[] { 0xAA, 0xBB }, new byte[] { 1, 2, 3 })),
             ("SnapshotGone", new SnapshotGone(new Slot(8))),
             ("Confirm+Done", new Confirm(Ballot, 12, new Slot(8), DoneVersion: 4)),
+            ("Confirm+RoundTrip", new Confirm(Ballot, 12, new Slot(8), RoundTrip: new TimeSpan(5))),
             ("Confirmed+Durable", new Confirmed(Ballot, 12, new Slot(8), new Slot(7))),
             ("JournalReport", new JournalReport(4, 7, 9)),
             ("JournalReceipt", new JournalReceipt(new MemberId(0x33), 4, 9)),
