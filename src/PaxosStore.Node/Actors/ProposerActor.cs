@@ -2,6 +2,7 @@ using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Maintenance;
+using PaxosStore.Node.Meeting;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
@@ -21,6 +22,7 @@ internal sealed class ProposerActor : UntypedActor
     private readonly IActorRef _facade;
     private readonly ILogger _log;
     private readonly LogTimeTrigger _logTimeTrigger = new();
+    private readonly FirstClaims _firstClaims;
     private readonly ITimer _deadlineTimer;
     private MemberId? _leader;
     private ProposerPhase _phase;
@@ -36,6 +38,7 @@ internal sealed class ProposerActor : UntypedActor
         _progress = progress;
         _facade = facade;
         _log = log;
+        _firstClaims = new FirstClaims(context.Settings.Paxos, peer => roles.Introduce(peer) is null);
         _deadlineTimer = context.CreateTickTimer(Self);
         Proposer.MayPromote = member => Promotion.FindObstacle(progress.View, context.Newest, member) is null;
     }
@@ -54,6 +57,9 @@ internal sealed class ProposerActor : UntypedActor
                 var now = _context.Now;
                 Dispatch(_roles.Step(Role.Proposer, m.From, m.Message, now), now);
                 break;
+            case PeerConnected m:
+                _firstClaims.OnConnected(m, _context.Elapsed);
+                break;
             case Tick:
                 OnTick();
                 break;
@@ -64,6 +70,11 @@ internal sealed class ProposerActor : UntypedActor
     {
         var now = _context.Now;
         _tickDeadline = TimeSpan.MaxValue;
+        if (_phase != ProposerPhase.Preparing && _firstClaims.DelaysElection(now.Elapsed))
+        {
+            return;
+        }
+
         Dispatch(_roles.Tick(Role.Proposer, now), now);
         var (view, appliedAt) = _progress.Applied;
         if (_logTimeTrigger.IsDue(Proposer.Chosen, view, appliedAt, now.Elapsed))
@@ -117,6 +128,7 @@ internal sealed class ProposerActor : UntypedActor
         _progress.Leader = _leader?.Value ?? 0;
         if (_leader is not null)
         {
+            _firstClaims.OnLeader();
             _context.Metrics.LeaderChanges.Add(1);
         }
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Meeting;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Transport;
 using PaxosStore.Node.Wire;
@@ -122,12 +123,18 @@ internal sealed class Routes(MemberContext context)
     /// <summary>Tells the proposer that the process at an address seems to have ended.</summary>
     public void OnPeerDown(Address address)
     {
-        foreach (var (peer, (roles, _)) in _peers)
+        foreach (var peer in FindPeersAt(address))
         {
-            if (roles[0].Path.Address is var route && (route.Host, route.Port) == (address.Host, address.Port))
-            {
-                Send(new Outgoing(Self, Role.Proposer, new PeerDown(peer)));
-            }
+            Send(new Outgoing(Self, Role.Proposer, new PeerDown(peer)));
+        }
+    }
+
+    /// <summary>Tells the proposer that the process at an address has accepted a connection.</summary>
+    public void OnPeerConnected(Address address, TimeSpan roundTrip)
+    {
+        foreach (var peer in FindPeersAt(address))
+        {
+            Forward(new PeerConnected(peer, roundTrip), Role.Proposer);
         }
     }
 
@@ -172,6 +179,13 @@ internal sealed class Routes(MemberContext context)
             role?.Tell(Tick.Instance, ActorRefs.NoSender);
         }
     }
+
+    private IEnumerable<MemberId> FindPeersAt(Address address) =>
+        _peers
+            .Where(peer =>
+                peer.Value.Roles[0].Path.Address is var at && (at.Host, at.Port) == (address.Host, address.Port)
+            )
+            .Select(peer => peer.Key);
 
     private void AddRoute(MemberId peer, string peerUrl, long version)
     {

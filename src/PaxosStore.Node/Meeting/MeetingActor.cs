@@ -31,7 +31,7 @@ internal sealed class MeetingActor(MemberContext context, MemberServices service
 
     public ITimerScheduler Timers { get; set; } = null!;
 
-    // The first claims leave at once, so that their answers arrive before the first election.
+    // The first claims leave at once, because the first election waits for their answers; see FirstClaims.
     protected override void PreStart()
     {
         Self.Tell(Tick.Instance);

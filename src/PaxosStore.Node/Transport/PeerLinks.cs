@@ -83,6 +83,9 @@ internal sealed class PeerLinks(MemberContext context, ILogger log)
     /// <summary>Reports a peer that has closed its connection and accepts no new one.</summary>
     public void OnPeerDown(Address peer) => context.Routes.OnPeerDown(peer);
 
+    /// <summary>Reports a peer that has accepted a connection, before any handshake.</summary>
+    public void OnPeerConnected(Address peer, TimeSpan roundTrip) => context.Routes.OnPeerConnected(peer, roundTrip);
+
     /// <summary>Reports a process that speaks as a member from another address. It gets no answers.</summary>
     public void OnOtherAddress(Member member, string senderUrl)
     {

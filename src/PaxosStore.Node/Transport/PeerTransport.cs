@@ -69,9 +69,11 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
             limit.CancelAfter(MaxWait);
+            var dialedAt = TimeProvider.System.GetTimestamp();
             socket = await Dialer
                 .ConnectAsync(remoteAddress.Host, remoteAddress.Port!.Value, limit.Token)
                 .ConfigureAwait(false);
+            _links?.OnPeerConnected(remoteAddress, TimeProvider.System.GetElapsedTime(dialedAt));
             var stream = await SecureAsync(socket, remoteAddress, limit.Token).ConfigureAwait(false);
             await PeerPreface.WriteAsync(stream, _process, limit.Token).ConfigureAwait(false);
             var connection = Open(socket, stream, remoteAddress, OnOutboundClosed);
