@@ -189,7 +189,10 @@ public sealed class PaxosMember : IAsyncDisposable
         _context.Routes.Connect(system);
         var services = new MemberServices(_state, _progress, _store, _directory, start, _log, Fail, _stopping.Token);
         system.ActorOf(Props.Create(() => new MemberSupervisor(_context, services)), AkkaNames.RootActor);
-        system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
+        system.ActorOf(
+            Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System), _context.Routes.IsVacated)),
+            "peer-links"
+        );
         system.ActorOf(Props.Create(() => new PeerPings(_context, _store)), "peer-pings");
     }
 

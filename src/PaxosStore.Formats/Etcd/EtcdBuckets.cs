@@ -41,6 +41,9 @@ internal static class EtcdBuckets
     public const string LineageRoot = "paxosstoreLineageRoot";
     public const string LineageOrder = "paxosstoreLineageOrder";
 
+    /// <summary>A PaxosStore-specific meta key for the peer URLs of the members, separated by commas.</summary>
+    public const string PeerUrls = "paxosstorePeerUrls";
+
     public const string AuthEnabled = "authEnabled";
     public const string AuthRevision = "authRevision";
 

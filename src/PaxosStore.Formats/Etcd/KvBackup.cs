@@ -169,6 +169,8 @@ public sealed class KvBackup : IStoreBackup
         {
             yield return new BoltEntry(Name(EtcdBuckets.LineageRoot), EtcdBuckets.Number((long)root));
             yield return new BoltEntry(Name(EtcdBuckets.LineageOrder), EtcdBuckets.Number(order));
+            var peerUrls = view.Members.Values.Select(member => member.PeerUrl).Distinct();
+            yield return new BoltEntry(Name(EtcdBuckets.PeerUrls), Name(string.Join(',', peerUrls)));
         }
 
         if (view.CompactRevision < 0)

@@ -46,6 +46,12 @@ public sealed class KvBackupReader
             ? new Lineage((ulong)ReadBigEndian(root.Span), Number(EtcdBuckets.Meta, EtcdBuckets.LineageOrder))
             : null;
 
+    /// <summary>Gets the peer URLs of the cluster that wrote the backup; none for the data of etcd.</summary>
+    public ImmutableArray<string> PeerUrls =>
+        Find(EtcdBuckets.Meta, EtcdBuckets.PeerUrls) is { } urls
+            ? [.. Encoding.UTF8.GetString(urls.Span).Split(',', StringSplitOptions.RemoveEmptyEntries)]
+            : [];
+
     /// <summary>Number of members of the etcd cluster that used the database; 0 in a backup of this store.</summary>
     public int EtcdMembers => _file.Entries(EtcdBuckets.Members).Count();
 

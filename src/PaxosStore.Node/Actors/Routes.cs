@@ -138,6 +138,13 @@ internal sealed class Routes(MemberContext context)
         }
     }
 
+    /// <summary>Returns whether only the cluster's predecessor had a member at an address.</summary>
+    public bool IsVacated(Address address) =>
+        !FindPeersAt(address).Any()
+        && (context.Lineage.Predecessor?.PeerUrls ?? [])
+            .Select(OptionValue.ParseUrl)
+            .Any(url => (url?.Host, url?.Port) == (address.Host, address.Port));
+
     /// <summary>Forwards a message to another role of this member.</summary>
     public void Forward(object message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
 

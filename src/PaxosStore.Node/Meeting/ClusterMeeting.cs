@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using PaxosStore.Consensus;
 
 namespace PaxosStore.Node.Meeting;
@@ -25,6 +26,10 @@ internal sealed record Displaced(Displacement Cause, ulong ClusterId, string Pee
 /// <para>
 /// Every member keeps claiming the addresses of its peers. Of two clusters of one lineage, the earlier one stops. Of
 /// two unrelated ones, a founder stops whose name and address belong to a member of the older one.
+/// </para>
+/// <para>
+/// Two successors of one cluster may share no address. So a member at an address of its predecessor claims the other
+/// ones too, which concerns only a successor in the same position.
 /// </para>
 /// </summary>
 /// <param name="options">The timeouts.</param>
@@ -55,12 +60,21 @@ internal sealed class ClusterMeeting(PaxosOptions options)
             Outbox.Add((peer.Address, claim));
         }
 
+        foreach (var address in GetInheritedAddresses(member).Where(a => a != member.PeerUrl && !Claims(member, a)))
+        {
+            var claim = new AddressClaim(member.ClusterId, member.Lineage, member.Token, member.PeerUrl, address)
+            {
+                InheritedFrom = member.Lineage.Predecessor?.Order,
+            };
+            Outbox.Add((address, claim));
+        }
+
         if (_review is not var (notice, since) || Verdict is not { IsFinal: false })
         {
             return;
         }
 
-        if (!Claims(member, notice.Address))
+        if (!Concerns(member, notice))
         {
             _review = null;
             Verdict = null;
@@ -84,7 +98,20 @@ internal sealed class ClusterMeeting(PaxosOptions options)
         }
 
         var isRelated = claim.Lineage.Root == member.Lineage.Root;
-        if (isRelated && (member.Lineage.Order, member.ClusterId).CompareTo((claim.Lineage.Order, claim.ClusterId)) > 0)
+        var isLater =
+            isRelated && (member.Lineage.Order, member.ClusterId).CompareTo((claim.Lineage.Order, claim.ClusterId)) > 0;
+        if (claim.InheritedFrom is { } order)
+        {
+            // An older backup may list an address that the predecessor gave up, so each must know the other's.
+            var isSibling =
+                order == member.Lineage.Predecessor?.Order && GetInheritedAddresses(member).Contains(claim.SenderUrl);
+            if (isLater && isSibling && member.HasLeader)
+            {
+                var notice = new Superseded(claim.ClusterId, member.ClusterId, claim.Address, IsInherited: true);
+                Outbox.Add((claim.SenderUrl, notice));
+            }
+        }
+        else if (isLater)
         {
             Outbox.Add((claim.SenderUrl, new Superseded(claim.ClusterId, member.ClusterId, claim.Address)));
         }
@@ -100,7 +127,7 @@ internal sealed class ClusterMeeting(PaxosOptions options)
     /// </summary>
     public void OnSuperseded(MeetingFacts member, Superseded notice, TimeSpan now)
     {
-        if (Verdict is null && notice.ClusterId == member.ClusterId && Claims(member, notice.Address))
+        if (Verdict is null && notice.ClusterId == member.ClusterId && Concerns(member, notice))
         {
             _review = (notice, now);
             Verdict = new Displaced(Displacement.Superseded, notice.SuccessorId, notice.Address, IsFinal: false);
@@ -139,6 +166,15 @@ internal sealed class ClusterMeeting(PaxosOptions options)
 
     private static bool Claims(MeetingFacts member, string address) =>
         GetClaimedPeers(member).Any(peer => peer.Address == address);
+
+    /// <summary>Returns the predecessor's addresses, or none unless this member runs at one of them.</summary>
+    private static ImmutableArray<string> GetInheritedAddresses(MeetingFacts member) =>
+        member.Lineage.Predecessor?.PeerUrls is { } urls && urls.Contains(member.PeerUrl) ? urls : [];
+
+    private static bool Concerns(MeetingFacts member, Superseded notice) =>
+        notice.IsInherited
+            ? member.Lineage.Predecessor?.PeerUrls.Contains(notice.Address) == true
+            : Claims(member, notice.Address);
 
     private void TellPeers(MeetingFacts member, Superseded notice)
     {

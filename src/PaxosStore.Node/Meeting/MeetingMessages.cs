@@ -18,10 +18,14 @@ internal sealed record AddressClaim(ulong ClusterId, Lineage Lineage, string Tok
 
     /// <summary>Whether the sender knows a leader, so that its cluster runs and its member list is recent.</summary>
     public bool HasLeader { get; init; }
+
+    /// <summary>The order of the sender's predecessor if only that had a member at the address, or else null.</summary>
+    public long? InheritedFrom { get; init; }
 }
 
 /// <summary>Tells a member that a successor of its cluster runs at one of that cluster's addresses.</summary>
 /// <param name="ClusterId">The cluster that must stop.</param>
 /// <param name="SuccessorId">The successor.</param>
 /// <param name="Address">The peer URL at which both have a member.</param>
-internal sealed record Superseded(ulong ClusterId, ulong SuccessorId, string Address);
+/// <param name="IsInherited">Whether the address is one of their common predecessor instead.</param>
+internal sealed record Superseded(ulong ClusterId, ulong SuccessorId, string Address, bool IsInherited = false);

@@ -136,7 +136,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         return JournalReader.ReadAsync(system, identity.Owner).GetAwaiter().GetResult();
     }
 
-    private static (KvStateMachine State, Lineage? Lineage) ReadBackup(DataDirectory directory)
+    private static (KvStateMachine State, BackupPosition Position) ReadBackup(DataDirectory directory)
     {
         using var request = JsonDocument.Parse(File.ReadAllBytes(directory.PathOf(DataDirectory.RestoreName)));
         var options = new RestoreOptions(request.RootElement.GetProperty("revisionBump").GetInt64());
@@ -148,7 +148,14 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         using var stream = File.OpenRead(directory.PathOf(DataDirectory.BackupName));
         KvBackupReader.CheckHash(ReadAt, stream.Length);
         var reader = new KvBackupReader(ReadAt, stream.Length);
-        return (reader.Restore(options), reader.Lineage);
+        var state = reader.Restore(options);
+        var view = state.View;
+        var position = new BackupPosition(new Slot(view.AppliedSlot), view.LogTime, view.Revision, view.Term)
+        {
+            Lineage = reader.Lineage,
+            PeerUrls = reader.PeerUrls,
+        };
+        return (state, position);
 
         void ReadAt(long offset, Span<byte> into)
         {
@@ -166,12 +173,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
         try
         {
-            var (backup, lineage) = ReadBackup(directory);
-            var view = backup.View;
-            var position = new BackupPosition(new Slot(view.AppliedSlot), view.LogTime, view.Revision, view.Term)
-            {
-                Lineage = lineage,
-            };
+            var (backup, position) = ReadBackup(directory);
             return this with { Facts = Facts with { Backup = position }, Backup = backup };
         }
         catch (Exception e)

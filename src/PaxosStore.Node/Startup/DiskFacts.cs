@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Node.Journal;
@@ -18,6 +19,9 @@ internal sealed record BackupPosition(Slot Slot, TimeSpan LogTime, long Revision
 {
     /// <summary>The lineage of the cluster that wrote the backup, or null for the data of etcd.</summary>
     public Lineage? Lineage { get; init; }
+
+    /// <summary>The peer URLs of that cluster.</summary>
+    public ImmutableArray<string> PeerUrls { get; init; } = [];
 }
 
 /// <summary>The state of the data directory and the journal at startup.</summary>

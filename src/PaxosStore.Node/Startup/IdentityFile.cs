@@ -49,6 +49,13 @@ internal static class IdentityFile
 
             """
         );
+        if (identity.Lineage.Predecessor is var (order, peerUrls))
+        {
+            body += FormattableString.Invariant(
+                $"predecessor={order}\npredecessor-urls={string.Join(',', peerUrls)}\n"
+            );
+        }
+
         return WithChecksum(body.ReplaceLineEndings("\n"));
     }
 
@@ -121,7 +128,12 @@ internal static class IdentityFile
             ),
             Token = Uri.UnescapeDataString(fields["token"]),
             InitialCluster = new SortedDictionary<string, Uri>(peers, StringComparer.Ordinal),
-            Lineage = new Lineage(Id("lineage-root"), Number("lineage-order"), Number("founded-at")),
+            Lineage = new Lineage(Id("lineage-root"), Number("lineage-order"), Number("founded-at"))
+            {
+                Predecessor = fields.TryGetValue("predecessor-urls", out var urls)
+                    ? new Predecessor(Number("predecessor"), [.. urls.Split(',')])
+                    : null,
+            },
             JoinedAt = Number("joined-at"),
             Recovered = bool.Parse(fields["recovered"]),
         };

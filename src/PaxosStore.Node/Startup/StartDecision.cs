@@ -101,7 +101,9 @@ internal static class StartDecision
         var own = new Lineage(clusterId, FoundedAtUnixMs: unixMs);
         var cluster = new ClusterOutline(clusterId, self, new LogBase(Slot.Zero, default, [first]))
         {
-            Lineage = plan.Backup is { } backup ? (backup.Lineage ?? own).Next(unixMs) : own,
+            Lineage = plan.Backup is { } backup
+                ? (backup.Lineage ?? own).Next(unixMs, backup.PeerUrls, founding.Directories.Keys)
+                : own,
         };
         return new JoinStep.Enter(cluster, self);
     }
@@ -411,12 +413,15 @@ internal static class StartDecision
 
         // Without its identity file, the directory knows only its own cluster.
         var lineage = disk.Identity?.Lineage ?? new Lineage(disk.Journal.Owners[0].ClusterId);
+        var peerUrls = log
+            .Members.Members.Where(member => member.Directory is not null)
+            .Select(member => member.Address);
         var identity = founder with
         {
             Owner = founder.Owner with { ClusterId = clusterId, Self = self.Id, JournalId = flags.RandomId },
             Start = new LogBase(through, new LogClock(logTime), [new EffectiveConfiguration(through.Next, alone)]),
             FeatureLevel = (disk.Identity ?? founder).FeatureLevel,
-            Lineage = lineage.Next(flags.UnixMs),
+            Lineage = lineage.Next(flags.UnixMs, [.. peerUrls], [flags.PeerUrl]),
             Recovered = true,
         };
         return new StartPlan(StartAction.Recover, identity, flags.PeerUrl);

@@ -58,6 +58,8 @@ internal static class JoinCodec
             LineageRoot = m.Cluster?.Lineage.Root ?? 0,
             LineageOrder = m.Cluster?.Lineage.Order ?? 0,
             FoundedAtUnixMs = m.Cluster?.Lineage.FoundedAtUnixMs ?? 0,
+            PredecessorOrder = m.Cluster?.Lineage.Predecessor?.Order ?? 0,
+            PredecessorUrls = { m.Cluster?.Lineage.Predecessor?.PeerUrls ?? [] },
             Sender = m.Cluster?.Sender.Value ?? 0,
             Start = m.Cluster is null ? null : WireCodec.ToWire(m.Cluster.Start),
         };
@@ -77,7 +79,13 @@ internal static class JoinCodec
                 ? null
                 : new ClusterOutline(m.Cluster, new MemberId(m.Sender), WireCodec.FromWire(m.Start))
                 {
-                    Lineage = new Lineage(m.LineageRoot, m.LineageOrder, m.FoundedAtUnixMs),
+                    Lineage = new Lineage(m.LineageRoot, m.LineageOrder, m.FoundedAtUnixMs)
+                    {
+                        Predecessor =
+                            m.PredecessorUrls.Count > 0
+                                ? new Predecessor(m.PredecessorOrder, [.. m.PredecessorUrls])
+                                : null,
+                    },
                 },
         };
 }

@@ -6,8 +6,9 @@ namespace PaxosStore.Node.Wire;
 /// <summary>Converts the messages between two clusters to and from their wire format.</summary>
 internal static class MeetingCodec
 {
-    public static WireAddressClaim ToWire(AddressClaim m) =>
-        new()
+    public static WireAddressClaim ToWire(AddressClaim m)
+    {
+        var wire = new WireAddressClaim
         {
             Cluster = m.ClusterId,
             LineageRoot = m.Lineage.Root,
@@ -20,6 +21,13 @@ internal static class MeetingCodec
             IsFromVoter = m.IsFromVoter,
             HasLeader = m.HasLeader,
         };
+        if (m.InheritedFrom is { } order)
+        {
+            wire.InheritedFrom = order;
+        }
+
+        return wire;
+    }
 
     public static AddressClaim FromWire(WireAddressClaim m) =>
         new(m.Cluster, new Lineage(m.LineageRoot, m.LineageOrder, m.FoundedAtUnixMs), m.Token, m.SenderUrl, m.Address)
@@ -27,6 +35,7 @@ internal static class MeetingCodec
             MemberName = m.MemberName,
             IsFromVoter = m.IsFromVoter,
             HasLeader = m.HasLeader,
+            InheritedFrom = m.HasInheritedFrom ? m.InheritedFrom : null,
         };
 
     public static WireSuperseded ToWire(Superseded m) =>
@@ -35,7 +44,8 @@ internal static class MeetingCodec
             Cluster = m.ClusterId,
             Successor = m.SuccessorId,
             Address = m.Address,
+            IsInherited = m.IsInherited,
         };
 
-    public static Superseded FromWire(WireSuperseded m) => new(m.Cluster, m.Successor, m.Address);
+    public static Superseded FromWire(WireSuperseded m) => new(m.Cluster, m.Successor, m.Address, m.IsInherited);
 }

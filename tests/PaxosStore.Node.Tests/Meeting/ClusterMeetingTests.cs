@@ -162,6 +162,53 @@ public sealed class ClusterMeetingTests
         Assert.Null(_meeting.Verdict);
     }
 
+    [Fact]
+    public void The_later_of_two_successors_at_the_old_addresses_stops_the_earlier_one_with_its_new_members()
+    {
+        var earlier = Succeed(Own, at: "a", unixMs: 10);
+
+        var notice = Assert.Single(Call(earlier, Succeed(Own, at: "b", unixMs: 20)));
+
+        _meeting.OnSuperseded(earlier with { PeerUrl = "new" }, notice, TimeSpan.Zero);
+        _meeting.Tick(earlier with { PeerUrl = "new" }, Later);
+        Assert.Equal(new Displaced(Displacement.Superseded, 20, "b"), _meeting.Verdict);
+    }
+
+    [Fact]
+    public void An_inherited_address_concerns_only_a_later_sibling_that_serves_and_knows_the_caller()
+    {
+        var earlier = Succeed(Own, at: "a", unixMs: 10);
+        var later = Succeed(Own, at: "b", unixMs: 20);
+
+        Assert.Empty(Call(later, earlier));
+        Assert.Empty(Call(earlier, later with { HasLeader = false }));
+        Assert.Empty(Call(earlier, Succeed(earlier.Lineage, at: "b", unixMs: 20)));
+        Assert.Empty(Call(earlier, later with { Lineage = Own.Next(20, ["b", "c"], ["b"]) }));
+        Assert.Empty(Call(earlier, later with { Lineage = Own.Next(20, ["a", "b"], ["elsewhere"]) }));
+    }
+
+    /// <summary>Returns the only member of a successor of a cluster that ran at "a" and "b".</summary>
+    private static MeetingFacts Succeed(Lineage predecessor, string at, long unixMs) =>
+        Member with
+        {
+            ClusterId = (ulong)unixMs,
+            Lineage = predecessor.Next(unixMs, ["a", "b"], [at]),
+            PeerUrl = at,
+            Peers = [],
+        };
+
+    /// <summary>Delivers a member's only claim, which must not stop the receiver. Returns the answers.</summary>
+    private static IEnumerable<Superseded> Call(MeetingFacts from, MeetingFacts to)
+    {
+        var (caller, receiver) = (new ClusterMeeting(new PaxosOptions()), new ClusterMeeting(new PaxosOptions()));
+        caller.Tick(from, TimeSpan.Zero);
+        var (address, claim) = Assert.Single(caller.Outbox);
+        Assert.Equal(to.PeerUrl, address);
+        receiver.OnClaim(to, (AddressClaim)claim);
+        Assert.Null(receiver.Verdict);
+        return receiver.Outbox.Select(sent => (Superseded)sent.Message);
+    }
+
     private static Displaced? Judge(MeetingFacts member, AddressClaim claim)
     {
         var meeting = new ClusterMeeting(new PaxosOptions());

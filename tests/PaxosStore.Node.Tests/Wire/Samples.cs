@@ -221,6 +221,18 @@ internal static class Samples
                     HasLeader = true,
                 }
             ),
+            (
+                "JoinAnswer+Predecessor",
+                new JoinAnswer(0, default, "", JoinVerdict.Named, "")
+                {
+                    Cluster = new ClusterOutline(0xAB, new MemberId(0x3344), Base)
+                    {
+                        Lineage = new Lineage(0xCD, 5).Next(6, ["a", "b"], ["a"]),
+                    },
+                }
+            ),
+            ("AddressClaim+Inherited", new AddressClaim(0xAB, default, "t", "a", "b") { InheritedFrom = 0 }),
+            ("Superseded+Inherited", new Superseded(0xAB, 0xCD, "a", IsInherited: true)),
             ("Superseded", new Superseded(0xAB, 0xCD, "a")),
             (
                 "JoinAnswer+Empty",

@@ -215,6 +215,11 @@ internal sealed class Machine(Site site, int index)
             identity = identity with { Lineage = new Lineage(identity.Owner.ClusterId), JoinedAt = 1 };
         }
 
+        if (site.Defects.Meeting == MeetingDefect.ForgetsOldAddresses)
+        {
+            identity = identity with { Lineage = identity.Lineage with { Predecessor = null } };
+        }
+
         var kept = plan.Action == StartAction.Resume ? Disk : new DiskFacts();
         Disk = new DiskFacts
         {

@@ -53,6 +53,9 @@ internal sealed class MeetingRun(Plan plan, Defects defects, Trace trace) : IRun
             case Story.FounderGoesBack:
                 FounderGoesBack();
                 break;
+            case Story.FirstSuccessorReturns:
+                FirstSuccessorReturns();
+                break;
         }
     }
 
@@ -93,6 +96,35 @@ internal sealed class MeetingRun(Plan plan, Defects defects, Trace trace) : IRun
         _site.Cut(kept, lost[(1 + Random.Below(lost.Length))..]);
         ExpectOnly(kept, lost);
         ExpectToStayStopped(kept, lost);
+    }
+
+    private void FirstSuccessorReturns()
+    {
+        var old = Form(3);
+        var backup = old[0].Member!.Backup;
+        Array.ForEach(old, machine => machine.Stop());
+        Machine[] first = [old[0], .. Machines[3..(3 + Random.Below(3))]];
+        Recover(first[0]);
+        Grow(first[0], first[1..]);
+        Array.ForEach(first, machine => machine.Stop());
+
+        var second = old[1..(2 + Random.Below(2))];
+        if (Random.Below(2) == 0)
+        {
+            Restore(second, backup);
+        }
+        else
+        {
+            Recover(second[0]);
+            Grow(second[0], second[1..]);
+        }
+
+        _site.Cut(second, first);
+        StartInAnyOrder(first);
+        Pause(8);
+        _site.Heal();
+        ExpectOnly(second, first);
+        ExpectToStayStopped(second, first);
     }
 
     private void CopyRunsElsewhere()

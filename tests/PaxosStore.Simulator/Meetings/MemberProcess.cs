@@ -50,6 +50,10 @@ internal sealed class MemberProcess
         new(_roles.Learner.LastDeliveredSlot, _roles.Learner.Base.Clock.Time, Revision: 1, Term: 1)
         {
             Lineage = _identity.Lineage,
+            PeerUrls =
+            [
+                .. Newest.Members.Where(member => member.Directory is not null).Select(member => member.Address),
+            ],
         };
 
     private MemberId Self => _identity.Owner.Self;

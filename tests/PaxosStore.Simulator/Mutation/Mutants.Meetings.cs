@@ -7,6 +7,7 @@ internal enum MeetingDefect
 {
     None,
     ForgetsPredecessors,
+    ForgetsOldAddresses,
     TellsNoPeer,
     StartsAgain,
     ClaimsEmptyPlaces,
@@ -27,6 +28,11 @@ internal sealed partial record Mutant
                 "forgets-predecessors",
                 "a recovered or restored cluster does not know where it comes from",
                 MeetingDefect.ForgetsPredecessors
+            ),
+            CreateMeetingMutant(
+                "forgets-old-addresses",
+                "two successors of one cluster never call each other",
+                MeetingDefect.ForgetsOldAddresses
             ),
             CreateMeetingMutant("tells-no-peer", "a superseded member stops silently", MeetingDefect.TellsNoPeer),
             CreateMeetingMutant(

@@ -25,6 +25,9 @@ internal enum Story
 
     /// <summary>The disk of the sole founder goes back to when it was alone, and its peers reach it late.</summary>
     FounderGoesBack,
+
+    /// <summary>A recovered cluster is lost too, and comes back after a second recovery or a restore.</summary>
+    FirstSuccessorReturns,
 }
 
 /// <summary>Generates runs in which two clusters, or two histories of one, meet.</summary>
@@ -42,7 +45,7 @@ internal static class MeetingPlans
     public static Plan From(Plan usual) =>
         usual with
         {
-            Story = (Story)(1 + new SplitMix(Plan.Mix(usual.Seed, 92)).Below(6)),
+            Story = (Story)(1 + new SplitMix(Plan.Mix(usual.Seed, 92)).Below(7)),
             Faults = [],
             Options = new PaxosOptions
             {
