@@ -173,9 +173,12 @@ internal sealed class DirectoryFaults(
             };
             if (ballot != Ballot.None && ballot.Member != node.Id)
             {
-                // Peers forget the position of a removed member once its votes no longer count.
-                var canTell = (node.Witnesses & (1UL << sim.Node(ballot.Member).Index)) != 0;
-                End(isExcused: !canTell || checker.Newest.Find(node.Id) is null, $"supports {ballot}");
+                // Peers forget the position of a removed member once no configuration that governs lists it.
+                var peer = sim.Node(ballot.Member);
+                var canTell = (node.Witnesses & (1UL << peer.Index)) != 0;
+                var isForgotten =
+                    checker.Newest.Find(node.Id) is null && !peer.Acceptor.Configurations.MemberIds().Contains(node.Id);
+                End(isExcused: !canTell || isForgotten, $"supports {ballot}");
             }
         }
 
