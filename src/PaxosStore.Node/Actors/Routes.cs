@@ -140,7 +140,7 @@ internal sealed class Routes(MemberContext context)
 
     /// <summary>Returns whether only the cluster's predecessor had a member at an address.</summary>
     public bool IsVacated(Address address) =>
-        !FindPeersAt(address).Any()
+        !FindPeersAt(address).Any(context.IsMember)
         && (context.Lineage.Predecessor?.PeerUrls ?? [])
             .Select(OptionValue.ParseUrl)
             .Any(url => (url?.Host, url?.Port) == (address.Host, address.Port));

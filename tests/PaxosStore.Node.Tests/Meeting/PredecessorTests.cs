@@ -1,6 +1,7 @@
 using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Startup;
@@ -28,12 +29,25 @@ public sealed class PredecessorTests
     }
 
     [Fact]
-    public async Task A_backup_lists_the_addresses_at_which_the_members_have_run()
+    public void A_backup_lists_the_addresses_at_which_the_members_have_run()
     {
-        using var store = new InMemoryKvStore();
-        await store.ExecuteAsync(new PublishMemberCommand(1, "a", [], A) { Caller = Caller.Member }, default);
-        await store.ExecuteAsync(new PublishMemberCommand(2, "b", [], B) { Caller = Caller.Member }, default);
-        using var backup = new KvBackup(store.Pin(), new Lineage(Root: 1));
+        var state = new KvStateMachine();
+        KvCommand[] commands =
+        [
+            new OpenClientSessionCommand(),
+            new PublishMemberCommand(1, "a", [], A) { Caller = Caller.Member },
+            new PublishMemberCommand(2, "b", [], B) { Caller = Caller.Member },
+        ];
+        state.Apply(
+            new LogBatch(
+                1,
+                1,
+                default,
+                0,
+                [.. commands.Select((command, i) => (ReadOnlyMemory<byte>)CommandCodec.Encode(1, i + 1, 1, command))]
+            )
+        );
+        using var backup = new KvBackup(state.PinView(), new Lineage(Root: 1));
         var bytes = backup.Chunks().SelectMany(chunk => chunk.ToArray()).ToArray();
 
         var reader = new KvBackupReader((at, into) => bytes.AsSpan((int)at, into.Length).CopyTo(into), bytes.Length);
