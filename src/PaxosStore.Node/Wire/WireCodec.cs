@@ -63,6 +63,7 @@ internal static class WireCodec
                     Number = b.Number,
                     Chosen = b.Chosen.Number,
                     DoneVersion = b.DoneVersion,
+                    RoundTripTicks = b.RoundTrip.Ticks,
                 };
                 break;
             case Confirmed b:
@@ -255,7 +256,8 @@ internal static class WireCodec
                 FromWire(w.Confirm.Ballot),
                 w.Confirm.Number,
                 new Slot(w.Confirm.Chosen),
-                w.Confirm.DoneVersion
+                w.Confirm.DoneVersion,
+                new TimeSpan(w.Confirm.RoundTripTicks)
             ),
             WirePeerMessage.BodyOneofCase.Confirmed => new Confirmed(
                 FromWire(w.Confirmed.Ballot),
@@ -507,11 +509,19 @@ internal static class WireCodec
             wire.Directory = directory;
         }
 
+        if (m.Replaces is { } replaced)
+        {
+            wire.Replaces = replaced.Value;
+        }
+
         return wire;
     }
 
     private static Member FromWire(WireMember m) =>
-        new(new MemberId(m.Id), (MemberKind)m.Kind, m.Address, m.HasDirectory ? m.Directory : null);
+        new(new MemberId(m.Id), (MemberKind)m.Kind, m.Address, m.HasDirectory ? m.Directory : null)
+        {
+            Replaces = m.HasReplaces ? new MemberId(m.Replaces) : null,
+        };
 
     /// <exception cref="InvalidDataException">The configuration is missing or invalid.</exception>
     private static Configuration FromWire(WireConfiguration? c)

@@ -147,6 +147,7 @@ internal static class Samples
             ("SnapshotPiece", new SnapshotPiece(Base, 3, 2, new byte[] { 0xAA, 0xBB }, new byte[] { 1, 2, 3 })),
             ("SnapshotGone", new SnapshotGone(new Slot(8))),
             ("Confirm+Done", new Confirm(Ballot, 12, new Slot(8), DoneVersion: 4)),
+            ("Confirm+RoundTrip", new Confirm(Ballot, 12, new Slot(8), RoundTrip: new TimeSpan(5))),
             ("Confirmed+Durable", new Confirmed(Ballot, 12, new Slot(8), new Slot(7))),
             ("JournalReport", new JournalReport(4, 7, 9)),
             ("JournalReceipt", new JournalReceipt(new MemberId(0x33), 4, 9)),
@@ -155,6 +156,13 @@ internal static class Samples
                 new Reconfigure(
                     6,
                     Configuration.With([new Member(Ballot.Member, MemberKind.Voter, "a", 0xEF)], 1, "me")
+                )
+            ),
+            (
+                "Reconfigure+Replaces",
+                new Reconfigure(
+                    6,
+                    Configuration.With([new Member(Ballot.Member, MemberKind.Voter) { Replaces = new(5) }], 1)
                 )
             ),
             (
@@ -221,6 +229,18 @@ internal static class Samples
                     HasLeader = true,
                 }
             ),
+            (
+                "JoinAnswer+Predecessor",
+                new JoinAnswer(0, default, "", JoinVerdict.Named, "")
+                {
+                    Cluster = new ClusterOutline(0xAB, new MemberId(0x3344), Base)
+                    {
+                        Lineage = new Lineage(0xCD, 5).Next(6, ["a", "b"], ["a"]),
+                    },
+                }
+            ),
+            ("AddressClaim+Inherited", new AddressClaim(0xAB, default, "t", "a", "b") { InheritedFrom = 0 }),
+            ("Superseded+Inherited", new Superseded(0xAB, 0xCD, "a", IsInherited: true)),
             ("Superseded", new Superseded(0xAB, 0xCD, "a")),
             (
                 "JoinAnswer+Empty",
