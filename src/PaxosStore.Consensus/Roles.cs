@@ -114,13 +114,19 @@ public sealed class Roles
     public bool IsDiskBehind => _isDiskBehind;
 
     /// <summary>
-    /// Gets or sets a further limit for the records that wait for the disk. The host lowers it when the journal is short
-    /// of room, because a truncation waits behind them. It belongs to the acceptor's thread.
+    /// Gets or sets a further limit for the records that wait for the disk. The host lowers it when the journal is
+    /// short of room, because a truncation waits behind them. It belongs to the acceptor's thread.
     /// </summary>
     public long MaxBacklogBytes { get; set; }
 
     /// <summary>Gets the approximate size of the journal. It belongs to the acceptor's thread.</summary>
     public long JournalBytes => _truncation.Bytes;
+
+    /// <summary>
+    /// Gets the part of <see cref="JournalBytes"/> that no snapshot can free yet, because it follows a vote for a slot
+    /// that is not chosen. It belongs to the acceptor's thread.
+    /// </summary>
+    public long PinnedBytes => _truncation.GetPinnedBytes(Acceptor.Chosen);
 
     /// <summary>Gets whether a truncation waits for the disk. It belongs to the acceptor's thread.</summary>
     public bool IsTruncating => _journal.Bases > 0;
@@ -255,6 +261,12 @@ public sealed class Roles
         output.DeleteThroughWrite = _truncation.Next(_rules);
         return AdvanceJournal(output, _releasedMessages);
     }
+
+    /// <summary>
+    /// Returns the last write that the host must delete, or 0. A crash can leave replaced writes behind. The next write
+    /// deletes them, so only a journal without room for it needs this call. It belongs to the acceptor's thread.
+    /// </summary>
+    public long TakeReplacedWrites() => _isStopped ? 0 : _truncation.Next(_rules);
 
     /// <summary>Reports that a snapshot piece has been stored.</summary>
     public RoleOutput OnPieceStored(TimeSpan now) => Learn(Clear(Role.Learner), Learner.OnPieceStored(now));

@@ -67,7 +67,10 @@ internal sealed class DataDirectory : IDisposable
     public string SnapshotPath => System.IO.Path.Combine(Path, Snapshots);
 
     /// <summary>Gets the total size of the journal and the snapshots on disk.</summary>
-    public long Bytes => GetSize(GetJournalPath(Path)) + GetSize(SnapshotPath);
+    public long Bytes => JournalBytes + GetSize(SnapshotPath);
+
+    /// <summary>Gets the size of the journal's files.</summary>
+    public long JournalBytes => GetSize(GetJournalPath(Path));
 
     /// <summary>The directory of the journal's files within a member's directory.</summary>
     public static string GetJournalPath(string path) => System.IO.Path.Combine(path, Journal);

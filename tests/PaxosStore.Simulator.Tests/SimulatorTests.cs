@@ -63,6 +63,20 @@ public class SimulatorTests
     }
 
     [Fact]
+    public void Disks_that_fill_slowly_keep_their_bounds_and_recover()
+    {
+        var batch = new Batch(DiskPlans.First, 150, 2);
+        batch.Run();
+
+        Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));
+        var totals = batch.Totals();
+        Assert.True(
+            totals.WritesWithoutRoom > totals.Seeds && totals.SnapshotsFailed > totals.Seeds && totals.Installed > 0,
+            $"too tame a run:\n{totals}"
+        );
+    }
+
+    [Fact]
     public void Equal_seeds_give_equal_traces_in_another_process()
     {
         var seeds = Enumerable.Range(500, 40).Select(i => (ulong)i).ToArray();

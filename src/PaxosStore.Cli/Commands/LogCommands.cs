@@ -135,8 +135,8 @@ internal static class LogCommands
             context.Output.Warn(
                 context.Get(SkipMissing)
                     ? $"warning: the writes of slot {missing} are lost, and maybe those of later slots"
-                    : $"warning: the log ends early, because slot {missing} of {log.ChosenSlot} is missing: use another "
-                        + "member's directory, or add --skip-missing to read the later slots too"
+                    : $"warning: the log ends early, because slot {missing} of {log.ChosenSlot} is missing: use "
+                        + "another member's directory, or add --skip-missing to read the later slots too"
             );
         }
 

@@ -8,8 +8,10 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed class JournalTruncation
 {
-    // The writes not yet deleted, oldest first.
-    private readonly Queue<(long Number, Slot Highest, int Bytes)> _writes = new();
+    // The writes not yet deleted, oldest first. The second queue begins with the oldest vote that is not chosen.
+    private readonly Queue<(long Number, Slot Highest, int Bytes)> _settled = new();
+    private readonly Queue<(long Number, Slot Highest, int Bytes)> _pinned = new();
+    private long _pinnedBytes;
     private Slot _base;
     private long _baseAt;
 
@@ -18,6 +20,8 @@ internal sealed class JournalTruncation
 
     /// <summary>Gets the approximate size of the writes that have not been deleted.</summary>
     public long Bytes { get; private set; }
+
+    private Queue<(long Number, Slot Highest, int Bytes)> Oldest => _settled.Count > 0 ? _settled : _pinned;
 
     /// <summary>Records that the next write is durable.</summary>
     public void OnWritten(ImmutableArray<JournalRecord> records) => OnWritten(LastWrite + 1, records);
@@ -46,17 +50,31 @@ internal sealed class JournalTruncation
             }
         }
 
-        _writes.Enqueue((number, highest, bytes));
+        _pinned.Enqueue((number, highest, bytes));
+        _pinnedBytes += bytes;
         Bytes += bytes;
+    }
+
+    /// <summary>Returns the size of the writes from the oldest one with a vote after the chosen slots.</summary>
+    public long GetPinnedBytes(Slot chosen)
+    {
+        while (_pinned.TryPeek(out var first) && first.Highest <= chosen)
+        {
+            _settled.Enqueue(_pinned.Dequeue());
+            _pinnedBytes -= first.Bytes;
+        }
+
+        return _pinnedBytes;
     }
 
     /// <summary>Returns the number of the last write to delete, or 0 if there is none.</summary>
     public long Next(SafetyRules rules)
     {
         var through = 0L;
-        while (_writes.TryPeek(out var first) && first.Number < _baseAt && rules.MayDelete(first.Highest, _base))
+        while (Oldest.TryPeek(out var first) && first.Number < _baseAt && rules.MayDelete(first.Highest, _base))
         {
-            through = _writes.Dequeue().Number;
+            _pinnedBytes -= Oldest == _pinned ? first.Bytes : 0;
+            through = Oldest.Dequeue().Number;
             Bytes -= first.Bytes;
         }
 

@@ -32,7 +32,7 @@ public abstract record KvCommand
     /// </summary>
     public virtual int RequiredLevel() => FeatureLevel.Initial;
 
-    /// <summary>Returns whether the command may store a client's data. A cluster that is short of disk refuses it.</summary>
+    /// <summary>Returns whether the command may store a client's data, which a lack of disk refuses.</summary>
     public virtual bool AddsData() => false;
 
     /// <summary>Gets how the quota treats the bytes that the command writes. The default is always safe.</summary>

@@ -24,8 +24,10 @@ internal sealed record JournalOutdated : INoSerializationVerificationNeeded;
 /// </summary>
 internal sealed class AcceptorActor : UntypedPersistentActor
 {
-    // A journal at its limit normally waits only for the snapshot that is being written.
-    private static readonly TimeSpan MaxSnapshotWait = TimeSpan.FromSeconds(5);
+    // A write without room normally waits only for a snapshot. At the journal's limit, that may be a large one.
+    private static readonly TimeSpan MaxWaitForRoom = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan MaxWaitAtLimit = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan DeletionRetryDelay = TimeSpan.FromSeconds(5);
 
     private readonly MemberContext _context;
     private readonly IActorRef _parent;
@@ -36,6 +38,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     private Roles? _roles;
     private JournalBatch? _unwritten;
     private TimeSpan _hadRoomAt;
+    private (long Through, TimeSpan RetryAt)? _failedDeletion;
     private bool _isWriting;
     private bool _hasStarted;
     private bool _hasWarnedOfOtherCluster;
@@ -90,11 +93,13 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             case Tick:
                 Dispatch(_roles!.Tick(Role.Acceptor, _context.Now));
                 Write();
+                RetryDeletion();
                 _context.Health.CompareDisks(_context.Newest);
                 PublishDoneVersion();
                 break;
             case DeleteMessagesFailure m:
                 _log.JournalTruncationFailed(m.Cause.GetBaseException().Message);
+                _failedDeletion = (m.ToSequenceNr, _context.Elapsed + DeletionRetryDelay);
                 break;
         }
     }
@@ -152,9 +157,24 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             _catchUp.Tell(new ServeEntries(read));
         }
 
-        if (output.DeleteThroughWrite > 0)
+        Delete(output.DeleteThroughWrite);
+    }
+
+    private void Delete(long through)
+    {
+        if (through > 0)
         {
-            DeleteMessages(output.DeleteThroughWrite);
+            _failedDeletion = null;
+            DeleteMessages(through);
+        }
+    }
+
+    /// <summary>The next deletion would do, but its snapshot may need the room that this one frees.</summary>
+    private void RetryDeletion()
+    {
+        if (_failedDeletion is var (through, retryAt) && _context.Elapsed >= retryAt)
+        {
+            Delete(through);
         }
     }
 
@@ -175,13 +195,18 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 
     private void Write()
     {
-        _disk.RecordJournal(_roles!.JournalBytes);
-        var budget = _disk.Budget;
+        var budget = _disk.RecordJournal(_roles!.JournalBytes, _roles.PinnedBytes);
         var bytes = _unwritten?.Records.Sum(record => record.Size) ?? 0;
         var hasRoom = budget.MayWrite(bytes, _roles.IsTruncating);
         _roles.MaxBacklogBytes = budget.MaxBacklogBytes;
         PublishDiskLevel(budget, hasRoom);
-        if (!hasRoom || _context.Health.IsDatabaseDown || _unwritten is not { } batch)
+        if (!hasRoom)
+        {
+            Delete(_roles.TakeReplacedWrites());
+            return;
+        }
+
+        if (_context.Health.IsDatabaseDown || _unwritten is not { } batch)
         {
             return;
         }
@@ -202,8 +227,8 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     private void PublishDiskLevel(DiskBudget budget, bool hasRoom)
     {
         _hadRoomAt = hasRoom ? _context.Elapsed : _hadRoomAt;
-        var isFull =
-            !hasRoom && (budget.Level == DiskLevel.RefusesData || _context.Elapsed - _hadRoomAt > MaxSnapshotWait);
+        var maxWait = budget.IsJournalAtLimit ? MaxWaitAtLimit : MaxWaitForRoom;
+        var isFull = !hasRoom && (budget.Level == DiskLevel.RefusesData || _context.Elapsed - _hadRoomAt > maxWait);
         var level = isFull ? DiskLevel.Full : budget.Level;
         _context.Status.MissingDiskBytes = Math.Max(0, budget.ShortBytes);
         if (level == _context.Health.GetDiskLevel(_context.Self))

@@ -137,7 +137,8 @@ internal sealed class LearnerActor : UntypedActor
                 Dispatch(_roles.Tick(Role.Learner, _context.Now));
                 _checksums.Tick(_context.Elapsed, _context.ActiveConfigurations[^1]);
                 TrimHistory();
-                CleanUp();
+                DropOlderSnapshotIfNeeded();
+                TakeSnapshotIfDue();
                 if (_state.CancelledPins > _loggedPins)
                 {
                     _loggedPins = _state.CancelledPins;
@@ -226,7 +227,7 @@ internal sealed class LearnerActor : UntypedActor
         _context.Routes.Send(output.MessagesToSend);
         if (output.ValuesToApply.Count > 0)
         {
-            CleanUp();
+            TakeSnapshotIfDue();
         }
     }
 
@@ -239,24 +240,21 @@ internal sealed class LearnerActor : UntypedActor
         }
     }
 
-    /// <summary>Starts the snapshot that is due, and gives up the older one if the disk needs its room.</summary>
-    private void CleanUp()
+    /// <summary>Waits for a running snapshot, whose file makes the disk look fuller than it will be.</summary>
+    private void DropOlderSnapshotIfNeeded()
     {
-        var view = _state.View;
-        _disk.RecordState(view);
-        var budget = _disk.Budget;
-        var isDue = _snapshotTrigger.IsDue(view.HistoryBytes, budget.NeedsSnapshot) || _needsSnapshot;
-        if (_snapshotTrigger.IsRunning)
-        {
-            return;
-        }
-
-        if (budget.KeepsOneSnapshot)
+        if (!_snapshotTrigger.IsRunning && _disk.Budget.KeepsOneSnapshot)
         {
             _snapshots.Tell(KeepOneSnapshot.Instance);
         }
+    }
 
-        if (isDue && _context.Elapsed >= _nextSnapshotAt && !Learner.IsFetchingSnapshot)
+    private void TakeSnapshotIfDue()
+    {
+        var view = _state.View;
+        var budget = _disk.RecordState(view.SnapshotBytes, view.Cluster.Settings.QuotaBytes);
+        var isDue = _snapshotTrigger.IsDue(view.HistoryBytes) || _snapshotTrigger.IsUrgent(budget) || _needsSnapshot;
+        if (isDue && !_snapshotTrigger.IsRunning && _context.Elapsed >= _nextSnapshotAt && !Learner.IsFetchingSnapshot)
         {
             EndTransfer();
             _needsSnapshot = false;
@@ -270,6 +268,7 @@ internal sealed class LearnerActor : UntypedActor
     private void OnSnapshotTaken(SnapshotTaken m)
     {
         _snapshotTrigger.OnSnapshotFinished(m.Bytes);
+        DropOlderSnapshotIfNeeded();
         if (m.HasFailed)
         {
             var delay = RetryDelayInAttempts * (_context.Elapsed - _snapshotStartedAt);
@@ -364,7 +363,7 @@ internal sealed class LearnerActor : UntypedActor
             _appliedConfiguration = received.Base.Configurations[^1].Configuration;
             _checksums.Record(received.Base.Through, received.Base.Hash, _state.View.Checksum);
             _progress.RecordApplied(_state.View, _context.Elapsed);
-            _snapshotTrigger.OnSnapshotFinished(received.Bytes);
+            _snapshotTrigger.OnInstalled(received.Bytes);
             _facade.Tell(new StateInstalled(_state.View), ActorRefs.NoSender);
             _log.SnapshotInstalled(received.Base.Through.Number, received.Bytes);
         }

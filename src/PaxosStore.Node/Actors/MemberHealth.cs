@@ -33,7 +33,7 @@ internal sealed class MemberHealth
 
     public void SetDiskLevel(MemberId member, DiskLevel level) => _diskLevels[member] = level;
 
-    /// <summary>Computes <see cref="QuorumDiskLevel"/>. Without a reachable quorum, disks are not the problem.</summary>
+    /// <summary>Computes <see cref="QuorumDiskLevel"/>. Without a quorum, disks are not the problem.</summary>
     public void CompareDisks(Configuration members) =>
         _quorumDiskLevel = members
             .Voters.Where(voter => !IsUnreachable(voter))

@@ -63,7 +63,6 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     // Newest first.
     private readonly List<SnapshotManifest> _manifests;
     private Task _deleting = Task.CompletedTask;
-    private long _truncatedSlot;
     private long _writingBytes;
     private SnapshotReceiver? _receiver;
     private bool _isReceiverBusy;
@@ -253,11 +252,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         }
 
         _manifests.RemoveRange(count, _manifests.Count - count);
-        if (_manifests[^1].Slot > _truncatedSlot)
-        {
-            _truncatedSlot = _manifests[^1].Slot;
-            _context.Routes.Send(new Outgoing(_context.Self, Role.Acceptor, new Truncate(_manifests[^1].Base)));
-        }
+        _context.Routes.Send(new Outgoing(_context.Self, Role.Acceptor, new Truncate(_manifests[^1].Base)));
     }
 
     private void DeleteInBackground(long slot) =>

@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Actors;
 
@@ -45,16 +46,9 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     /// Returns whether to start a snapshot. The largest state since the last one counts. Otherwise a compaction would
     /// lower the threshold below the log, and the next small write would cause a whole snapshot.
     /// </summary>
-    /// <param name="stateBytes">The size of the state.</param>
-    /// <param name="isUrgent">Whether the disk needs a snapshot as soon as it would free anything.</param>
-    public bool IsDue(long stateBytes, bool isUrgent = false)
+    public bool IsDue(long stateBytes)
     {
         _maxStateBytes = Math.Max(_maxStateBytes, stateBytes);
-        if (isUrgent && !IsRunning && (_logBytes >= minLogBytes / 4 || stateBytes <= bytes - minLogBytes))
-        {
-            return true;
-        }
-
         if (_isBeingFetched && _logBytes < bytes)
         {
             return false;
@@ -67,6 +61,12 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
                 || (_slotsSinceSnapshot >= maxSlots && _logBytes >= weight / 8)
             );
     }
+
+    /// <summary>Returns whether the disk needs a snapshot before it is due.</summary>
+    public bool IsUrgent(DiskBudget budget) => !IsRunning && budget.IsSnapshotUrgent(_logBytes, bytes);
+
+    /// <summary>Records a snapshot from a peer. One of the member's own may still be running.</summary>
+    public void OnInstalled(long size) => bytes = size;
 
     /// <summary>Records that a snapshot has started.</summary>
     public void OnSnapshotStarted()

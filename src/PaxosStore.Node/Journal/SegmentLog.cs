@@ -136,8 +136,8 @@ internal sealed class SegmentLog : IDisposable
     }
 
     /// <summary>
-    /// Reads the readable records of a range, oldest first, and passes over damage. Each content is valid until the next
-    /// one is read.
+    /// Reads the readable records of a range, oldest first, and passes over damage. Each content is valid until the
+    /// next one is read.
     /// </summary>
     public static IEnumerable<(long Number, ReadOnlyMemory<byte> Content)> Salvage(
         ISegmentDisk disk,

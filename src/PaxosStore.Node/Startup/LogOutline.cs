@@ -54,7 +54,8 @@ internal sealed class LogOutline
     public Slot? MissingSlot => End < Chosen ? End.Next : null;
 
     /// <summary>
-    /// The last slot before the first gap after the chosen slots. It is after <see cref="End"/> if one of them is missing.
+    /// The last slot before the first gap after the chosen slots. It is after <see cref="End"/> if one of them is
+    /// missing.
     /// </summary>
     public Slot LastIntact => End < Chosen ? _journal.FindGap(Chosen) + -1 : End;
 

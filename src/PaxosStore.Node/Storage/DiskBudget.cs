@@ -30,6 +30,12 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     /// <inheritdoc cref="Consensus.Roles.JournalBytes"/>
     public long JournalBytes { get; init; }
 
+    /// <inheritdoc cref="Consensus.Roles.PinnedBytes"/>
+    public long PinnedBytes { get; init; }
+
+    /// <summary>The unused ends of the journal's files, which large writes leave.</summary>
+    public long WastedBytes { get; init; }
+
     /// <summary>The size that a snapshot of the present state may have.</summary>
     public long StateBytes { get; init; }
 
@@ -52,13 +58,16 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     /// <summary>The limit for the records that wait for the disk. The reserve can always take them.</summary>
     public long MaxBacklogBytes => Math.Max(0, JournalRoom) + (SegmentBytes / 2);
 
+    /// <summary>Whether the journal takes only truncations until a snapshot has freed it.</summary>
+    public bool IsJournalAtLimit => JournalBytes >= JournalLimit;
+
     /// <summary>Whether the journal is near its limit, or leaves little more than the room for a snapshot.</summary>
     public bool NeedsSnapshot => IsJournalLong || Room < StateBytes + (4 * SegmentBytes);
 
     /// <summary>Whether the member gives up its older snapshot, and the log that only this one needs.</summary>
     public bool KeepsOneSnapshot => IsJournalLong || Room < StateBytes + LogMargin;
 
-    /// <summary>The bytes that the disk lacks before its level is <see cref="DiskLevel.Ample"/>; or less than 1.</summary>
+    /// <summary>The bytes that the disk lacks for <see cref="DiskLevel.Ample"/>; or less than 1.</summary>
     public long ShortBytes => (2 * StateBytes) + LogMargin + (3 * SegmentBytes) - (Room + OwnBytes);
 
     /// <summary>The level, as long as the journal can be written.</summary>
@@ -80,9 +89,13 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
 
     private long TruncationRoom => FreeBytes - (SegmentBytes / 8 * 9);
 
-    private long JournalRoom => Math.Min(Room, MaxJournalBytes - JournalBytes);
+    // A member that catches up must write on until its newest votes are chosen. No snapshot frees its journal before.
+    private long JournalLimit => Math.Max(MaxJournalBytes - WastedBytes, PinnedBytes + (MaxJournalBytes / 8));
 
-    private bool IsJournalLong => JournalBytes > MaxJournalBytes / 4 * 3;
+    private long JournalRoom => Math.Min(Room, JournalLimit - JournalBytes);
+
+    private bool IsJournalLong =>
+        JournalBytes + WastedBytes > MaxJournalBytes / 4 * 3 && JournalBytes - PinnedBytes > MaxJournalBytes / 16;
 
     /// <summary>Returns the largest quota whose <see cref="MaxBytes"/> a disk can hold.</summary>
     public static long MaxQuota(long diskBytes) => Math.Max((diskBytes - (64 << 20)) / 6, diskBytes / 16);
@@ -92,6 +105,14 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     /// <param name="isTruncating">Whether a truncation is part of the write or waits behind it.</param>
     public bool MayWrite(long bytes, bool isTruncating) =>
         isTruncating ? bytes <= TruncationRoom : bytes <= Room && JournalRoom > 0;
+
+    /// <summary>Returns whether the disk needs a snapshot, and one would free enough to be worth its cost.</summary>
+    /// <param name="logBytes">The size of the values that were applied since the last snapshot.</param>
+    /// <param name="lastBytes">The size of the last snapshot.</param>
+    public bool IsSnapshotUrgent(long logBytes, long lastBytes) =>
+        NeedsSnapshot
+        && logBytes > 0
+        && (IsJournalAtLimit || logBytes >= SegmentBytes / 2 || StateBytes <= lastBytes - (2 * SegmentBytes));
 
     /// <summary>Returns whether a new snapshot fits, and leaves room for the truncation after it.</summary>
     public bool Fits(long snapshotBytes) => snapshotBytes + (SegmentBytes / 2) <= TruncationRoom;

@@ -198,6 +198,23 @@ public sealed class HealthTests : IAsyncLifetime
         Assert.Equal(problems, Problems(await AskAsync(), "backup").Length);
     }
 
+    [Theory]
+    [InlineData("snapshot", "member n2 can't write snapshots: access denied")]
+    [InlineData("short", "the disk of n2 has only")]
+    [InlineData("refusal", "the store refuses new data")]
+    public async Task Failed_snapshots_and_short_disks_are_problems(string fault, string message)
+    {
+        SetPeers(Peer(2, self =>
+        {
+            self.FreeBytes = 1 << 20;
+            self.SnapshotError = fault == "snapshot" ? "access denied" : "";
+            self.MissingDiskBytes = fault == "short" ? 1 << 20 : 0;
+            self.RefusesData = fault == "refusal";
+        }));
+
+        Assert.StartsWith(message, Assert.Single(Problems(await AskAsync(), "space")).Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void A_late_report_is_not_lag_but_a_stalled_member_is()
     {

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Etcdserverpb;
 using Google.Protobuf;
+using Grpc.Core;
 using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Load;
@@ -38,24 +39,43 @@ public class FullDiskTests(ITestOutputHelper output)
     }
 
     [SkippableFact]
-    public async Task A_write_that_is_larger_than_the_free_space_waits_for_room()
+    public async Task A_disk_that_fills_loses_history_then_refuses_data_but_no_deletes_and_recovers()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd exits when its disk is full");
         await SmallDisk.RequireAsync();
-        var plan = new ClusterPlan("large-write", 1, "--max-request-bytes=33554432") { Wrapper = SmallDisk.Wrapper };
-        await using var cluster = await TestCluster.StartAsync(plan);
+        await using var cluster = await TestCluster.StartAsync(
+            new ClusterPlan("filling-disk", 1) { Wrapper = SmallDisk.Wrapper }
+        );
         await cluster.RunAsync(async () =>
         {
-            var (node, client) = (cluster.Nodes[0], cluster.Clients[0]);
-            await SmallDisk.FillUpToAsync(node, freeBytes: 20 << 20);
-            using var large = client.Kv.PutAsync(
-                new PutRequest { Key = FromFirstKey, Value = ByteString.CopyFrom(new byte[30 << 20]) }
-            );
+            var (node, kv) = (cluster.Nodes[0], cluster.Clients[0].Kv);
+            var key = ByteString.CopyFromUtf8("k");
+            var put = new PutRequest { Key = key, Value = ByteString.CopyFrom(new byte[PaddingBytes]) };
+            var past = new RangeRequest { Key = key, Revision = (await kv.PutAsync(put)).Header.Revision };
+            for (var i = 0; i < 30; i++)
+            {
+                await kv.PutAsync(put, deadline: MemberClient.Within(Timeout));
+            }
 
-            await WaitForDiskProblemAsync(node, "/readyz/vote");
+            Assert.Equal(StatusCode.OK, await GetCodeAsync(kv.RangeAsync(past)));
+            await SmallDisk.FillUpToAsync(node, freeBytes: 64 << 20);
+            await UntilAsync("the history is compacted", () => kv.RangeAsync(past), StatusCode.OutOfRange);
+            var small = new PutRequest { Key = key };
+            await kv.PutAsync(small, deadline: MemberClient.Within(Timeout));
+
+            await SmallDisk.FillUpToAsync(node, freeBytes: 36 << 20);
+            await UntilAsync("new data is refused", () => kv.PutAsync(small), StatusCode.ResourceExhausted);
+            var delete = new DeleteRangeRequest { Key = key };
+            Assert.Equal(1, (await kv.DeleteRangeAsync(delete, deadline: MemberClient.Within(Timeout))).Deleted);
+            using var http = new HttpClient();
+            Assert.Matches("(?m)^paxosstore_disk_full 1", await http.GetStringAsync($"{node.ClientUrl}/metrics"));
+
             SmallDisk.Free(node);
-            await client.Kv.PutAsync(new PutRequest { Key = FromFirstKey }, deadline: MemberClient.Within(Timeout));
+            await UntilAsync("new data is taken", () => kv.PutAsync(put), StatusCode.OK);
         });
+
+        static Task UntilAsync<T>(string what, Func<AsyncUnaryCall<T>> call, StatusCode code) =>
+            Poll.UntilAsync(what, async () => await GetCodeAsync(call()) == code);
     }
 
     [SkippableFact]
@@ -78,6 +98,15 @@ public class FullDiskTests(ITestOutputHelper output)
 
             HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 600);
         });
+    }
+
+    private static async Task<StatusCode> GetCodeAsync<T>(AsyncUnaryCall<T> call)
+    {
+        using (call)
+        {
+            await ((Task)call.ResponseAsync).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return call.GetStatus().StatusCode;
+        }
     }
 
     /// <summary>Fills the leader's disk. It hands over, the others continue, and it catches up later.</summary>

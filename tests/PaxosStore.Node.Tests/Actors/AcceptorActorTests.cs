@@ -186,8 +186,9 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         _node.Routes.Register(Role.Acceptor, acceptor);
         using var ticks = _node.StartTicks();
         Volatile.Write(ref _hasDiskSpace, false);
+        AwaitCondition(() => _node.Health.GetDiskLevel(_node.Self) == DiskLevel.Full);
         var large = new byte[1 << 20];
-        var bound = _node.Settings.Paxos.BacklogBytes;
+        var bound = (int)new DiskBudget(0, 0).MaxBacklogBytes;
         var sent = (bound / large.Length) + 20;
         for (var slot = 1; slot <= sent; slot++)
         {

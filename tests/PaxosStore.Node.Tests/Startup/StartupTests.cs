@@ -78,6 +78,45 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         Assert.Equal(StartAction.Join, Assert.IsType<StartPlan>(outcome).Action);
     }
 
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task A_journal_that_is_much_longer_than_the_memory_is_replayed(bool isInDatabase, bool recovers)
+    {
+        await StartAsync(Adjust);
+        await _cluster.FillAsync("a", "k", 120);
+        var before = _cluster["a"].Store.View;
+        await (recovers ? RequestRecoveryAsync() : Task.CompletedTask);
+
+        await StartAsync(Adjust);
+
+        Assert.All(Enumerable.Range(0, 120), i => Assert.Equal($"{i}", _cluster.Local("a", $"k{i}")));
+        Assert.InRange(_cluster["a"].Store.View.Revision, before.Revision + 1, recovers ? long.MaxValue : before.Revision + 1);
+
+        MemberSettings Adjust(MemberSettings settings) =>
+            settings with
+            {
+                Sql = isInDatabase ? Database : null,
+                Paxos = settings.Paxos with { LogMemoryBytes = 2_000 },
+            };
+    }
+
+    [Fact]
+    public async Task A_member_reports_failed_snapshots_and_repeats_them_without_another_write()
+    {
+        await StartAsync();
+        var obstacle = Path.Combine(Home, "snapshots");
+        await File.WriteAllTextAsync(obstacle, "not a directory");
+        await _cluster.FillAsync("a", "k", 200);
+        await _cluster.EventuallyAsync("a snapshot fails", () => _cluster["a"].Store.Status.SnapshotError is not null);
+
+        File.Delete(obstacle);
+
+        await _cluster.EventuallyAsync("a snapshot succeeds", () => _cluster["a"].Store.Status.SnapshotError is null);
+        Assert.Single(DiskDamage.Snapshots(Home));
+    }
+
     [Fact]
     public async Task A_single_node_with_a_corrupt_journal_never_starts_empty()
     {

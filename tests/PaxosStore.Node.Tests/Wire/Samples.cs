@@ -7,6 +7,7 @@ using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Meeting;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Wire;
@@ -157,7 +158,7 @@ internal static class Samples
                     Configuration.With([new Member(Ballot.Member, MemberKind.Voter, "a", 0xEF)], 1, "me")
                 )
             ),
-            ("MemberStatus+AuthOff", new MemberStatus(false, new MemberReport(5, 6, null) { RequestsAuthOff = true })),
+            ("MemberStatus+AuthOff", new MemberStatus(DiskLevel.Ample, new MemberReport(5, 6, null) { RequestsAuthOff = true })),
             ("NotMember", new NotMember(4)),
             ("TakeOver", new TakeOver(Ballot)),
             ("Reconfigure", new Reconfigure(6, Configuration)),
@@ -165,7 +166,7 @@ internal static class Samples
             (
                 "MemberStatus",
                 new MemberStatus(
-                    Node.Storage.DiskLevel.Full,
+                    DiskLevel.Full,
                     new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero))
                 )
             ),

@@ -129,6 +129,7 @@ internal sealed partial class Simulation
     {
         node.State.Apply(chosen, _checker);
         node.SinceSnapshot++;
+        Disks?.OnApplied(node, chosen);
         _checker.OnApplied(node.Index, chosen, node.State, node.ExternalConfigurationVersion, _now);
         Trace.RecordApplied(_now, node.Index, chosen, node.State.Chain);
         Workload.OnApplied(node, chosen);
@@ -147,6 +148,19 @@ internal sealed partial class Simulation
             _checker.CheckSubmittedRecord(node.Index, record);
         }
 
+        if (Disks is null)
+        {
+            BeginFlush(node, records);
+        }
+        else
+        {
+            Disks.Submit(node, records);
+        }
+    }
+
+    /// <summary>Hands a write to the disk.</summary>
+    public void BeginFlush(SimMember node, ImmutableArray<JournalRecord> records)
+    {
         node.WriteInProgress = Defects.BaseWithoutPromise
             ? [.. records.Select(r => r is BaseRecord b ? b with { Promised = Ballot.None } : r)]
             : records;

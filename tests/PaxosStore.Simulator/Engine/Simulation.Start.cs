@@ -37,6 +37,7 @@ internal sealed partial class Simulation
         }
 
         node.Gone = StopReason.None;
+        Disks?.OnStarted(node);
         Hosts.OnStarted(node);
         Directories.OnStarted(node);
         Counters.TornWrites += node.Journal.HasUnreadableTail ? 1 : 0;

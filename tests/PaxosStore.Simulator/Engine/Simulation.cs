@@ -55,6 +55,7 @@ internal sealed partial class Simulation : IRun
         _guarantees = new Guarantees(_checker, () => _now);
         _loadChecker = plan.Load == Load.None ? null : new LoadChecker(plan);
         Storage = new Storage(this, plan, _checker, _loadChecker, _storageRandom);
+        Disks = plan.Disks is null ? null : new SizedDisks(this, plan);
         Hosts = new Hosts(this, plan, _nodes, _founders, _checker, _guarantees, _storageRandom);
         Directories = new DirectoryFaults(this, _nodes, _checker, _guarantees, _storageRandom);
         End = new EndChecks(this, plan, _nodes, _checker, _guarantees, _faultRandom);
@@ -79,6 +80,9 @@ internal sealed partial class Simulation : IRun
     public Network Network { get; }
 
     public Storage Storage { get; }
+
+    /// <summary>Gets the disks if they have a size.</summary>
+    public SizedDisks? Disks { get; }
 
     public Hosts Hosts { get; }
 
@@ -363,6 +367,13 @@ internal sealed partial class Simulation : IRun
         if (IsStill(node, e) && HasStarted(node, Role.Learner))
         {
             Perform(node, Role.Learner, node.Roles.Tick(Role.Learner, node.Instant(_now)));
+        }
+
+        if (Disks is not null && IsStill(node, e) && HasStarted(node, Role.Acceptor) && HasStarted(node, Role.Learner))
+        {
+            Disks.Write(node);
+            Disks.DropOlderSnapshotIfNeeded(node);
+            Storage.TakeSnapshotIfDue(node);
         }
 
         if (node.Up)

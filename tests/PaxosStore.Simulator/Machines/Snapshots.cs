@@ -94,6 +94,8 @@ internal sealed class SnapshotStore(bool keepsOldest)
         return Newest;
     }
 
+    public void KeepNewest() => _snapshots.RemoveRange(1, _snapshots.Count - 1);
+
     public void Clear()
     {
         _snapshots.Clear();

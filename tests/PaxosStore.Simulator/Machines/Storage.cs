@@ -13,7 +13,13 @@ internal sealed class Storage(
 {
     public void TakeSnapshotIfDue(SimMember node)
     {
-        if (plan.Extras.SnapshotEvery == 0 || node.Writing is not null || !node.State.WantsSnapshot(node.SinceSnapshot))
+        if (plan.Extras.SnapshotEvery == 0 || node.Writing is not null)
+        {
+            return;
+        }
+
+        var isDue = node.State.WantsSnapshot(node.SinceSnapshot);
+        if (!(sim.Disks?.TryBeginSnapshot(node, isDue) ?? isDue))
         {
             return;
         }
@@ -26,6 +32,7 @@ internal sealed class Storage(
 
         node.Writing = (covers, node.State.Save());
         node.SinceSnapshot = 0;
+        sim.Disks?.Check(node);
         sim.After(
             DrawStorageDelay(node, 4),
             new Event(EventKind.SnapshotDone, Node: node.Index, Incarnation: node.Incarnation)
@@ -43,6 +50,11 @@ internal sealed class Storage(
     {
         var (covers, data) = node.Writing!.Value;
         node.Writing = null;
+        if (sim.Disks?.HasSnapshotFailed(node) == true)
+        {
+            return;
+        }
+
         var snapshot = Snapshot.Make(covers, data());
         sim.Counters.Snapshots++;
         StoreSnapshot(node, snapshot);
@@ -55,6 +67,8 @@ internal sealed class Storage(
         {
             sim.SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(older.Base));
         }
+
+        sim.Disks?.DropOlderSnapshotIfNeeded(node);
 
         // The acceptor must refuse to truncate slots that are not chosen.
         var acceptor = node.Acceptor;
@@ -79,10 +93,10 @@ internal sealed class Storage(
     public void RecordSnapshots(SimMember node) =>
         checker[node.Index].Snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Slot ?? Slot.Zero;
 
-    /// <summary>Deletes old writes, or randomly skips the deletion. The next deletion then removes them.</summary>
+    /// <summary>Deletes old writes. A disk without a size randomly leaves them to the next deletion.</summary>
     public void DeleteWrites(SimMember node, long through)
     {
-        if (random.Below(2) == 0)
+        if (sim.Disks is null && random.Below(2) == 0)
         {
             return;
         }
@@ -120,7 +134,9 @@ internal sealed class Storage(
     {
         if (piece.Index == 0)
         {
-            node.IncomingSnapshot = new IncomingSnapshot(piece);
+            node.IncomingSnapshot = null;
+            node.IncomingSnapshot = sim.Disks?.TryBeginTransfer(node) == false ? null : new IncomingSnapshot(piece);
+            sim.Disks?.Check(node);
         }
 
         if (node.IncomingSnapshot is not { } intake)

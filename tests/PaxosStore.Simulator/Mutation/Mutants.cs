@@ -255,6 +255,7 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
         ),
         .. OfDriver,
         .. OfFlowControl,
+        .. OfDisks,
         .. OfMembers,
         .. OfMeetings,
         .. OfWholeStore,

@@ -30,7 +30,7 @@ internal enum Story
 /// <summary>Generates runs in which two clusters, or two histories of one, meet.</summary>
 internal static class MeetingPlans
 {
-    /// <summary>All seeds from here on give such runs.</summary>
+    /// <summary>All seeds from here to <see cref="DiskPlans.First"/> give such runs.</summary>
     public const ulong First = 1UL << 43;
 
     // The lower seeds are those of the other mutants.

@@ -47,6 +47,9 @@ internal sealed record Plan
     /// <summary>Gets what is slow in a run of <see cref="SlowPlans"/>, and null in any other.</summary>
     public Slowness? Slowness { get; init; }
 
+    /// <summary>Gets the disk of each node in a run of <see cref="DiskPlans"/>, and null in any other.</summary>
+    public DiskPlan[]? Disks { get; init; }
+
     /// <summary>Gets the number of hosts in a run of <see cref="HealingPlans"/>, and 0 in any other.</summary>
     public int Hosts { get; init; }
 
@@ -60,6 +63,11 @@ internal sealed record Plan
 
     public static Plan FromSeed(ulong seed)
     {
+        if (DiskPlans.Includes(seed))
+        {
+            return DiskPlans.From(DrawUsual(seed));
+        }
+
         if (MeetingPlans.Includes(seed))
         {
             return MeetingPlans.From(DrawUsual(seed));
@@ -282,6 +290,11 @@ internal sealed record Plan
         if (Slowness is not null)
         {
             text.AppendLine($"  {Slowness}");
+        }
+
+        foreach (var disk in Disks ?? [])
+        {
+            text.AppendLine($"  {disk}");
         }
 
         foreach (var fault in Faults)

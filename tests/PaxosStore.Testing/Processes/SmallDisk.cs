@@ -74,7 +74,7 @@ internal static class SmallDisk
     public static Task FillUpToAsync(MemberProcess node, long freeBytes)
     {
         var room = new DriveInfo(Path.GetDirectoryName(GetFillerPath(node))!).AvailableFreeSpace - freeBytes;
-        return File.WriteAllBytesAsync(GetFillerPath(node), new byte[room]);
+        return File.AppendAllBytesAsync(GetFillerPath(node), new byte[room]);
     }
 
     /// <summary>Frees the space again.</summary>

@@ -36,8 +36,8 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, HealthMonitor he
             "Whether this member waits for a place in the cluster, or for its promotion to be done.",
             status => status.LacksVote
         );
-        Flag("paxosstore_disk_full", "Whether a full disk stops writes.", status =>
-            status is { DiskProblem: not null, IsDatabaseDown: false }
+        Flag("paxosstore_disk_full", "Whether a full disk stops writes, or those that add data.", status =>
+            status is { DiskProblem: not null, IsDatabaseDown: false } or { RefusesData: true }
         );
         meter.Gauge("paxosstore_applied_slot", "The last slot applied, also without a quorum.", () =>
             store.Status.AppliedSlot

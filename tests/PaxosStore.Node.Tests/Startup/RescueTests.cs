@@ -1,0 +1,114 @@
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Node.Startup;
+using PaxosStore.Node.Tests.MultiNode;
+
+namespace PaxosStore.Node.Tests.Startup;
+
+/// <summary><c>export</c> and <c>recover</c> save every intact write of a directory that may no longer vote.</summary>
+public sealed class RescueTests(RescueTests.Original original) : IClassFixture<RescueTests.Original>, IAsyncLifetime
+{
+    private const int CoveredKeys = 60;
+    private const int Keys = 80;
+
+    private readonly InProcessCluster _cluster = new();
+
+    private string Home => _cluster.DirectoryOf("a");
+
+    public Task InitializeAsync()
+    {
+        DiskDamage.Copy(original.Cluster.DirectoryOf("a"), Home);
+        return Task.CompletedTask;
+    }
+
+    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+
+    [Theory]
+    [InlineData("covered record")]
+    [InlineData("first file")]
+    [InlineData("identity")]
+    public async Task Damage_that_hides_no_slot_loses_no_key(string lost)
+    {
+        if (lost == "covered record")
+        {
+            Flip(key: 5);
+        }
+        else
+        {
+            File.Delete(lost == "identity" ? Path.Combine(Home, "identity") : DiskDamage.Segments(Home)[0]);
+        }
+
+        var log = OfflineLog.Read(Home, long.MaxValue);
+        Assert.Equal((lost != "identity", null), (log.Damage is not null, log.MissingSlot));
+        Assert.Equal(Enumerable.Range(0, Keys), Export(log));
+
+        await _cluster.RequestRecoveryAsync("a");
+        _cluster.Start("a", ["a"]);
+        await _cluster.ReadyAsync("a");
+        Assert.Equal(Enumerable.Range(0, Keys), FindKeys(_cluster["a"].Store.View));
+    }
+
+    [Fact]
+    public async Task A_missing_slot_stops_a_recovery_and_an_export_unless_it_is_skipped()
+    {
+        const int Lost = Keys - 10;
+        Flip(Lost);
+
+        var log = OfflineLog.Read(Home, long.MaxValue);
+        Assert.Equal(log.LastSlot + 1, log.MissingSlot);
+        Assert.Equal(Enumerable.Range(0, Lost), Export(log));
+        Assert.Equal(
+            Enumerable.Range(0, Keys).Except([Lost]),
+            Export(OfflineLog.Read(Home, long.MaxValue, skipsMissing: true))
+        );
+
+        await _cluster.RequestRecoveryAsync("a");
+        var reason = await DiskDamage.AssertRefusedAsync(Home, () => _cluster.Start("a", ["a"]));
+        Assert.Contains("paxosctl offline export", reason, StringComparison.Ordinal);
+    }
+
+    private static string ValueOf(int key) => $"value {key}".PadRight(250, '.');
+
+    private static List<int> FindKeys(KvView view) =>
+        [.. Enumerable.Range(0, Keys).Where(key => Commands.Text(view.Range(Commands.Range($"k{key}"))) is not null)];
+
+    private List<int> Export(OfflineLog log)
+    {
+        using var backup = log.Export(_cluster.End);
+        var bytes = backup.Chunks().SelectMany(piece => piece.ToArray()).ToArray();
+        var reader = new KvBackupReader((at, into) => bytes.AsSpan((int)at, into.Length).CopyTo(into), bytes.Length - 32);
+        return FindKeys(reader.Restore(new RestoreOptions()).View);
+    }
+
+    /// <summary>Flips a bit in the record that holds a key's value.</summary>
+    private void Flip(int key)
+    {
+        var value = System.Text.Encoding.UTF8.GetBytes(ValueOf(key));
+        var file = DiskDamage.Segments(Home).Single(name => File.ReadAllBytes(name).AsSpan().IndexOf(value) >= 0);
+        var bytes = File.ReadAllBytes(file);
+        bytes[bytes.AsSpan().IndexOf(value)] ^= 1;
+        File.WriteAllBytes(file, bytes);
+    }
+
+    /// <summary>A stopped member with its whole journal, and one snapshot that covers a part of the keys.</summary>
+    public sealed class Original : IAsyncLifetime
+    {
+        internal InProcessCluster Cluster { get; private set; } = null!;
+
+        public async Task InitializeAsync()
+        {
+            Cluster = await InProcessCluster.FormAsync($"snapshot-count = {CoveredKeys}", "a");
+            for (var key = 0; key < Keys; key++)
+            {
+                await Cluster.PutAsync("a", $"k{key}", ValueOf(key));
+            }
+
+            await Cluster.LogsAsync("a", "snapshot written");
+            await Cluster.StopAsync("a");
+            Assert.Single(DiskDamage.Snapshots(Cluster.DirectoryOf("a")));
+        }
+
+        public Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
+    }
+}

@@ -1,0 +1,50 @@
+namespace PaxosStore.Simulator;
+
+/// <summary>Bugs in the use of a disk's space; see <see cref="SizedDisks"/>.</summary>
+internal enum DiskDefect
+{
+    None,
+    WritesWithoutRoom,
+    JournalHasNoLimit,
+    TruncationWaits,
+    SnapshotNotRetried,
+    KeepsTwoSnapshots,
+    LimitIgnoresPin,
+}
+
+/// <summary>Mutants of the bounds on disk.</summary>
+internal sealed partial record Mutant
+{
+    private static Mutant[] OfDisks =>
+        [
+            CreateDiskMutant("writes-without-room", "the journal ignores the free space", DiskDefect.WritesWithoutRoom),
+            CreateDiskMutant(
+                "journal-has-no-limit",
+                "the journal takes the room of the snapshot that would free it",
+                DiskDefect.JournalHasNoLimit
+            ),
+            CreateDiskMutant(
+                "truncation-waits",
+                "a truncation waits for room like any other write",
+                DiskDefect.TruncationWaits
+            ),
+            CreateDiskMutant(
+                "snapshot-not-retried",
+                "after a failed snapshot, the next one waits for the log to grow",
+                DiskDefect.SnapshotNotRetried
+            ),
+            CreateDiskMutant(
+                "keeps-two-snapshots",
+                "the older snapshot stays although the disk needs its room",
+                DiskDefect.KeepsTwoSnapshots
+            ),
+            CreateDiskMutant(
+                "limit-ignores-pin",
+                "the journal's limit stops the catch-up that would free it",
+                DiskDefect.LimitIgnoresPin
+            ),
+        ];
+
+    private static Mutant CreateDiskMutant(string name, string what, DiskDefect defect) =>
+        new(name, 5, what, new Defects { Disk = defect });
+}

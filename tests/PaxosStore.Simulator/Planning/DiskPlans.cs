@@ -1,0 +1,87 @@
+using PaxosStore.Consensus;
+using PaxosStore.Node.Storage;
+
+namespace PaxosStore.Simulator;
+
+/// <summary>A disk with a size. Its troubles end with the faults at the latest. Times are microseconds.</summary>
+/// <param name="Bytes">The size of the disk.</param>
+/// <param name="FillsFrom">When a foreign file begins to grow.</param>
+/// <param name="FillsFor">The time in which that file would take the whole disk.</param>
+/// <param name="FailsFrom">When snapshots begin to fail.</param>
+/// <param name="FailsFor">How long they fail.</param>
+internal sealed record DiskPlan(long Bytes, long FillsFrom, long FillsFor, long FailsFrom, long FailsFor);
+
+/// <summary>Generates runs in which disks have a size and fill slowly; see <see cref="SizedDisks"/>.</summary>
+internal static class DiskPlans
+{
+    /// <summary>All seeds from here on give such runs.</summary>
+    public const ulong First = 1UL << 45;
+
+    /// <summary>The scale of <see cref="DiskBudget"/>: a few records.</summary>
+    public const int SegmentBytes = 2_048;
+
+    public const int QuotaBytes = 8 * SegmentBytes;
+
+    // The lower seeds are those of the other mutants.
+    private const ulong FirstMixed = 1_000_000;
+    private const long DocumentedBytes = (6 * QuotaBytes) + (8 * SegmentBytes);
+
+    public static bool Includes(ulong seed) =>
+        seed >= First || (seed is >= FirstMixed and < RarePlans.First && Plan.Mix(seed, 120) % 32 == 0);
+
+    public static Plan From(Plan usual)
+    {
+        var r = new SplitMix(Plan.Mix(usual.Seed, 121));
+        var nodes = usual.FirstNodes;
+        var end = usual.FaultsEnd + 1_000_000 + r.Below(2_000_000);
+        var faults = usual.Faults.Concat(Faults.DrawAdditionalFaults(r, nodes, usual.FaultsEnd, end));
+        if (r.Below(2) == 0)
+        {
+            var (node, at) = (r.Below(nodes), r.Below((int)end));
+            faults = faults.Append(new Fault(at, FaultKind.Crash, node, -1, r.Below((int)end / 2), 0));
+        }
+
+        var stateBytes = Plan.Pick(r, 0, QuotaBytes / 2, QuotaBytes, 2 * QuotaBytes);
+        var shared = r.Below(2) == 0 ? DrawDisk(r, end, stateBytes) : null;
+        return usual with
+        {
+            FaultsEnd = end,
+            Faults = [.. faults.OrderBy(fault => fault.At)],
+            Drop = Plan.Pick(r, 0, 0, 0.01),
+            Tail = Plan.Pick(r, 0, 0.01),
+            DelayMean = 500,
+            DiskMean = Plan.Pick(r, 300, 2_000),
+            ThinkMean = Plan.Pick(r, 3_000, 10_000),
+            ReadShare = 0.2,
+
+            // These limits have about the same ratio to a segment as in the product.
+            Options = usual.Options with
+            {
+                MessageBytes = Math.Min(usual.Options.MessageBytes, SegmentBytes / 4),
+                MaxBatchBytes = Math.Min(usual.Options.MaxBatchBytes, SegmentBytes / 8),
+                PipelineBytes = SegmentBytes,
+                LogMemoryBytes = 2 * SegmentBytes,
+                BacklogBytes = 8 * SegmentBytes,
+            },
+            Extras = RarePlans.CreateQuietExtras(nodes) with
+            {
+                SnapshotEvery = Plan.Pick(r, 20, 60, 100_000),
+                SnapshotPadding = stateBytes,
+                PieceBytes = 4_000,
+            },
+            Disks = [.. Enumerable.Range(0, nodes).Select(_ => shared ?? DrawDisk(r, end, stateBytes))],
+        };
+    }
+
+    /// <summary>A small state may get a small disk, whose journal can't hold the log that a peer keeps.</summary>
+    private static DiskPlan DrawDisk(SplitMix r, long end, int stateBytes) =>
+        new(
+            Bytes: stateBytes < QuotaBytes && r.Below(2) == 0
+                ? (4 * stateBytes) + (10 * SegmentBytes)
+                : DocumentedBytes * Plan.Pick(r, 1, 1, 1, 4),
+            FillsFrom: r.Below(3) == 0 ? end : r.Below((int)end),
+            FillsFor: 300_000 + r.Below((int)end),
+            FailsFrom: r.Below(2) == 0 ? end : r.Below((int)end),
+            FailsFor: r.Below((int)end)
+        );
+}
