@@ -40,9 +40,9 @@ public sealed class EmbeddedOptions
     public string? User { get; set; }
 
     /// <summary>
-    /// How long old revisions stay readable. Null keeps a day, within the free quota. Zero keeps all.
+    /// How long old revisions stay readable. Null keeps an hour, within the quota. Zero keeps all.
     /// </summary>
-    public TimeSpan? HistoryRetention { get; set; }
+    public TimeSpan? CompactionRetention { get; set; }
 
     /// <summary>
     /// Further options under the names of the server's flags, such as <c>election-timeout</c>,

@@ -18,9 +18,9 @@ internal sealed record EmbeddedSettings(MemberSettings Member, ApiOptions Apis)
 
     private static OptionValues Read(EmbeddedOptions options)
     {
-        if (options.HistoryRetention < TimeSpan.Zero)
+        if (options.CompactionRetention < TimeSpan.Zero)
         {
-            throw new MemberStartupException("HistoryRetention is negative. Set it to a duration such as 01:00:00.");
+            throw new MemberStartupException("CompactionRetention is negative. Set it to a duration such as 01:00:00.");
         }
 
         var values = new OptionValues();
@@ -65,7 +65,7 @@ internal sealed record EmbeddedSettings(MemberSettings Member, ApiOptions Apis)
     {
         var settings = MemberSettings.From(values, databases) with
         {
-            Retention = options.HistoryRetention is { } age ? new Retention(age) : Retention.Default,
+            Retention = options.CompactionRetention is { } age ? new Retention(age) : Retention.Default,
         };
         if (settings.ListenClientUrls.Any(MemberSettings.IsTls))
         {

@@ -70,7 +70,10 @@ internal sealed class DataDirectory : IDisposable
     public string HistoryPath => System.IO.Path.Combine(Path, History);
 
     /// <summary>Gets the total size of the journal and the snapshots on disk.</summary>
-    public long Bytes => GetSize(GetJournalPath(Path)) + GetSize(SnapshotPath);
+    public long Bytes => JournalBytes + GetSize(SnapshotPath);
+
+    /// <summary>Gets the size of the journal's files.</summary>
+    public long JournalBytes => GetSize(GetJournalPath(Path));
 
     /// <summary>Gets the size of the history files.</summary>
     public long HistoryBytes => GetSize(HistoryPath);

@@ -141,7 +141,9 @@ internal sealed class LearnerActor : UntypedActor
                 Dispatch(_roles.Tick(Role.Learner, _context.Now));
                 _checksums.Tick(_context.Elapsed, _context.ActiveConfigurations[^1]);
                 TrimHistory();
-                CleanUp();
+                RenewJournalAfterErasure();
+                DropOlderSnapshotIfNeeded();
+                TakeSnapshotIfDue();
                 if (_state.CancelledPins > _loggedPins)
                 {
                     _loggedPins = _state.CancelledPins;
@@ -230,7 +232,7 @@ internal sealed class LearnerActor : UntypedActor
         _context.Routes.Send(output.MessagesToSend);
         if (output.ValuesToApply.Count > 0)
         {
-            CleanUp();
+            TakeSnapshotIfDue();
         }
     }
 
@@ -243,33 +245,34 @@ internal sealed class LearnerActor : UntypedActor
         }
     }
 
-    /// <summary>Starts the snapshot that is due, and gives up the older one if the disk needs its room.</summary>
-    private void CleanUp()
+    private void RenewJournalAfterErasure()
     {
-        var view = _state.View;
-        _disk.RecordState(view);
-        var budget = _disk.Budget;
-        var now = _context.Elapsed;
-        if (_erasure.TryBegin(view.Cluster.ErasedAtSlot, now))
+        if (_erasure.TryBegin(_state.View.Cluster.ErasedAtSlot, _context.Elapsed))
         {
             _context.Routes.Forward(new RenewJournal(), Role.Acceptor);
         }
+    }
 
-        var isDue =
-            _snapshotTrigger.IsDue(view.HistoryBytes, budget.NeedsSnapshot)
-            || _needsSnapshot
-            || _erasure.NeedsSnapshot(view.AppliedSlot, now);
-        if (_snapshotTrigger.IsRunning)
-        {
-            return;
-        }
-
-        if (budget.KeepsOneSnapshot)
+    /// <summary>Waits for a running snapshot, whose file makes the disk look fuller than it will be.</summary>
+    private void DropOlderSnapshotIfNeeded()
+    {
+        if (!_snapshotTrigger.IsRunning && _disk.Budget.KeepsOneSnapshot)
         {
             _snapshots.Tell(KeepOneSnapshot.Instance);
         }
+    }
 
-        if (isDue && now >= _nextSnapshotAt && !Learner.IsFetchingSnapshot)
+    private void TakeSnapshotIfDue()
+    {
+        var view = _state.View;
+        var budget = _disk.RecordState(view.SnapshotBytes, view.Cluster.Settings.QuotaBytes);
+        var now = _context.Elapsed;
+        var isDue =
+            _snapshotTrigger.IsDue(view.HistoryBytes)
+            || _snapshotTrigger.IsUrgent(budget)
+            || _erasure.NeedsSnapshot(view.AppliedSlot, now)
+            || _needsSnapshot;
+        if (isDue && !_snapshotTrigger.IsRunning && now >= _nextSnapshotAt && !Learner.IsFetchingSnapshot)
         {
             EndTransfer();
             _needsSnapshot = false;
@@ -284,6 +287,7 @@ internal sealed class LearnerActor : UntypedActor
     private void OnSnapshotTaken(SnapshotTaken m)
     {
         _snapshotTrigger.OnSnapshotFinished(m.Bytes);
+        DropOlderSnapshotIfNeeded();
         if (m.Bytes > 0 && _erasure.OnSnapshotWritten())
         {
             _snapshots.Tell(KeepOneSnapshot.Instance);
@@ -383,7 +387,7 @@ internal sealed class LearnerActor : UntypedActor
             _appliedConfiguration = received.Base.Configurations[^1].Configuration;
             _checksums.Record(received.Base.Through, received.Base.Hash, _state.View.Checksum);
             _progress.RecordApplied(_state.View, _context.Elapsed);
-            _snapshotTrigger.OnSnapshotFinished(received.Bytes);
+            _snapshotTrigger.OnInstalled(received.Bytes);
             _facade.Tell(new StateInstalled(_state.View), ActorRefs.NoSender);
             _log.SnapshotInstalled(received.Base.Through.Number, received.Bytes);
         }

@@ -7,6 +7,7 @@ using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Meeting;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Wire;
@@ -178,7 +179,7 @@ internal static class Samples
             (
                 "MemberStatus",
                 new MemberStatus(
-                    Node.Storage.DiskLevel.Full,
+                    DiskLevel.Full,
                     new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero))
                 )
             ),
