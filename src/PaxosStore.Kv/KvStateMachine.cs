@@ -47,7 +47,9 @@ public sealed class KvStateMachine
     /// <summary>The memory account of the member that runs this state machine.</summary>
     public MemoryAccount Memory { get; } = new();
 
-    /// <summary>Gets or sets the store that keeps the compacted history, or null. Set it before the first batch.</summary>
+    /// <summary>
+    /// Gets or sets the store that keeps the compacted history, or null. Set it before the first batch.
+    /// </summary>
     public IHistoryStore? HistoryStore
     {
         get;

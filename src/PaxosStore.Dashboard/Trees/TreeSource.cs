@@ -110,7 +110,9 @@ public abstract class TreeSource
     private protected static EntryVersion ToVersion(KeyValue entry, Stamp stamp) =>
         new(entry.Value, entry.Version, entry.ModRevision, entry.CreateRevision, stamp);
 
-    /// <summary>Returns an entry's values since its last creation, newest first, and the stamp of its deletion.</summary>
+    /// <summary>
+    /// Returns an entry's values since its last creation, newest first, and the stamp of its deletion.
+    /// </summary>
     private protected (List<EntryVersion> Versions, Stamp? Deletion) ReadVersions(
         ChangeReader history,
         ReadOnlyMemory<byte> name

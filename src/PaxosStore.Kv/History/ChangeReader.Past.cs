@@ -86,7 +86,9 @@ public sealed partial class ChangeReader
         }
     }
 
-    /// <summary>The ACL that the event wrote is unknown, so the one before it counts. The parent must still exist.</summary>
+    /// <summary>
+    /// The ACL that the event wrote is unknown, so the one before it counts. The parent must still exist.
+    /// </summary>
     private bool MayRead(KeyVersion outline, HistoryBlock block, in PastEvent past)
     {
         if (outline.Space != KeySpace.Znodes || znodeIds is not { } ids || ids.Contains(AclId.Super))
@@ -156,7 +158,9 @@ public sealed partial class ChangeReader
     private KeyVersion FindKept(byte[] key) =>
         KeyTree.Find(view.Root, key)?.LiveAt(view.CompactRevision) ?? throw Compacted();
 
-    /// <summary>Returns the compacted revision that the store had at a time, or null if the time is ambiguous.</summary>
+    /// <summary>
+    /// Returns the compacted revision that the store had at a time, or null if the time is ambiguous.
+    /// </summary>
     private long? PastRevisionAt(long unixMs, long nowUnixMs)
     {
         var search = new TimeSearch(unixMs, nowUnixMs);
@@ -202,7 +206,9 @@ public sealed partial class ChangeReader
         }
     }
 
-    /// <summary>Returns a reader of the state before a compacted revision, and the selected names that it changed.</summary>
+    /// <summary>
+    /// Returns a reader of the state before a compacted revision, and the selected names that it changed.
+    /// </summary>
     private (ChangeReader Before, List<ReadOnlyMemory<byte>> Names) RewindChange(EntryFilter filter, long revision)
     {
         var names = new List<ReadOnlyMemory<byte>>();

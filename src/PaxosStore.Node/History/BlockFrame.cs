@@ -81,7 +81,9 @@ internal readonly record struct BlockFrame(long Offset, BlockSummary Summary, Bl
         }
     }
 
-    /// <summary>Reads the headers in a part of a file, up to the first one that is damaged or whose block is cut off.</summary>
+    /// <summary>
+    /// Reads the headers in a part of a file, up to the first one that is damaged or whose block is cut off.
+    /// </summary>
     public static IEnumerable<BlockFrame> ReadAll(Stream file, long offset, long end)
     {
         var buffer = new byte[PrefixBytes + MaxHeaderBytes];

@@ -28,7 +28,9 @@ internal sealed class ErasureTracker(long cleanSlot)
         return true;
     }
 
-    /// <summary>Returns whether to take a snapshot. One that exists already truncates nothing, so it needs a new slot.</summary>
+    /// <summary>
+    /// Returns whether to take a snapshot. One that exists already truncates nothing, so it needs a new slot.
+    /// </summary>
     public bool NeedsSnapshot(long appliedSlot, TimeSpan now) => IsDue(now) && appliedSlot != _attemptedSlot;
 
     public void OnSnapshotStarted(long appliedSlot, TimeSpan now)

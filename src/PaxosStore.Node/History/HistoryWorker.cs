@@ -48,7 +48,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     private long _erasedThrough;
     private TimeSpan _nextTickAt;
 
-    /// <param name="maxQueuedBytes">The memory of the compactions that wait for the disk, unless there is only one.</param>
+    /// <param name="maxQueuedBytes">The memory of the waiting compactions, unless there is only one.</param>
     public HistoryWorker(
         MemberContext context,
         MemberProgress progress,
@@ -132,7 +132,9 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
     }
 
-    /// <summary>Takes a <see cref="HistoryRequest"/> or a <see cref="HistoryPiece"/>. Its sender repeats a lost one.</summary>
+    /// <summary>
+    /// Takes a <see cref="HistoryRequest"/> or a <see cref="HistoryPiece"/>. Its sender repeats a lost one.
+    /// </summary>
     public void Post(MemberId from, Message message)
     {
         lock (_gate)
@@ -403,7 +405,8 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     [LoggerMessage(
         190,
         LogLevel.Warning,
-        "the history files lack the revisions {Revisions}, because {Reason}; the member copies them from a peer if it can"
+        "the history files lack the revisions {Revisions}, because {Reason}; the member copies them from a peer "
+            + "if it can"
     )]
     private static partial void LogGap(ILogger log, RevisionRange revisions, string reason);
 

@@ -34,7 +34,12 @@ internal sealed class DiskSpace(
     private (long Usable, long At) _beforeDeletion;
 
     public DiskSpace(DataDirectory directory, TimeProvider time)
-        : this(time, () => Measure(directory.Path), () => directory.Bytes + directory.HistoryBytes, () => directory.JournalBytes) { }
+        : this(
+            time,
+            () => Measure(directory.Path),
+            () => directory.Bytes + directory.HistoryBytes,
+            () => directory.JournalBytes
+        ) { }
 
     /// <summary>Gets the budget, from a recent measurement.</summary>
     public DiskBudget Budget

@@ -178,7 +178,9 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         Assert.Equal(_written, _journal.StartedWrites.Count);
     }
 
-    /// <summary>While this member's disk is full, the remaining majority continues and keeps sending it values.</summary>
+    /// <summary>
+    /// While this member's disk is full, the remaining majority continues and keeps sending it values.
+    /// </summary>
     [Fact]
     public void The_backlog_is_bounded_on_a_full_disk_and_drains_when_space_is_freed()
     {

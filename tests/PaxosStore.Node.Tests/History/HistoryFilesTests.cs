@@ -183,7 +183,9 @@ public sealed class HistoryFilesTests
             All.Divide(files.Runs).Where(part => part.Run is null).Select(part => part.Part);
     }
 
-    /// <summary>Reads the state at every revision, and returns the number of those that are reported as missing.</summary>
+    /// <summary>
+    /// Reads the state at every revision, and returns the number of those that are reported as missing.
+    /// </summary>
     private static int AssertTrueOrReported(HistoryFiles files)
     {
         var missing = 0;

@@ -178,10 +178,7 @@ internal static class Samples
             ("ReconfigureRejected", new ReconfigureRejected(6, Rejection.NotCaughtUp)),
             (
                 "MemberStatus",
-                new MemberStatus(
-                    DiskLevel.Full,
-                    new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero))
-                )
+                new MemberStatus(DiskLevel.Full, new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero)))
             ),
             ("StateChecksum+WantsReply", new StateChecksum(new Slot(1), 2, WantsReply: true)),
             ("StateChecksum+Version", new StateChecksum(new Slot(1), 2) { Version = 3, VersionSlot = new Slot(4) }),

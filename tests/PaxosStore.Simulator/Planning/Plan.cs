@@ -166,7 +166,9 @@ internal sealed record Plan
         return r.Below(4) == 0 ? Pick(r, 300, 2_000, 8_000) : new PaxosOptions().PipelineBytes;
     }
 
-    /// <summary>Picks the memory of the log. In a quarter of the runs it is small, so that acceptors evict values.</summary>
+    /// <summary>
+    /// Picks the memory of the log. In a quarter of the runs it is small, so that acceptors evict values.
+    /// </summary>
     private static int LogMemoryOf(ulong seed)
     {
         var r = new SplitMix(Mix(seed, 61));
