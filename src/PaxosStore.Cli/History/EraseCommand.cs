@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 
 namespace PaxosStore.Cli.History;
