@@ -55,8 +55,11 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     public long MaxJournalBytes =>
         Math.Min((SizingBytes / 2 * 3) + (4 * SegmentBytes), TotalBytes > 0 ? TotalBytes / 3 : long.MaxValue);
 
-    /// <summary>The limit for the records that wait for the disk. The reserve can always take them.</summary>
-    public long MaxBacklogBytes => Math.Max(0, JournalRoom) + (SegmentBytes / 2);
+    /// <summary>
+    /// The limit for the records that wait for the disk. Votes and fetched values can each reach it, and a truncation
+    /// waits behind both, so each gets half of the room.
+    /// </summary>
+    public long MaxBacklogBytes => (Math.Max(0, JournalRoom) + (SegmentBytes / 2)) / 2;
 
     /// <summary>Whether the journal takes only truncations until a snapshot has freed it.</summary>
     public bool IsJournalAtLimit => JournalBytes >= JournalLimit;

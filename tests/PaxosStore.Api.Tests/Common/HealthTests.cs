@@ -205,14 +205,18 @@ public sealed class HealthTests : IAsyncLifetime
     public async Task Failed_snapshots_and_short_disks_are_problems(string fault, string message)
     {
         SetPeers(Peer(2, self =>
-        {
-            self.FreeBytes = 1 << 20;
-            self.SnapshotError = fault == "snapshot" ? "access denied" : "";
-            self.MissingDiskBytes = fault == "short" ? 1 << 20 : 0;
-            self.RefusesData = fault == "refusal";
-        }));
+            {
+                self.FreeBytes = 1 << 20;
+                self.SnapshotError = fault == "snapshot" ? "access denied" : "";
+                self.MissingDiskBytes = fault == "short" ? 1 << 20 : 0;
+                self.RefusesData = fault == "refusal";
+            }));
 
-        Assert.StartsWith(message, Assert.Single(Problems(await AskAsync(), "space")).Message, StringComparison.Ordinal);
+        Assert.StartsWith(
+            message,
+            Assert.Single(Problems(await AskAsync(), "space")).Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

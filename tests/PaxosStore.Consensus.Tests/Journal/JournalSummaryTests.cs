@@ -52,7 +52,11 @@ public class JournalSummaryTests
     [Fact]
     public void A_write_that_has_become_unreadable_stops_the_replay()
     {
-        var writes = Number([[Vote(1, round: 1)], [Vote(2, round: 1)], [Chosen(2)]]);
+        var writes = Number([
+            [Vote(1, round: 1)],
+            [Vote(2, round: 1)],
+            [Chosen(2)],
+        ]);
         var summary = JournalSummary.From(writes, new PaxosOptions { LogMemoryBytes = 0 });
         writes.RemoveAt(1);
 
@@ -97,7 +101,10 @@ public class JournalSummaryTests
     public void A_start_finds_the_replaced_writes_that_a_crash_has_left()
     {
         var snapshot = Beginning with { Through = new Slot(1) };
-        var writes = Number([[Vote(1, round: 1)], [new BaseRecord(snapshot, Ballot.None, snapshot.Through)]]);
+        var writes = Number([
+            [Vote(1, round: 1)],
+            [new BaseRecord(snapshot, Ballot.None, snapshot.Through)],
+        ]);
         var start = new RolesStart(Self, Beginning) { Journal = JournalSummary.From(writes), Snapshot = snapshot };
         var roles = new Roles(start, new PaxosOptions());
 

@@ -231,6 +231,27 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         Assert.Equal(sent, _journal.Events.Sum(e => ((JournalBatch)e.Payload).Records.OfType<AcceptRecord>().Count()));
     }
 
+    [Fact]
+    public void A_start_without_room_deletes_the_writes_that_a_base_has_replaced()
+    {
+        JournalWrite[] writes =
+        [
+            new(1, [new PromiseRecord(Ballot)]),
+            new(2, [new BaseRecord(InitialBase, Ballot, Slot.Zero)]),
+        ];
+        foreach (var write in writes)
+        {
+            _journal.Store(new Akka.Persistence.Persistent(new JournalBatch(write.Records), write.Number));
+        }
+
+        _hasDiskSpace = false;
+        var acceptor = Create();
+        acceptor.Tell(new StartAcceptor(Roles(JournalSummary.From(writes))));
+        acceptor.Tell(Tick.Instance);
+
+        AwaitCondition(() => _journal.Events is [{ SequenceNr: 2 }]);
+    }
+
     /// <summary>Starts an acceptor with an empty journal and waits for its first write.</summary>
     private IActorRef Start()
     {

@@ -172,12 +172,12 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     }
 
     [Fact]
-    public async Task A_damaged_member_that_waits_for_its_peers_cannot_recover_as_a_new_cluster()
+    public async Task A_damaged_member_that_waits_for_its_peers_recovers_if_a_snapshot_covers_the_damage()
     {
         await using var cluster = clusters.Copy(3);
         await BeginReplacementAsync(cluster);
-        await File.WriteAllTextAsync(Path.Combine(cluster.DirectoryOf(Victim), "recover.json"), "{}");
-        await AssertOutcomeAsync(cluster, 3, "because it is damaged");
+        await cluster.RequestRecoveryAsync(Victim);
+        await AssertOutcomeAsync(cluster, 1, Serves);
     }
 
     private static string OutcomeOf(int size, string target, string fault) =>

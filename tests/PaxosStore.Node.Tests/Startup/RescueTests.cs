@@ -77,7 +77,10 @@ public sealed class RescueTests(RescueTests.Original original) : IClassFixture<R
     {
         using var backup = log.Export(_cluster.End);
         var bytes = backup.Chunks().SelectMany(piece => piece.ToArray()).ToArray();
-        var reader = new KvBackupReader((at, into) => bytes.AsSpan((int)at, into.Length).CopyTo(into), bytes.Length - 32);
+        var reader = new KvBackupReader(
+            (at, into) => bytes.AsSpan((int)at, into.Length).CopyTo(into),
+            bytes.Length - 32
+        );
         return FindKeys(reader.Restore(new RestoreOptions()).View);
     }
 

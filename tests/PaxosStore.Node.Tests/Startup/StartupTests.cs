@@ -92,7 +92,11 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         await StartAsync(Adjust);
 
         Assert.All(Enumerable.Range(0, 120), i => Assert.Equal($"{i}", _cluster.Local("a", $"k{i}")));
-        Assert.InRange(_cluster["a"].Store.View.Revision, before.Revision + 1, recovers ? long.MaxValue : before.Revision + 1);
+        Assert.InRange(
+            _cluster["a"].Store.View.Revision,
+            before.Revision + 1,
+            recovers ? long.MaxValue : before.Revision + 1
+        );
 
         MemberSettings Adjust(MemberSettings settings) =>
             settings with

@@ -59,7 +59,11 @@ public sealed class DiskBudgetTests
     {
         var stages = Enumerable
             .Range(0, 500)
-            .Select(taken => new DiskBudget(664 * MB, (500 - taken) * MB) { OwnBytes = 110 * MB, StateBytes = 100 * MB })
+            .Select(taken => new DiskBudget(664 * MB, (500 - taken) * MB)
+            {
+                OwnBytes = 110 * MB,
+                StateBytes = 100 * MB,
+            })
             .Select(budget => (budget.Level, budget.MayWrite(MB, isTruncating: false), budget.MayWrite(MB, true)));
 
         Assert.Equal(

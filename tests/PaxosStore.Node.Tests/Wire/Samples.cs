@@ -158,17 +158,17 @@ internal static class Samples
                     Configuration.With([new Member(Ballot.Member, MemberKind.Voter, "a", 0xEF)], 1, "me")
                 )
             ),
-            ("MemberStatus+AuthOff", new MemberStatus(DiskLevel.Ample, new MemberReport(5, 6, null) { RequestsAuthOff = true })),
+            (
+                "MemberStatus+AuthOff",
+                new MemberStatus(DiskLevel.Ample, new MemberReport(5, 6, null) { RequestsAuthOff = true })
+            ),
             ("NotMember", new NotMember(4)),
             ("TakeOver", new TakeOver(Ballot)),
             ("Reconfigure", new Reconfigure(6, Configuration)),
             ("ReconfigureRejected", new ReconfigureRejected(6, Rejection.NotCaughtUp)),
             (
                 "MemberStatus",
-                new MemberStatus(
-                    DiskLevel.Full,
-                    new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero))
-                )
+                new MemberStatus(DiskLevel.Full, new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero)))
             ),
             ("StateChecksum+WantsReply", new StateChecksum(new Slot(1), 2, WantsReply: true)),
             ("StateChecksum+Version", new StateChecksum(new Slot(1), 2) { Version = 3, VersionSlot = new Slot(4) }),

@@ -148,7 +148,8 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
     }
 
     private long GetSnapshotFileBytes(SimMember node) =>
-        StateBytes * (node.Snapshots.All.Count + (node.Writing is null ? 0 : 1) + (node.IncomingSnapshot is null ? 0 : 1));
+        StateBytes
+        * (node.Snapshots.All.Count + (node.Writing is null ? 0 : 1) + (node.IncomingSnapshot is null ? 0 : 1));
 
     private void Fail(Disk disk)
     {

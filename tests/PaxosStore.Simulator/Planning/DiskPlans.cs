@@ -73,11 +73,11 @@ internal static class DiskPlans
         };
     }
 
-    /// <summary>A small state may get a small disk, whose journal can't hold the log that a peer keeps.</summary>
+    /// <summary>A small state may get a small disk, on which a peer's log exceeds the journal's limit.</summary>
     private static DiskPlan DrawDisk(SplitMix r, long end, int stateBytes) =>
         new(
             Bytes: stateBytes < QuotaBytes && r.Below(2) == 0
-                ? (4 * stateBytes) + (10 * SegmentBytes)
+                ? (2 * stateBytes) + (28 * SegmentBytes)
                 : DocumentedBytes * Plan.Pick(r, 1, 1, 1, 4),
             FillsFrom: r.Below(3) == 0 ? end : r.Below((int)end),
             FillsFor: 300_000 + r.Below((int)end),
