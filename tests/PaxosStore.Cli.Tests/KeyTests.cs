@@ -114,7 +114,7 @@ public sealed class KeyTests : IAsyncLifetime
         (await Run.Async(_api, "compact", "4")).AssertSuccess();
         var compacted = await Run.Async(_api, "history", "k");
         Assert.Equal(changes[1..], RowsOf(compacted));
-        Assert.Contains("before revision 4", compacted.Error, StringComparison.Ordinal);
+        Assert.Contains("up to revision 4", compacted.Error, StringComparison.Ordinal);
         (await Run.Async(_api, "watch", "k", "--rev=2")).AssertFailure(Ctl.Failure, "watch with --rev 4");
         Assert.Empty((await Run.Async(_api, "history", "never")).AssertSuccess().Output);
 

@@ -16,9 +16,13 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
 
     private readonly Dictionary<string, long> _lengths = [];
     private readonly ConcurrentDictionary<string, bool> _suspects = new();
+
+    // The files that could not be read yet. They may be intact, so they stay.
+    private readonly HashSet<string> _unread = [];
     private volatile ImmutableList<FileRun> _runs = [];
     private (Stream File, string Name, TimeSpan BegunAt)? _open;
     private FileRun? _openRun;
+    private bool _isListed;
     private bool _isFlushed = true;
     private Stream? _copy;
     private string? _copyName;
@@ -38,35 +42,46 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
     public TimeSpan FileTime { get; set; } = TimeSpan.MaxValue;
 
     /// <summary>
-    /// Reads the headers of all files, and checks all of the newest one, which a crash may have torn. A reader finds
-    /// any other damage.
+    /// Reads the files that are new to this process or suspect, and drops their damaged blocks from the runs. Of the new
+    /// ones it reads only the headers, except for the newest, which a crash may have torn.
     /// </summary>
-    /// <returns>The names of the files that have lost blocks.</returns>
-    public List<string> Load()
+    /// <param name="onDamaged">Gets the name of each file that has lost blocks.</param>
+    /// <exception cref="IOException">A file can't be read. The others were read, and the next call tries again.</exception>
+    public void Check(Action<string> onDamaged)
     {
-        var files = disk.List().Where(file => file.Name.EndsWith(Suffix, StringComparison.Ordinal)).ToList();
-        files.ForEach(file => SetLength(file.Name, file.Bytes));
-        var names = files.Select(file => file.Name).Order(StringComparer.Ordinal).ToList();
-        return names.FindAll(name => !Scan(name, checksContent: name == names[^1]));
+        if (!_isListed)
+        {
+            List();
+        }
+
+        string? error = null;
+        foreach (var name in _unread.Union(_suspects.Keys).ToList())
+        {
+            var isSuspect = _suspects.TryRemove(name, out _);
+            try
+            {
+                if (_lengths.ContainsKey(name) && !Scan(name, checksContent: isSuspect))
+                {
+                    onDamaged(name);
+                }
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                // Without its runs, the file is a gap that a peer can fill.
+                _runs = _runs.RemoveAll(run => run.Name == name);
+                _unread.Add(name);
+                error = e.Message;
+            }
+        }
+
+        if (error is not null)
+        {
+            throw new IOException(error);
+        }
     }
 
     /// <summary>Reports that a read of a file has failed. Thread-safe.</summary>
     public void Suspect(string name) => _suspects[name] = true;
-
-    /// <summary>Checks the suspect files, and drops their damaged blocks from the runs.</summary>
-    /// <returns>The names of the files that have lost blocks.</returns>
-    public List<string> CheckSuspects()
-    {
-        var names = _suspects
-            .Keys.Where(name => _suspects.TryRemove(name, out _) && _lengths.ContainsKey(name))
-            .ToList();
-        if (_open is { } open && names.Contains(open.Name))
-        {
-            Close();
-        }
-
-        return names.FindAll(name => !Scan(name, checksContent: true));
-    }
 
     /// <summary>Returns whether the files hold all these revisions. Thread-safe.</summary>
     public bool Holds(RevisionRange revisions) => revisions.Divide(_runs).All(part => part.Run is not null);
@@ -133,16 +148,19 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
     }
 
     /// <summary>Deletes the files without a wanted run, and then the oldest ones until the rest fits a size.</summary>
+    /// <param name="start">The revision before which no run is wanted.</param>
+    /// <param name="expiredAt">The log time through which no run is wanted.</param>
+    /// <param name="maxBytes">The size.</param>
     /// <returns>The last revision of the runs that were deleted, or 0.</returns>
-    public long Erase(Func<FileRun, bool> isWanted, long maxBytes)
+    public long Erase(long start, TimeSpan expiredAt, long maxBytes)
     {
         var byName = _runs.ToLookup(run => run.Name);
         var erased = 0L;
         foreach (var name in _lengths.Keys.OrderBy(GetNewest).ToList())
         {
-            if (Bytes > maxBytes || !(byName[name].Any(isWanted) || name == _copyName))
+            if (Bytes > maxBytes || !IsWanted(name))
             {
-                erased = Math.Max(erased, name == _copyName ? 0 : GetNewest(name));
+                erased = Math.Max(erased, GetNewest(name));
                 Delete(name);
             }
         }
@@ -150,6 +168,12 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
         return erased;
 
         long GetNewest(string name) => byName[name].Select(run => run.Revisions.Through).DefaultIfEmpty().Max();
+
+        // A name begins with the first revision.
+        bool IsWanted(string name) =>
+            name == _copyName || _unread.Contains(name)
+                ? string.CompareOrdinal(name, $"{start + 1:x16}") >= 0
+                : byName[name].Any(run => run.Revisions.After >= start && run.LogTime > expiredAt);
     }
 
     public void Dispose()
@@ -210,6 +234,25 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
         return (file, name, first.LogTime);
     }
 
+    private void List()
+    {
+        foreach (var (name, bytes) in disk.List().Where(file => file.Name.EndsWith(Suffix, StringComparison.Ordinal)))
+        {
+            if (!_lengths.ContainsKey(name))
+            {
+                SetLength(name, bytes);
+                _unread.Add(name);
+            }
+        }
+
+        if (_unread.Order(StringComparer.Ordinal).LastOrDefault() is { } newest)
+        {
+            Suspect(newest);
+        }
+
+        _isListed = true;
+    }
+
     private void Close()
     {
         _open?.File.Dispose();
@@ -233,6 +276,7 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
         disk.Delete(name);
         SetLength(name, 0);
         _lengths.Remove(name);
+        _unread.Remove(name);
     }
 
     private void SetLength(string name, long bytes)
@@ -244,6 +288,12 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
     /// <summary>Replaces the runs of a file by those that it has now. Returns whether all of it is intact.</summary>
     private bool Scan(string name, bool checksContent)
     {
+        if (_open?.Name == name)
+        {
+            Flush();
+            Close();
+        }
+
         var found = new List<FileRun>();
         try
         {
@@ -271,6 +321,7 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
             SetLength(name, 0);
         }
 
+        _unread.Remove(name);
         _runs = _runs.RemoveAll(run => run.Name == name).AddRange(found.Where(run => !run.Revisions.IsEmpty));
         return found.Count > 0 && found.Sum(run => run.End - run.Offset) == _lengths[name];
     }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.History;
@@ -172,7 +173,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     private void Run(CancellationToken stopping)
     {
         using var files = this;
-        Try(() => ReportDamage(_files.Load()));
+        CheckFiles();
         _loaded.SetResult();
         using var registration = stopping.Register(Wake);
         while (WaitForWork(stopping))
@@ -318,7 +319,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         if (_context.Elapsed >= _nextTickAt)
         {
             _nextTickAt = _context.Elapsed + (TickInterval / 2);
-            ReportDamage(_files.CheckSuspects());
+            CheckFiles();
             Erase();
         }
 
@@ -358,22 +359,21 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     {
         var view = _progress.View;
         var start = view.Cluster.HistoryStart;
-        var erased = _files.Erase(IsWanted, Math.Max(0, Settings.HistoryBytes));
+        var expiredAt = view.LogTime - Settings.HistoryRetention;
+        var erased = _files.Erase(start, expiredAt, Math.Max(0, Settings.HistoryBytes));
         _erasedThrough = Math.Max(_erasedThrough, erased);
         if (_files.Bytes > 0 && _space.Measure().HistoryExcessBytes is > 0 and var excess)
         {
-            var through = _files.Erase(IsWanted, _files.Bytes - excess);
+            var through = _files.Erase(start, expiredAt, _files.Bytes - excess);
             if (_logThrottle.ShouldLog(nameof(LogGaveWay)))
             {
                 LogGaveWay(_log, through);
             }
         }
-
-        bool IsWanted(FileRun run) =>
-            run.Revisions.After >= start && view.LogTime - run.LogTime < Settings.HistoryRetention;
     }
 
-    /// <summary>Runs a step, and returns the error of the disk, or null.</summary>
+    /// <summary>Runs a step, and logs and returns its error, or null.</summary>
+    [SuppressMessage("Design", "CA1031", Justification = "No failure of the history may stop the member or this thread.")]
     private string? Try(Action step)
     {
         try
@@ -381,11 +381,11 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             step();
             return null;
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e)
         {
             if (_logThrottle.ShouldLog(nameof(LogFailed)))
             {
-                LogFailed(_log, e.Message);
+                LogFailed(_log, e is IOException or UnauthorizedAccessException ? e.Message : e.ToString());
             }
 
             return e.Message;
@@ -400,7 +400,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
     }
 
-    private void ReportDamage(List<string> names) => names.ForEach(name => LogDamaged(_log, name));
+    private void CheckFiles() => Try(() => _files.Check(name => LogDamaged(_log, name)));
 
     [LoggerMessage(
         190,

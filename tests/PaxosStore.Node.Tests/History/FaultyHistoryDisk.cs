@@ -15,10 +15,14 @@ internal sealed class FaultyHistoryDisk : IHistoryDisk
     /// <summary>Gets or sets whether a flush does nothing.</summary>
     public bool IgnoresFlushes { get; set; }
 
+    /// <summary>Gets or sets whether no file can be opened for reading.</summary>
+    public bool IsUnreadable { get; set; }
+
     public IReadOnlyList<(string Name, long Bytes)> List() => [.. _files.Select(file => (file.Key, file.Value.Length))];
 
     public Stream Open(string name) =>
-        _files.TryGetValue(name, out var file)
+        IsUnreadable ? throw new IOException("too many open files")
+        : _files.TryGetValue(name, out var file)
             ? new MemoryStream(file.GetBuffer(), 0, (int)file.Length, writable: false)
             : throw new FileNotFoundException(name);
 

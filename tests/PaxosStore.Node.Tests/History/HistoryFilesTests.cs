@@ -67,7 +67,7 @@ public sealed class HistoryFilesTests
             using var files = Open(disk);
 
             AssertTrueOrReported(files);
-            files.CheckSuspects();
+            files.Check(_ => { });
             gaps += files.Holds(All) ? 0 : 1;
             Copy(files, peer);
 
@@ -112,12 +112,33 @@ public sealed class HistoryFilesTests
         using var files = WriteAll(disk);
         var maxBytes = files.Bytes / 2;
 
-        var erased = files.Erase(_ => true, maxBytes);
+        var erased = files.Erase(0, TimeSpan.MinValue, maxBytes);
 
         Assert.InRange(disk.List().Sum(file => file.Bytes), 1, maxBytes);
         Assert.True(files.Holds(All with { After = erased }));
         Assert.Empty(Truth.Read(files).Reach.Gaps);
         Assert.Equal(erased - 1, AssertTrueOrReported(files));
+    }
+
+    [Fact]
+    public void A_file_that_cannot_be_read_for_a_while_is_kept_unless_it_is_erased()
+    {
+        var disk = new FaultyHistoryDisk();
+        WriteAll(disk).Dispose();
+        disk.IsUnreadable = true;
+        using var files = new HistoryFiles(disk, () => 0);
+
+        Assert.Throws<IOException>(() => files.Check(_ => { }));
+        files.Erase(0, TimeSpan.MinValue, long.MaxValue);
+        disk.IsUnreadable = false;
+        files.Check(Assert.Fail);
+        Assert.Equal(0, AssertTrueOrReported(files));
+
+        disk.IsUnreadable = true;
+        files.Runs.ForEach(run => files.Suspect(run.Name));
+        Assert.Throws<IOException>(() => files.Check(_ => { }));
+        files.Erase(All.Through, TimeSpan.MinValue, long.MaxValue);
+        Assert.Empty(disk.List());
     }
 
     private static bool SurvivesPowerFailure(int seed, FaultyHistoryDisk disk)
@@ -141,7 +162,7 @@ public sealed class HistoryFilesTests
     {
         var id = (ulong)disk.List().Count << 16;
         var files = new HistoryFiles(disk, () => ++id) { FileBytes = 200_000 };
-        files.Load();
+        files.Check(_ => { });
         return files;
     }
 
