@@ -40,7 +40,9 @@ public class JournalSummaryTests
     [Fact]
     public void Only_the_newest_values_stay_in_memory()
     {
-        var writes = Number(Enumerable.Range(1, 1_000).Select(s => new[] { Vote(s, round: 1), Chosen(s - 1) }));
+        var writes = Number(
+            Enumerable.Range(1, 1_000).Select(s => new JournalRecord[] { Vote(s, round: 1), Chosen(s - 1) })
+        );
         var tenValues = 10 * AcceptorLog.SizeOf(CreateValue(1, 1));
 
         var summary = JournalSummary.From(writes, new PaxosOptions { LogMemoryBytes = tenValues });
@@ -172,8 +174,8 @@ public class JournalSummaryTests
     private static Value CreateValue(long slot, int round) =>
         new(new Ballot(round, Self), TimeSpan.Zero, 0, [BitConverter.GetBytes(slot)]);
 
-    private static JournalRecord Vote(long slot, int round) =>
-        new AcceptRecord(new Slot(slot), new Ballot(round, Self), CreateValue(slot, round));
+    private static AcceptRecord Vote(long slot, int round) =>
+        new(new Slot(slot), new Ballot(round, Self), CreateValue(slot, round));
 
-    private static JournalRecord Chosen(long slot) => new ChosenRecord(new Slot(slot));
+    private static ChosenRecord Chosen(long slot) => new(new Slot(slot));
 }

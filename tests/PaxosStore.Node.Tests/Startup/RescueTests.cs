@@ -7,7 +7,10 @@ using PaxosStore.Node.Tests.MultiNode;
 namespace PaxosStore.Node.Tests.Startup;
 
 /// <summary><c>export</c> and <c>recover</c> save every intact write of a directory that may no longer vote.</summary>
-public sealed class RescueTests(RescueTests.Original original) : IClassFixture<RescueTests.Original>, IAsyncLifetime
+public sealed class RescueTests(RescueTests.Original original)
+    : IClassFixture<RescueTests.Original>,
+        IAsyncLifetime,
+        IAsyncDisposable
 {
     private const int CoveredKeys = 60;
     private const int Keys = 80;
@@ -22,7 +25,9 @@ public sealed class RescueTests(RescueTests.Original original) : IClassFixture<R
         return Task.CompletedTask;
     }
 
-    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Theory]
     [InlineData("covered record")]

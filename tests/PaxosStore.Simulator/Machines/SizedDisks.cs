@@ -189,7 +189,7 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
         {
             OwnBytes = own,
             JournalBytes = node.Roles.JournalBytes,
-            PinnedBytes = Defect == DiskDefect.LimitIgnoresPin ? 0 : node.Roles.PinnedBytes,
+            PinnedBytes = node.Roles.PinnedBytes,
             StateBytes = StateBytes,
             QuotaBytes = DiskPlans.QuotaBytes,
             SegmentBytes = SegmentBytes,

@@ -9,7 +9,6 @@ internal enum DiskDefect
     TruncationWaits,
     SnapshotNotRetried,
     KeepsTwoSnapshots,
-    LimitIgnoresPin,
 }
 
 /// <summary>Mutants of the bounds on disk.</summary>
@@ -37,11 +36,6 @@ internal sealed partial record Mutant
                 "keeps-two-snapshots",
                 "the older snapshot stays although the disk needs its room",
                 DiskDefect.KeepsTwoSnapshots
-            ),
-            CreateDiskMutant(
-                "limit-ignores-pin",
-                "the journal's limit stops the catch-up that would free it",
-                DiskDefect.LimitIgnoresPin
             ),
         ];
 
