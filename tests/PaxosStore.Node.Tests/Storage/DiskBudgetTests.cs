@@ -2,7 +2,9 @@ using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Tests.Storage;
 
-/// <summary>The rules that divide a disk keep its bound, give way in order, and never block cleanup.</summary>
+/// <summary>
+/// The rules that divide a disk keep its bound, give way in order, and never block their own cleanup.
+/// </summary>
 public sealed class DiskBudgetTests
 {
     private const long MB = 1 << 20;
