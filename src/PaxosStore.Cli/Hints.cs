@@ -73,7 +73,7 @@ internal static class Hints
             KvErrorCode.StoreInUse =>
                 "etcd moves only into a new cluster: stop all members, then empty their directories",
             KvErrorCode.HistoryGap =>
-                "try again, or specify another member with --endpoints; 'paxosctl changes' shows what is missing",
+                "it copies what a peer has within seconds, so try again, or specify another member with --endpoints",
             KvErrorCode.RestoreOpensAccess => "to accept that, add --allow-open-access",
             KvErrorCode.AwaitsPromotion => "this member is non-voting: specify a voting member with --endpoints",
             KvErrorCode.UserEmpty when access?.HasCertificate == true =>

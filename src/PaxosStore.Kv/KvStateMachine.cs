@@ -249,7 +249,9 @@ public sealed class KvStateMachine
         {
             if (compaction.ThroughRevision > _state.Cluster.HistoryStart)
             {
-                HistoryStore?.Add(new CompactedRun(compaction, Store.History.View, _state.LogTime));
+                HistoryStore?.Add(
+                    new CompactedRun(compaction, Store.History.View, _state.Cluster.HistoryId, _state.LogTime)
+                );
             }
         }
 

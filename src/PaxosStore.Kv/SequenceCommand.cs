@@ -62,6 +62,9 @@ public sealed record SequenceResult(ImmutableArray<KvResult> Results) : KvResult
 {
     internal const byte Tag = 8;
 
+    /// <inheritdoc/>
+    public override int RecordCount => Results.Sum(result => result.RecordCount);
+
     internal static SequenceResult Read(ref ByteReader reader)
     {
         reader.Enter();

@@ -62,7 +62,7 @@ public sealed class PaxosMember : IAsyncDisposable
             _progress,
             new HistoryDirectory(directory.HistoryPath),
             directory.Space,
-            maxQueuedBytes: _state.Memory.MaxQuotaBytes / 2,
+            maxQueuedBytes: _state.Memory.MaxQuotaBytes / 4,
             log
         );
 

@@ -20,6 +20,9 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
 {
     private const int PageBytes = 512 << 10;
 
+    // Each page of a compacted revision scans the history files again.
+    private const int PastPageBytes = 2 << 20;
+
     /// <inheritdoc/>
     public override async Task<ChangesReply> Changes(ChangesRequest request, ServerCallContext context)
     {
@@ -84,7 +87,8 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
             ) ?? throw new RpcException(new Status(StatusCode.InvalidArgument, ChangeReader.AmbiguousTime)),
             _ => view.Revision,
         };
-        var entries = reader.List(filter, revision, request.After.Memory, PageBytes);
+        var pageBytes = revision < view.CompactRevision ? PastPageBytes : PageBytes;
+        var entries = reader.List(filter, revision, request.After.Memory, pageBytes);
         return new ListReply { Revision = revision, Entries = { entries.Select(entry => entry.ToWire()) } };
     }
 

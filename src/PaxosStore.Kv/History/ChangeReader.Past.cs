@@ -158,12 +158,9 @@ public sealed partial class ChangeReader
     private KeyVersion FindKept(byte[] key) =>
         KeyTree.Find(view.Root, key)?.LiveAt(view.CompactRevision) ?? throw Compacted();
 
-    /// <summary>
-    /// Returns the compacted revision that the store had at a time, or null if the time is ambiguous.
-    /// </summary>
-    private long? PastRevisionAt(long unixMs, long nowUnixMs)
+    /// <summary>Adds the times of the compacted revisions to a search.</summary>
+    private void SearchPast(TimeSearch search, long unixMs)
     {
-        var search = new TimeSearch(unixMs, nowUnixMs);
         var whole = new RevisionRange(Reach.Start, view.CompactRevision);
         foreach (var (block, revisions) in Files.GetBlocks(() => whole, isNewestFirst: false))
         {
@@ -181,10 +178,6 @@ public sealed partial class ChangeReader
                 Files.ReadEvents(block, revisions, _ => true).ForEach(past => search.Add(past.Revision, past.UnixMs));
             }
         }
-
-        return search.IsAmbiguous
-            ? null
-            : search.Revision ?? (Reach.Start <= 1 && !search.HasUnknownTime ? 1 : throw Files.Unreachable(null));
     }
 
     /// <summary>Lists entries at a compacted revision. Each step rewinds as many of them as a page may hold.</summary>
@@ -196,7 +189,8 @@ public sealed partial class ChangeReader
         {
             KeyRange[] rest = [.. counters, .. From(ranges, next)];
             var (past, end) = Files.Rewind(revision, rest, Within(rest), maxBytes);
-            var entries = For(past).ListPage(filter, view.CompactRevision, next, end, maxBytes);
+            var entries = For(past).ListPage(filter, revision, next, end, maxBytes);
+            view.Trim.ThrowIfTrimmed(view.CompactRevision);
             if (entries.Count > 0 || end is null)
             {
                 return entries;

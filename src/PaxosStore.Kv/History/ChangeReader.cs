@@ -128,6 +128,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
     public long? RevisionAt(long unixMs, long nowUnixMs)
     {
         var search = new TimeSearch(unixMs, nowUnixMs);
+        SearchPast(search, unixMs);
         for (var position = view.History.Seek(view.CompactRevision); position < view.History.End; position++)
         {
             var version = At(position);
@@ -140,7 +141,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
             { IsAmbiguous: true } => null,
             { Revision: { } revision } => revision,
             { HasUnknownTime: true } => throw Compacted(),
-            _ => PastRevisionAt(unixMs, nowUnixMs),
+            _ => Reach.Start <= 1 ? 1 : throw Files.Unreachable(null),
         };
     }
 
@@ -171,7 +172,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         var space = filter.Space!.Value;
         var (reader, names) =
             revision <= view.CompactRevision ? RewindChange(filter, revision) : (this, GetChanged(filter, revision));
-        var then = Math.Max(revision - 1, view.CompactRevision);
+        var then = revision - 1;
         var before = new List<EntryState>();
         var now = new List<EntryState>();
         foreach (var name in names)
@@ -184,7 +185,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
             }
         }
 
-        view.Trim.ThrowIfTrimmed(then);
+        view.Trim.ThrowIfTrimmed(Math.Max(then, view.CompactRevision));
         return new RevertPlan(space, before, now);
     }
 

@@ -87,5 +87,5 @@ public sealed record RevisionChange(long Revision, Stamp Stamp, KeySpace? Space,
 
 /// <summary>How far back a member's history goes.</summary>
 /// <param name="Start">The oldest revision whose state can be read.</param>
-/// <param name="Gaps">The missing revisions before it, newest first, if the member has still older ones.</param>
+/// <param name="Gaps">The missing revisions before it, newest first, except those that have expired.</param>
 public sealed record HistoryReach(long Start, IReadOnlyList<RevisionRange> Gaps);

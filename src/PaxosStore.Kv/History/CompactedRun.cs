@@ -5,8 +5,23 @@ using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.History;
 
-/// <summary>An event with what compaction takes from it: the live version before it, and its author.</summary>
-internal readonly record struct CompactedEvent(KeyVersion Version, KeyVersion? Replaced, Author? Author);
+/// <summary>An event without the value that it wrote, which the run must not keep in memory.</summary>
+/// <param name="Key">The internal key.</param>
+/// <param name="Revision">The revision.</param>
+/// <param name="UnixMs">The leader's wall clock.</param>
+/// <param name="IsDelete">Whether it deleted the key.</param>
+/// <param name="IsHeartbeat">See <see cref="EntryFilter.OmitsHeartbeats"/>.</param>
+/// <param name="Replaced">The live version before it, or null.</param>
+/// <param name="Author">The author, or null.</param>
+internal readonly record struct CompactedEvent(
+    byte[] Key,
+    long Revision,
+    long UnixMs,
+    bool IsDelete,
+    bool IsHeartbeat,
+    KeyVersion? Replaced,
+    Author? Author
+);
 
 /// <summary>The events of one compaction, still in memory. It is immutable, and encodes its blocks on demand.</summary>
 public sealed class CompactedRun : IHistoryRun
@@ -19,9 +34,10 @@ public sealed class CompactedRun : IHistoryRun
     private readonly TimeSpan _logTime;
 
     /// <summary>Captures a compaction of the current batch. The next batch unlinks its versions.</summary>
-    internal CompactedRun(Compaction compaction, HistoryView history, TimeSpan logTime)
+    internal CompactedRun(Compaction compaction, HistoryView history, ulong historyId, TimeSpan logTime)
     {
         Revisions = new RevisionRange(compaction.AfterRevision, compaction.ThroughRevision);
+        HistoryId = historyId;
         _logTime = logTime;
         _events = new CompactedEvent[compaction.End - compaction.Start];
         var count = 0;
@@ -29,10 +45,18 @@ public sealed class CompactedRun : IHistoryRun
         {
             var version = history[position]!;
             var replaced = version.Previous is { IsTombstone: false } live ? live : null;
-            MemoryBytes += replaced?.HeldBytes ?? KeyVersion.Overhead;
             if (IsKept(version))
             {
-                _events[count++] = new(version, replaced, compaction.Authors.GetValueOrDefault(version.AuthorId));
+                MemoryBytes += EventBytes + (replaced?.HeldBytes ?? version.Key.Length);
+                _events[count++] = new CompactedEvent(
+                    version.Key,
+                    version.ModRevision,
+                    version.ModifiedAtUnixMs,
+                    version.IsTombstone,
+                    EntryFilter.IsHeartbeat(version, replaced),
+                    replaced,
+                    compaction.Authors.GetValueOrDefault(version.AuthorId)
+                );
             }
         }
 
@@ -41,6 +65,9 @@ public sealed class CompactedRun : IHistoryRun
 
     /// <inheritdoc/>
     public RevisionRange Revisions { get; }
+
+    /// <inheritdoc cref="ClusterMetadata.HistoryId"/>
+    public ulong HistoryId { get; }
 
     /// <summary>Gets the approximate memory that only this run keeps.</summary>
     public long MemoryBytes { get; }
@@ -55,7 +82,7 @@ public sealed class CompactedRun : IHistoryRun
             var end = start;
             for (var bytes = 0L; end < _events.Length && bytes < BlockBytes; end++)
             {
-                bytes += EventBytes + _events[end].Version.Key.Length + GetValue(_events[end]).Length;
+                bytes += EventBytes + _events[end].Key.Length + GetValue(_events[end]).Length;
             }
 
             blocks.Add(new Block(Summarize(start, end), _events.AsMemory(start..end)));
@@ -78,28 +105,28 @@ public sealed class CompactedRun : IHistoryRun
     private BlockSummary Summarize(int start, int end)
     {
         var revisions = new RevisionRange(
-            start == 0 ? Revisions.After : _events[start - 1].Version.ModRevision,
-            end == _events.Length ? Revisions.Through : _events[end].Version.ModRevision - 1
+            start == 0 ? Revisions.After : _events[start - 1].Revision,
+            end == _events.Length ? Revisions.Through : _events[end].Revision - 1
         );
         if (start == end)
         {
             return new BlockSummary(revisions, 0, 0, 0, 0, KeyRange.Prefix(new byte[] { 0xFE }), _logTime);
         }
 
-        var first = _events[start].Version;
+        var first = _events[start];
         var (minKey, maxKey) = (first.Key, first.Key);
-        var (minUnixMs, maxUnixMs) = (first.ModifiedAtUnixMs, first.ModifiedAtUnixMs);
-        foreach (var (version, _, _) in _events.AsSpan(start..end))
+        var (minUnixMs, maxUnixMs) = (first.UnixMs, first.UnixMs);
+        foreach (var next in _events.AsSpan(start..end))
         {
-            minKey = version.Key.AsSpan().SequenceCompareTo(minKey) < 0 ? version.Key : minKey;
-            maxKey = version.Key.AsSpan().SequenceCompareTo(maxKey) > 0 ? version.Key : maxKey;
-            minUnixMs = Math.Min(minUnixMs, version.ModifiedAtUnixMs);
-            maxUnixMs = Math.Max(maxUnixMs, version.ModifiedAtUnixMs);
+            minKey = next.Key.AsSpan().SequenceCompareTo(minKey) < 0 ? next.Key : minKey;
+            maxKey = next.Key.AsSpan().SequenceCompareTo(maxKey) > 0 ? next.Key : maxKey;
+            minUnixMs = Math.Min(minUnixMs, next.UnixMs);
+            maxUnixMs = Math.Max(maxUnixMs, next.UnixMs);
         }
 
         var keys = new KeyRange(Clip(minKey), KeyRange.After(Clip(maxKey).Span));
-        var lastRevision = _events[end - 1].Version.ModRevision;
-        return new BlockSummary(revisions, first.ModRevision, lastRevision, minUnixMs, maxUnixMs, keys, _logTime);
+        var lastRevision = _events[end - 1].Revision;
+        return new BlockSummary(revisions, first.Revision, lastRevision, minUnixMs, maxUnixMs, keys, _logTime);
 
         static ReadOnlyMemory<byte> Clip(byte[] key) => key.AsMemory(0, Math.Min(key.Length, MaxSummaryKeyBytes));
     }

@@ -30,6 +30,9 @@ internal struct PastEvent
 
     public readonly int ReplacedBytes => _valueLength;
 
+    /// <summary>Returns whether the event has replaced the version that its key had at an earlier revision.</summary>
+    public readonly bool HasReplacedVersionAt(long revision) => HasReplaced && _modRevision <= revision;
+
     /// <summary>Returns the value that a block keeps for an event. Nothing reverts the catalog.</summary>
     public static ReadOnlyMemory<byte> GetKeptValue(KeyVersion? replaced) =>
         replaced is null or { Space: KeySpace.Catalog } ? default : replaced.Value;
@@ -37,14 +40,13 @@ internal struct PastEvent
     /// <summary>Encodes an event as its difference from the one before it.</summary>
     public static void Write(ByteWriter writer, in CompactedEvent next, in CompactedEvent? last)
     {
-        var (version, replaced, author) = next;
+        var (key, revision, unixMs, isDelete, isHeartbeat, replaced, author) = next;
         var hasNewAuthor = author is not null && author != last?.Author;
-        var isHeartbeat = EntryFilter.IsHeartbeat(version, replaced);
         writer
-            .Flags(version.IsTombstone, isHeartbeat, replaced is not null, author is not null, hasNewAuthor)
-            .Signed(version.ModRevision - (last?.Version.ModRevision ?? 0))
-            .Signed(version.ModifiedAtUnixMs - (last?.Version.ModifiedAtUnixMs ?? 0))
-            .Bytes(version.Key);
+            .Flags(isDelete, isHeartbeat, replaced is not null, author is not null, hasNewAuthor)
+            .Signed(revision - (last?.Revision ?? 0))
+            .Signed(unixMs - (last?.UnixMs ?? 0))
+            .Bytes(key);
         if (hasNewAuthor)
         {
             writer.Bytes(ByteCodec.Encode(author!.Write));
@@ -54,11 +56,11 @@ internal struct PastEvent
         {
             writer
                 .Signed(replaced.Version)
-                .Signed(version.ModRevision - replaced.ModRevision)
+                .Signed(revision - replaced.ModRevision)
                 .Signed(replaced.CreateRevision)
                 .Signed(replaced.Lease)
                 .Unsigned(replaced.Attributes?.Flags ?? 0)
-                .Signed(version.ModifiedAtUnixMs - replaced.ModifiedAtUnixMs)
+                .Signed(unixMs - replaced.ModifiedAtUnixMs)
                 .Signed(GetKeptValue(replaced).Length);
         }
     }

@@ -19,7 +19,7 @@ internal sealed class PastReader
 
     private readonly KvView _view;
 
-    // Newest first, without the revisions before the oldest run.
+    // Newest first, without the revisions that have expired.
     private readonly List<(RevisionRange Part, IHistoryRun? Run)> _parts = [];
     private long _bufferBytes;
     private (HistoryBlock? Block, ReadOnlyMemory<byte> Bytes) _values;
@@ -31,10 +31,10 @@ internal sealed class PastReader
         if (!compacted.IsEmpty && view.HistorySource is { } store)
         {
             view.Reader.Budget?.Charge(0, DiskAccessBytes);
-            _parts.AddRange(compacted.Divide(store.GetRuns()));
+            _parts.AddRange(compacted.Divide(store.GetRuns(view.Cluster.HistoryId)));
         }
 
-        if (_parts is [.., (_, null)])
+        if (_parts is [.., (_, null)] && !view.HistorySource!.ExpectsOlderRuns)
         {
             _parts.RemoveAt(_parts.Count - 1);
         }
@@ -99,7 +99,8 @@ internal sealed class PastReader
     }
 
     /// <summary>
-    /// Returns a view that holds the state of an older revision at its compact revision, for the selected keys only.
+    /// Returns a view whose compact revision is an older one, for the selected keys only. The caller must check the
+    /// trim mark of the present view after it has read.
     /// </summary>
     /// <param name="revision">A revision from <see cref="HistoryReach.Start"/> on.</param>
     /// <param name="ranges">Ranges of internal keys that hold the selected ones.</param>
@@ -117,25 +118,23 @@ internal sealed class PastReader
                 continue;
             }
 
-            // The first event of a key has replaced the version that it had at the revision.
-            foreach (var past in ReadEvents(block, revisions, key => selects(key) && page.Lacks(key)))
+            foreach (var past in ReadEvents(block, revisions, selects))
             {
-                if (page.Lacks(past.Key.Span))
+                if (past.HasReplacedVersionAt(revision) && page.IsBeforeEnd(past.Key.Span))
                 {
-                    var key = past.Key.ToArray();
-                    page.Add(key, ReadReplaced(block, past, key));
+                    page.Add(ReadReplaced(block, past, past.Key.ToArray())!);
                 }
             }
         }
 
+        // A key that was missing needs no entry, because all its versions in the tree are newer.
         var root = _view.Root;
-        foreach (var (key, version) in page.Versions)
+        foreach (var version in page.Versions)
         {
-            root = KeyTree.Remove(root, key, RewindEdit);
-            root = version is null ? root : KeyTree.Put(root, version, RewindEdit);
+            root = KeyTree.Put(KeyTree.Remove(root, version.Key, RewindEdit), version, RewindEdit);
         }
 
-        return (_view.WithRoot(root), page.End);
+        return (_view.WithRoot(root, revision), page.End);
     }
 
     /// <summary>Charges the work of each buffer, and the memory of the largest ones.</summary>
@@ -147,49 +146,48 @@ internal sealed class PastReader
         return buffer;
     }
 
-    /// <summary>Keeps the versions of the smallest keys that fit a size. A key that was missing has null.</summary>
+    /// <summary>Keeps the versions of the smallest keys that fit a size.</summary>
     private sealed class OldVersions(IReadBudget? budget, long maxBytes)
     {
-        // A version, its places in both collections, and its part of the copied tree.
-        private const int EntryBytes = 4 * IReadBudget.RecordBytes;
+        // A version's place in the queue, and its part of the copied tree.
+        private const int EntryBytes = 2 * IReadBudget.RecordBytes;
 
-        private readonly PriorityQueue<byte[], byte[]> _largestFirst = new(
+        private readonly PriorityQueue<KeyVersion, byte[]> _largestFirst = new(
             Comparer<byte[]>.Create((x, y) => y.AsSpan().SequenceCompareTo(x))
         );
+
+        // The counters sort before all znodes, and any of them may belong to the page.
+        private readonly List<KeyVersion> _counters = [];
         private long _bytes;
         private long _chargedBytes;
 
-        public Dictionary<byte[], KeyVersion?> Versions { get; } = new(KeyEquality.Instance);
+        public IEnumerable<KeyVersion> Versions =>
+            _counters.Concat(_largestFirst.UnorderedItems.Select(item => item.Element));
 
         public byte[]? End { get; private set; }
 
         public bool IsBeforeEnd(ReadOnlySpan<byte> key) => End is null || key.SequenceCompareTo(End) < 0;
 
-        public bool Lacks(ReadOnlySpan<byte> key) =>
-            IsBeforeEnd(key) && !Versions.GetAlternateLookup<ReadOnlySpan<byte>>().ContainsKey(key);
-
-        public void Add(byte[] key, KeyVersion? version)
+        public void Add(KeyVersion version)
         {
-            Versions.Add(key, version);
-            budget?.Charge(Math.Max(0, _bytes + SizeOf(key) - _chargedBytes), 0);
-            _chargedBytes = Math.Max(_chargedBytes, _bytes + SizeOf(key));
-            if (EntryNames.IsCounters(key))
+            if (EntryNames.IsCounters(version.Key))
             {
-                // The counters sort before all znodes, and any of them may belong to the page.
-                _chargedBytes -= SizeOf(key);
+                budget?.Charge(version.HeldBytes + EntryBytes, 0);
+                _counters.Add(version);
                 return;
             }
 
-            _bytes += SizeOf(key);
-            _largestFirst.Enqueue(key, key);
-            while (_largestFirst.Count > 1 && _bytes - SizeOf(_largestFirst.Peek()) >= maxBytes)
+            _bytes += version.HeldBytes;
+            _largestFirst.Enqueue(version, version.Key);
+            var heldBytes = _bytes + ((long)_largestFirst.Count * EntryBytes);
+            budget?.Charge(Math.Max(0, heldBytes - _chargedBytes), 0);
+            _chargedBytes = Math.Max(_chargedBytes, heldBytes);
+            while (_largestFirst.Count > 1 && _bytes - _largestFirst.Peek().HeldBytes >= maxBytes)
             {
-                End = _largestFirst.Dequeue();
-                _bytes -= SizeOf(End);
-                Versions.Remove(End);
+                var largest = _largestFirst.Dequeue();
+                _bytes -= largest.HeldBytes;
+                End = largest.Key;
             }
         }
-
-        private long SizeOf(byte[] key) => EntryBytes + key.Length + (Versions[key]?.Value.Length ?? 0);
     }
 }

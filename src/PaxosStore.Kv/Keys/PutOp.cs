@@ -111,6 +111,8 @@ public sealed record PutResult(KeyValue? Previous) : KvOpResult
 {
     internal static PutResult Nothing { get; } = new(Previous: null);
 
+    internal override int RecordCount => Previous is null ? 0 : 1;
+
     internal static PutResult Read(ref ByteReader reader) => new(KeyValue.ReadOptional(ref reader));
 
     internal override void Write(ByteWriter writer) => KeyValue.WriteOptional(writer.Byte(PutOp.Tag), Previous);

@@ -96,6 +96,19 @@ internal sealed class ClientSession
         Set(number, result);
     }
 
+    /// <summary>Replaces a cached result by one that only prevents a second execution.</summary>
+    public void Forget(long number)
+    {
+        var result = Find(number)!;
+        Set(number, new RefusedResult(KvErrorCode.RequestForgotten) { Revision = result.Revision, Term = result.Term });
+        var index = ~_large.IndexOf((number, 0));
+        if (index < _large.Count && _large[index] is var large && large.Number == number)
+        {
+            _large = _large.Remove(large);
+            _largeBytes -= large.Bytes;
+        }
+    }
+
     private void Set(long number, KvResult? result)
     {
         var chunk = (number >> ChunkBits) - _firstChunk;
@@ -251,6 +264,20 @@ internal sealed class ClientSessions
         for (var i = 0; i < MaxExpiriesPerBatch && _byUse.Count > 0 && now - _byUse.Min.LastUsed >= IdleTime; i++)
         {
             Remove(_byUse.Min.Id);
+        }
+    }
+
+    /// <summary>Forgets the cached results that hold stored records.</summary>
+    public void ForgetRecords(long edit, WorkBudget budget)
+    {
+        foreach (var session in _byId.Values.ToList())
+        {
+            var results = session.Results().ToList();
+            budget.Record(1 + results.Count);
+            foreach (var (number, _) in results.Where(cached => cached.Result.RecordCount > 0))
+            {
+                Use(session.Id, session.LastUsed, edit)!.Forget(number);
+            }
         }
     }
 

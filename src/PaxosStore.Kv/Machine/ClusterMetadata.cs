@@ -81,6 +81,11 @@ public sealed record ClusterMetadata
     /// <summary>The slot of the last <see cref="History.EraseHistoryCommand"/>; or 0.</summary>
     public long ErasedAtSlot { get; internal init; }
 
+    /// <summary>
+    /// Identifies the history since <see cref="HistoryStart"/>. Another store may have had the same revisions.
+    /// </summary>
+    public ulong HistoryId => BitMixer.Mix(Incarnation ^ BitMixer.Mix((ulong)ErasedAtSlot));
+
     /// <summary>How far this store is in taking the place of another one.</summary>
     public MigrationPhase Move { get; internal init; }
 

@@ -8,9 +8,13 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 public interface IHistorySource
 {
-    /// <summary>Returns all runs, in any order. They may overlap. Thread-safe.</summary>
+    /// <summary>Gets whether the member may still get runs that are older than its oldest one. Thread-safe.</summary>
+    bool ExpectsOlderRuns { get; }
+
+    /// <summary>Returns the runs of one history, in any order. They may overlap. Thread-safe.</summary>
+    /// <param name="historyId">The <see cref="ClusterMetadata.HistoryId"/>.</param>
     /// <exception cref="KvException"><see cref="KvErrorCode.NotReady"/>: the source is still loading.</exception>
-    IReadOnlyList<IHistoryRun> GetRuns();
+    IReadOnlyList<IHistoryRun> GetRuns(ulong historyId);
 }
 
 /// <summary>The events of consecutive revisions, without a gap.</summary>

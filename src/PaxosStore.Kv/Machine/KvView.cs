@@ -169,11 +169,11 @@ public sealed class KvView
         return view;
     }
 
-    /// <summary>Returns this view with another tree, which only a <see cref="ChangeReader"/> may read.</summary>
-    internal KvView WithRoot(KeyNode? root)
+    /// <summary>Returns this view with a tree that reaches back to an older revision.</summary>
+    internal KvView WithRoot(KeyNode? root, long revision)
     {
         var view = (KvView)MemberwiseClone();
-        view._reader = _reader with { Root = root };
+        view._reader = _reader with { Root = root, CompactRevision = revision, Trim = new TrimMark() };
         return view;
     }
 

@@ -18,7 +18,7 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
     /// <summary>Requests up to this number are never applied, because their results may be gone.</summary>
     public long ForgottenThrough { get; private init; }
 
-    /// <summary>The encoded results by request number. An empty one was too large to keep.</summary>
+    /// <summary>The encoded results by request number. An empty one was too large to keep, or was erased.</summary>
     public ImmutableSortedDictionary<long, byte[]> Results { get; private init; } =
         ImmutableSortedDictionary<long, byte[]>.Empty;
 
@@ -57,6 +57,14 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
             writer.Signed(number).Bytes(result);
         }
     }
+
+    /// <summary>Keeps only that a request was applied.</summary>
+    public RetryClient Forget(long number) =>
+        this with
+        {
+            Results = Results.SetItem(number, []),
+            ResultBytes = ResultBytes - Results[number].Length,
+        };
 
     public RetryClient Remember(long number, byte[] result)
     {

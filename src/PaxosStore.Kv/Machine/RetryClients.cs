@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
 
@@ -29,6 +30,22 @@ internal sealed class RetryClients
         ById = ById.Add(client.Id, client);
         _byUse.Add((client.LastUsed, client.Id));
         _bytes += client.Bytes;
+    }
+
+    /// <summary>Forgets the results that hold stored records. A repeat still has no effect.</summary>
+    public void ForgetRecords(ByteReader.Item<KvResult> decode, WorkBudget budget)
+    {
+        foreach (var client in ById.Values)
+        {
+            budget.Record(1 + client.Results.Count);
+            var kept = client;
+            foreach (var (number, encoded) in client.Results.Where(result => result.Value.Length > 0))
+            {
+                kept = ByteCodec.Decode(encoded, decode).RecordCount > 0 ? kept.Forget(number) : kept;
+            }
+
+            Set(kept, long.MaxValue);
+        }
     }
 
     /// <summary>Removes a bounded number of idle clients.</summary>

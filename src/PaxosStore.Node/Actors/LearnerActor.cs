@@ -251,6 +251,11 @@ internal sealed class LearnerActor : UntypedActor
         {
             _context.Routes.Forward(new RenewJournal(), Role.Acceptor);
         }
+
+        _context.Status.AwaitsSlot =
+            !_snapshotTrigger.IsRunning
+            && !_needsSnapshot
+            && _erasure.AwaitsSlot(_state.View.AppliedSlot, _context.Elapsed);
     }
 
     /// <summary>Waits for a running snapshot, whose file makes the disk look fuller than it will be.</summary>

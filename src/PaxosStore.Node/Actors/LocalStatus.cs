@@ -68,6 +68,13 @@ internal sealed class LocalStatus
         set => Volatile.Write(ref field, value);
     }
 
+    /// <inheritdoc cref="History.ErasureTracker.AwaitsSlot"/>
+    public bool AwaitsSlot
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
     /// <summary>Raises <see cref="DoneVersion"/>.</summary>
     public void RecordDone(long version)
     {

@@ -15,10 +15,13 @@ internal sealed class ErasureTracker(long cleanSlot)
     private long _coveredSlot;
     private long _attemptedSlot;
 
-    /// <summary>Returns whether the journal must begin a new file, which is true once for each erasure.</summary>
+    /// <summary>
+    /// Returns whether the journal must begin a new file. That is true once for each erasure and start, because a crash
+    /// may have left files that are truncated but not deleted.
+    /// </summary>
     public bool TryBegin(long erasedSlot, TimeSpan now)
     {
-        if (erasedSlot <= Math.Max(cleanSlot, _erasedSlot))
+        if (erasedSlot <= _erasedSlot)
         {
             return false;
         }
@@ -32,6 +35,9 @@ internal sealed class ErasureTracker(long cleanSlot)
     /// Returns whether to take a snapshot. One that exists already truncates nothing, so it needs a new slot.
     /// </summary>
     public bool NeedsSnapshot(long appliedSlot, TimeSpan now) => IsDue(now) && appliedSlot != _attemptedSlot;
+
+    /// <summary>Returns whether the erasure waits for another slot, which an idle cluster would not choose.</summary>
+    public bool AwaitsSlot(long appliedSlot, TimeSpan now) => IsDue(now) && appliedSlot == _attemptedSlot;
 
     public void OnSnapshotStarted(long appliedSlot, TimeSpan now)
     {

@@ -19,6 +19,9 @@ internal sealed record FileRun(
     TimeSpan LogTime
 ) : IHistoryRun
 {
+    /// <inheritdoc cref="ClusterMetadata.HistoryId"/>
+    public ulong HistoryId { get; } = HistoryFiles.ParseName(Name).HistoryId;
+
     /// <summary>Returns the run that a block begins.</summary>
     public static FileRun From(HistoryFiles files, string name, BlockFrame first) =>
         new(files, name, first.Offset, first.End, first.Summary.Revisions, first.Summary.LogTime);

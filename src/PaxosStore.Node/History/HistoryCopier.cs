@@ -4,11 +4,18 @@ using PaxosStore.Kv.Machine;
 namespace PaxosStore.Node.History;
 
 /// <summary>Asks for a piece of a run.</summary>
+/// <param name="HistoryId">The sender's history.</param>
 /// <param name="Gap">The revisions that the sender lacks.</param>
 /// <param name="Name">The file of a copy that has begun; empty to ask for the newest run in the gap.</param>
 /// <param name="Offset">The position of the piece in that file.</param>
 /// <param name="End">The position at which the run ends.</param>
-internal sealed record HistoryRequest(RevisionRange Gap, string Name = "", long Offset = 0, long End = 0) : Message;
+internal sealed record HistoryRequest(
+    ulong HistoryId,
+    RevisionRange Gap,
+    string Name = "",
+    long Offset = 0,
+    long End = 0
+) : Message;
 
 /// <summary>Answers a <see cref="HistoryRequest"/>.</summary>
 /// <param name="Request">The request, with the file and the positions that the sender has chosen.</param>
@@ -28,19 +35,25 @@ internal sealed class HistoryCopier(HistoryFiles files)
 
     private readonly Dictionary<(long Through, MemberId Peer), TimeSpan> _failedAt = [];
     private (MemberId Peer, HistoryRequest Request, TimeSpan SentAt)? _pending;
-    private bool _hasLastFailed;
 
-    /// <summary>Gets whether a peer is sending a run, or probably has the next one.</summary>
-    public bool IsCopying => HasBegun || (_pending is not null && !_hasLastFailed);
+    // The peers that have answered that they lack a gap. The others may have it.
+    private readonly HashSet<(long Through, MemberId Peer)> _lacking = [];
+
+    /// <summary>Gets whether a peer that the last tick knew may have a part of the gaps.</summary>
+    public bool IsCopying { get; private set; }
 
     private bool HasBegun => _pending?.Request.Name.Length > 0;
 
     /// <summary>Returns the next request, or null while one is pending or none is due.</summary>
+    /// <param name="historyId">The history.</param>
     /// <param name="gaps">The gaps, newest first.</param>
     /// <param name="peers">The members to ask.</param>
     /// <param name="now">The elapsed time.</param>
-    public Outgoing? Tick(IEnumerable<RevisionRange> gaps, IReadOnlyList<MemberId> peers, TimeSpan now)
+    public Outgoing? Tick(ulong historyId, List<RevisionRange> gaps, IReadOnlyList<MemberId> peers, TimeSpan now)
     {
+        var attempts = gaps.SelectMany(gap => peers.Select(peer => (gap.Through, peer))).ToHashSet();
+        _lacking.IntersectWith(attempts);
+        IsCopying = _lacking.Count < attempts.Count;
         if (_pending is { } pending && now - pending.SentAt < ReplyTimeout)
         {
             return null;
@@ -56,7 +69,7 @@ internal sealed class HistoryCopier(HistoryFiles files)
         {
             foreach (var peer in peers.Where(peer => !_failedAt.ContainsKey((gap.Through, peer))))
             {
-                return Send(peer, new HistoryRequest(gap), now);
+                return Send(peer, new HistoryRequest(historyId, gap), now);
             }
         }
 
@@ -70,7 +83,7 @@ internal sealed class HistoryCopier(HistoryFiles files)
         if (
             _pending is not var (peer, asked, _)
             || peer != from
-            || asked.Gap != answered.Gap
+            || (asked.HistoryId, asked.Gap) != (answered.HistoryId, answered.Gap)
             || (HasBegun && asked != answered)
         )
         {
@@ -79,7 +92,13 @@ internal sealed class HistoryCopier(HistoryFiles files)
 
         if (!HasBegun && !piece.Data.IsEmpty)
         {
-            files.BeginCopy(asked.Gap);
+            _lacking.Remove((asked.Gap.Through, peer));
+            files.BeginCopy(asked.HistoryId, asked.Gap);
+        }
+
+        if (piece.Data.IsEmpty && !HasBegun)
+        {
+            _lacking.Add((asked.Gap.Through, peer));
         }
 
         if (piece.Data.IsEmpty || !files.AppendCopy(piece.Data.Span))
@@ -95,11 +114,11 @@ internal sealed class HistoryCopier(HistoryFiles files)
         }
 
         // A peer whose run is damaged would send it again and again.
-        var before = CountMissing(asked.Gap);
+        var before = CountMissing(asked);
         files.CompleteCopy();
-        _hasLastFailed = false;
-        if (CountMissing(asked.Gap) == before)
+        if (CountMissing(asked) == before)
         {
+            _lacking.Add((asked.Gap.Through, peer));
             GiveUp(now);
         }
 
@@ -113,13 +132,13 @@ internal sealed class HistoryCopier(HistoryFiles files)
     /// <summary>Reads the piece that a peer has asked for.</summary>
     public HistoryPiece Serve(HistoryRequest request)
     {
-        var runs = files.Runs.Where(run => !run.Revisions.Intersect(request.Gap).IsEmpty).ToList();
+        var runs = files.GetRuns(request.HistoryId).FindAll(run => !run.Revisions.Intersect(request.Gap).IsEmpty);
         if (request.Name.Length == 0 && runs.MaxBy(run => run.Revisions.Through) is { } newest)
         {
-            request = new HistoryRequest(request.Gap, newest.Name, newest.Offset, newest.End);
+            request = request with { Name = newest.Name, Offset = newest.Offset, End = newest.End };
         }
 
-        var (_, name, offset, end) = request;
+        var (_, _, name, offset, end) = request;
         if (!runs.Exists(run => run.Name == name && run.Offset <= offset && offset < end && end <= run.End))
         {
             return new HistoryPiece(request, default);
@@ -141,8 +160,8 @@ internal sealed class HistoryCopier(HistoryFiles files)
         }
     }
 
-    private long CountMissing(RevisionRange gap) =>
-        gap.Divide(files.Runs).Where(part => part.Run is null).Sum(part => part.Part.Through - part.Part.After);
+    private long CountMissing(HistoryRequest request) =>
+        files.FindGaps(request.HistoryId, request.Gap).Sum(gap => gap.Through - gap.After);
 
     private Outgoing Send(MemberId peer, HistoryRequest request, TimeSpan now)
     {
@@ -155,7 +174,6 @@ internal sealed class HistoryCopier(HistoryFiles files)
         if (_pending is var (peer, request, _))
         {
             _failedAt[(request.Gap.Through, peer)] = now;
-            _hasLastFailed = true;
             _pending = null;
             files.AbandonCopy();
         }

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using System.Globalization;
 using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.History;
@@ -29,9 +30,6 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
 
     public IHistoryDisk Disk => disk;
 
-    /// <summary>Gets the intact runs. Thread-safe.</summary>
-    public ImmutableList<FileRun> Runs => _runs;
-
     /// <summary>Gets the size of all files.</summary>
     public long Bytes { get; private set; }
 
@@ -42,11 +40,11 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
     public TimeSpan FileTime { get; set; } = TimeSpan.MaxValue;
 
     /// <summary>
-    /// Reads the files that are new to this process or suspect, and drops their damaged blocks from the runs. Of the new
-    /// ones it reads only the headers, except for the newest, which a crash may have torn.
+    /// Reads the files that are new to this process or suspect, and drops their damaged blocks from the runs. Of the
+    /// new ones it reads only the headers, except for the newest, which a crash may have torn.
     /// </summary>
     /// <param name="onDamaged">Gets the name of each file that has lost blocks.</param>
-    /// <exception cref="IOException">A file can't be read. The others were read, and the next call tries again.</exception>
+    /// <exception cref="IOException">A file can't be read. The others were; the next call tries again.</exception>
     public void Check(Action<string> onDamaged)
     {
         if (!_isListed)
@@ -54,42 +52,39 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
             List();
         }
 
-        string? error = null;
-        foreach (var name in _unread.Union(_suspects.Keys).ToList())
+        ForEach([.. _unread.Union(_suspects.Keys)], name =>
         {
             var isSuspect = _suspects.TryRemove(name, out _);
-            try
+            if (_lengths.ContainsKey(name) && !Scan(name, checksContent: isSuspect))
             {
-                if (_lengths.ContainsKey(name) && !Scan(name, checksContent: isSuspect))
-                {
-                    onDamaged(name);
-                }
+                onDamaged(name);
             }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                // Without its runs, the file is a gap that a peer can fill.
-                _runs = _runs.RemoveAll(run => run.Name == name);
-                _unread.Add(name);
-                error = e.Message;
-            }
-        }
-
-        if (error is not null)
-        {
-            throw new IOException(error);
-        }
+        });
     }
 
     /// <summary>Reports that a read of a file has failed. Thread-safe.</summary>
     public void Suspect(string name) => _suspects[name] = true;
 
-    /// <summary>Returns whether the files hold all these revisions. Thread-safe.</summary>
-    public bool Holds(RevisionRange revisions) => revisions.Divide(_runs).All(part => part.Run is not null);
+    /// <summary>Returns the revision and the history that a file is named after, or zeros for a foreign name.</summary>
+    public static (long Revision, ulong HistoryId) ParseName(string name) =>
+        name.Split('-') is [var first, var second, _]
+        && long.TryParse(first, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var revision)
+        && ulong.TryParse(second, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var historyId)
+            ? (revision, historyId)
+            : default;
+
+    /// <summary>Returns the intact runs of a history. Thread-safe.</summary>
+    public List<FileRun> GetRuns(ulong historyId) => [.. _runs.Where(run => run.HistoryId == historyId)];
+
+    /// <summary>Returns the parts of a history's revisions that no file holds, newest first. Thread-safe.</summary>
+    public IEnumerable<RevisionRange> FindGaps(ulong historyId, RevisionRange revisions) =>
+        revisions.Divide(GetRuns(historyId)).Where(part => part.Run is null).Select(part => part.Part);
 
     /// <summary>Appends the next block of a compaction.</summary>
+    /// <param name="historyId">The history.</param>
     /// <param name="block">The block.</param>
     /// <param name="isFirst">Whether it is the first block of its compaction.</param>
-    public void Append(HistoryBlock block, bool isFirst)
+    public void Append(ulong historyId, HistoryBlock block, bool isFirst)
     {
         var summary = block.Summary;
         var beginsRevision = isFirst || summary.FirstRevision > summary.Revisions.After;
@@ -99,7 +94,9 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
             && (
                 open.File.Position >= FileBytes
                 || summary.LogTime - open.BegunAt >= FileTime
-                || (isFirst && _openRun!.Revisions.Through != summary.Revisions.After)
+                || (
+                    isFirst && (_openRun!.HistoryId, _openRun.Revisions.Through) != (historyId, summary.Revisions.After)
+                )
             )
         )
         {
@@ -109,7 +106,7 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
 
         try
         {
-            var (file, name, _) = _open ??= Begin(summary);
+            var (file, name, _) = _open ??= Begin(historyId, summary);
             _isFlushed = false;
             var frame = BlockFrame.Write(file, block);
             var run = _openRun?.Add(frame) ?? FileRun.From(this, name, frame);
@@ -148,32 +145,30 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
     }
 
     /// <summary>Deletes the files without a wanted run, and then the oldest ones until the rest fits a size.</summary>
-    /// <param name="start">The revision before which no run is wanted.</param>
+    /// <param name="isCurrent">Returns whether a history is still wanted.</param>
     /// <param name="expiredAt">The log time through which no run is wanted.</param>
     /// <param name="maxBytes">The size.</param>
-    /// <returns>The last revision of the runs that were deleted, or 0.</returns>
-    public long Erase(long start, TimeSpan expiredAt, long maxBytes)
+    /// <param name="onErased">Gets each run that is gone.</param>
+    /// <exception cref="IOException">A file can't be deleted. The others were; the next call tries again.</exception>
+    public void Erase(Func<ulong, bool> isCurrent, TimeSpan expiredAt, long maxBytes, Action<FileRun> onErased)
     {
         var byName = _runs.ToLookup(run => run.Name);
-        var erased = 0L;
-        foreach (var name in _lengths.Keys.OrderBy(GetNewest).ToList())
+        var names = _lengths.Keys.OrderBy(IsWanted).ThenBy(GetRevision).ToList();
+        ForEach(names, name =>
         {
             if (Bytes > maxBytes || !IsWanted(name))
             {
-                erased = Math.Max(erased, GetNewest(name));
+                byName[name].ToList().ForEach(onErased);
                 Delete(name);
             }
-        }
+        });
 
-        return erased;
+        long GetRevision(string name) =>
+            byName[name].Max(run => (long?)run.Revisions.Through) ?? ParseName(name).Revision;
 
-        long GetNewest(string name) => byName[name].Select(run => run.Revisions.Through).DefaultIfEmpty().Max();
-
-        // A name begins with the first revision.
         bool IsWanted(string name) =>
-            name == _copyName || _unread.Contains(name)
-                ? string.CompareOrdinal(name, $"{start + 1:x16}") >= 0
-                : byName[name].Any(run => run.Revisions.After >= start && run.LogTime > expiredAt);
+            isCurrent(ParseName(name).HistoryId)
+            && (name == _copyName || _unread.Contains(name) || byName[name].Any(run => run.LogTime > expiredAt));
     }
 
     public void Dispose()
@@ -185,10 +180,10 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
     // Copies of a peer's runs.
 
     /// <summary>Begins the copy of a run, and gives up any other.</summary>
-    public void BeginCopy(RevisionRange revisions)
+    public void BeginCopy(ulong historyId, RevisionRange gap)
     {
         AbandonCopy();
-        var name = GetName(revisions.After);
+        var name = GetName(gap.Through, historyId);
         _copy = disk.Create(name);
         _copyName = name;
         SetLength(name, 0);
@@ -224,11 +219,34 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
         _copyName = null;
     }
 
-    private string GetName(long after) => $"{after + 1:x16}-{(uint)createId():x8}{Suffix}";
-
-    private (Stream, string, TimeSpan) Begin(BlockSummary first)
+    /// <summary>Runs a step for all files, and then throws the last error, so that one file stops no other.</summary>
+    private static void ForEach(List<string> names, Action<string> step)
     {
-        var name = GetName(first.Revisions.After);
+        Exception? error = null;
+        foreach (var name in names)
+        {
+            try
+            {
+                step(name);
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                error = e;
+            }
+        }
+
+        if (error is not null)
+        {
+            throw new IOException(error.Message, error);
+        }
+    }
+
+    private string GetName(long revision, ulong historyId) =>
+        $"{revision:x16}-{historyId:x16}-{(uint)createId():x8}{Suffix}";
+
+    private (Stream, string, TimeSpan) Begin(ulong historyId, BlockSummary first)
+    {
+        var name = GetName(first.Revisions.After + 1, historyId);
         var file = disk.Create(name);
         SetLength(name, 0);
         return (file, name, first.LogTime);
@@ -319,6 +337,13 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
         {
             // Somebody has deleted it, and its revisions become a gap.
             SetLength(name, 0);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // Without its runs, the file is a gap that a peer can fill.
+            _runs = _runs.RemoveAll(run => run.Name == name);
+            _unread.Add(name);
+            throw;
         }
 
         _unread.Remove(name);

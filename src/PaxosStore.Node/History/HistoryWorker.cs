@@ -46,10 +46,15 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     private (long AfterRuns, TaskCompletionSource Done)? _flush;
 
     // The member does not copy again what its limits have erased.
-    private long _erasedThrough;
+    private (ulong HistoryId, long Through) _erased;
+
+    // The last compaction, which the member's view may not show yet.
+    private (ulong HistoryId, long Through) _newest;
+    private volatile string? _writeError;
+    private volatile string? _maintenanceError;
     private TimeSpan _nextTickAt;
 
-    /// <param name="maxQueuedBytes">The memory of the waiting compactions, unless there is only one.</param>
+    /// <param name="maxQueuedBytes">The memory of the waiting compactions, without the largest one.</param>
     public HistoryWorker(
         MemberContext context,
         MemberProgress progress,
@@ -70,6 +75,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         };
         _files.FileBytes = Math.Min(_files.FileBytes, Settings.HistoryBytes / MinFiles);
         _copier = new HistoryCopier(_files);
+        ExpectsOlderRuns = Settings.HistoryBytes > 0;
     }
 
     /// <summary>Completes when the worker has stopped, or at once if it never started.</summary>
@@ -83,7 +89,9 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     }
 
     /// <inheritdoc cref="Kv.StoreStatus.HistoryError"/>
-    public string? Error
+    public string? Error => _writeError ?? _maintenanceError;
+
+    public bool ExpectsOlderRuns
     {
         get => Volatile.Read(ref field);
         private set => Volatile.Write(ref field, value);
@@ -104,11 +112,17 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
                 return;
             }
 
+            // One large delete must leave room for the compactions behind it, or a gap would hide it.
+            var bytes = _queuedBytes + run.MemoryBytes;
             if (
-                !_queued.IsEmpty && (_queuedBytes + run.MemoryBytes > _maxQueuedBytes || _queued.Count >= MaxQueuedRuns)
+                _queued.Count >= MaxQueuedRuns
+                || (
+                    bytes > _maxQueuedBytes
+                    && bytes - _queued.Append(run).Max(other => other.MemoryBytes) > _maxQueuedBytes
+                )
             )
             {
-                ReportGap(run.Revisions, "the disk is too slow");
+                ReportGap(run.Revisions, _writeError = "the disk is too slow");
                 return;
             }
 
@@ -119,7 +133,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
     }
 
-    public IReadOnlyList<IHistoryRun> GetRuns()
+    public IReadOnlyList<IHistoryRun> GetRuns(ulong historyId)
     {
         // A read of the files has a thread that may block, and loading takes far less than this on most disks.
         if (!_loaded.Task.Wait(TickInterval))
@@ -129,7 +143,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
 
         lock (_gate)
         {
-            return [.. _files.Runs, .. _queued];
+            return [.. _files.GetRuns(historyId), .. _queued.Where(run => run.HistoryId == historyId)];
         }
     }
 
@@ -217,9 +231,10 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             return;
         }
 
-        if (!_files.Holds(run.Revisions))
+        _newest = (run.HistoryId, run.Revisions.Through);
+        if (_files.FindGaps(run.HistoryId, run.Revisions).Any())
         {
-            Error = Try(() => Write(run, stopping));
+            _writeError = Try(() => Write(run, stopping));
         }
 
         lock (_gate)
@@ -243,16 +258,20 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             var excessBytes = _space.Measure().HistoryExcessBytes;
             if (excessBytes > 0 || _files.Bytes > Settings.HistoryBytes)
             {
-                Erase();
+                _maintenanceError = Try(Erase);
             }
 
-            if (excessBytes > 0 && _files.Bytes == 0)
+            if (
+                excessBytes > 0
+                && _space.Measure().HistoryExcessBytes > 0
+                && (_files.Bytes == 0 || _maintenanceError is not null)
+            )
             {
                 ReportGap(run.Revisions, "the disk is short of space");
                 return;
             }
 
-            _files.Append(block, isFirst);
+            _files.Append(run.HistoryId, block, isFirst);
             isFirst = false;
         }
     }
@@ -271,7 +290,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             _flush = null;
         }
 
-        Error = Try(_files.Flush) ?? Error;
+        _writeError = Try(_files.Flush) ?? _writeError;
         done.SetResult();
     }
 
@@ -306,7 +325,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
                 _context.Routes.Send(next);
             }
         });
-        Error = piece.Data.IsEmpty ? Error : error;
+        _writeError = piece.Data.IsEmpty ? _writeError : error;
         if (error is not null)
         {
             _copier.OnDiskFailed(_context.Elapsed);
@@ -319,61 +338,62 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         if (_context.Elapsed >= _nextTickAt)
         {
             _nextTickAt = _context.Elapsed + (TickInterval / 2);
-            CheckFiles();
-            Erase();
+            var checkError = CheckFiles();
+            _maintenanceError = Try(Erase) ?? checkError;
         }
 
+        // A copy needs room for a whole file, or it would displace itself. A corrupt member's history may differ.
+        var hasRoom = _space.Budget.HistoryExcessBytes + (2 * _files.FileBytes) < 0;
+        var mayCopy = hasRoom && _progress.HasCaughtUp && !view.HasAlarm(AlarmKind.Corrupt);
+        var gaps = FindGaps(view);
         var peers = _context.Newest.Voters.Where(v => v != _context.Self && !_context.Health.IsUnreachable(v)).ToList();
-        if (_copier.Tick(FindGaps(view), peers, _context.Elapsed) is { } request)
+        if (_copier.Tick(view.Cluster.HistoryId, mayCopy ? gaps : [], peers, _context.Elapsed) is { } request)
         {
             _context.Routes.Send(request);
         }
 
         IsCopying = _copier.IsCopying;
+        ExpectsOlderRuns = mayCopy ? IsCopying : Settings.HistoryBytes > 0 && peers.Count > 0;
     }
 
-    private IEnumerable<RevisionRange> FindGaps(KvView view)
+    private List<RevisionRange> FindGaps(KvView view)
     {
-        // A copy needs room for a whole file, or it would displace itself. A corrupt member's history may differ.
-        var hasRoom = Settings.HistoryBytes > 0 && _space.Budget.HistoryExcessBytes + (2 * _files.FileBytes) < 0;
-        if (!hasRoom || !_progress.HasCaughtUp || view.HasAlarm(AlarmKind.Corrupt))
-        {
-            yield break;
-        }
-
-        foreach (
-            var (part, run) in new RevisionRange(
-                Math.Max(_erasedThrough, view.Cluster.HistoryStart),
-                view.CompactRevision
-            ).Divide(GetRuns())
-        )
-        {
-            if (run is null)
-            {
-                yield return part;
-            }
-        }
+        var id = view.Cluster.HistoryId;
+        var after = Math.Max(view.Cluster.HistoryStart, _erased.HistoryId == id ? _erased.Through : 0);
+        var wanted = new RevisionRange(after, Settings.HistoryBytes > 0 ? view.CompactRevision : 0);
+        return [.. wanted.Divide(GetRuns(id)).Where(part => part.Run is null).Select(part => part.Part)];
     }
 
     private void Erase()
     {
         var view = _progress.View;
-        var start = view.Cluster.HistoryStart;
+        var id = view.Cluster.HistoryId;
+        var unseen = _newest.Through > view.CompactRevision ? _newest.HistoryId : id;
         var expiredAt = view.LogTime - Settings.HistoryRetention;
-        var erased = _files.Erase(start, expiredAt, Math.Max(0, Settings.HistoryBytes));
-        _erasedThrough = Math.Max(_erasedThrough, erased);
+        _files.Erase(IsCurrent, expiredAt, Math.Max(0, Settings.HistoryBytes), run =>
+        {
+            if (run.HistoryId == id)
+            {
+                _erased = (id, Math.Max(run.Revisions.Through, _erased.HistoryId == id ? _erased.Through : 0));
+            }
+        });
         if (_files.Bytes > 0 && _space.Measure().HistoryExcessBytes is > 0 and var excess)
         {
-            var through = _files.Erase(start, expiredAt, _files.Bytes - excess);
-            if (_logThrottle.ShouldLog(nameof(LogGaveWay)))
+            _files.Erase(IsCurrent, expiredAt, _files.Bytes - excess, run =>
             {
-                LogGaveWay(_log, through);
-            }
+                if (_logThrottle.ShouldLog(nameof(LogGaveWay)))
+                {
+                    LogGaveWay(_log, run.Revisions.Through);
+                }
+            });
         }
+
+        // A replay shows older histories first.
+        bool IsCurrent(ulong other) => other == id || other == unseen || !_progress.HasCaughtUp;
     }
 
     /// <summary>Runs a step, and logs and returns its error, or null.</summary>
-    [SuppressMessage("Design", "CA1031", Justification = "No failure of the history may stop the member or this thread.")]
+    [SuppressMessage("Design", "CA1031", Justification = "No failure of the history may stop this thread.")]
     private string? Try(Action step)
     {
         try
@@ -400,7 +420,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
     }
 
-    private void CheckFiles() => Try(() => _files.Check(name => LogDamaged(_log, name)));
+    private string? CheckFiles() => Try(() => _files.Check(name => LogDamaged(_log, name)));
 
     [LoggerMessage(
         190,

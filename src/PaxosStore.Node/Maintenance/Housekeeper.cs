@@ -86,6 +86,10 @@ internal sealed partial class Housekeeper(
 
                 await RecordPromotionAsync(stopping);
                 await CompactAsync(view, stopping);
+                if (context.Status.AwaitsSlot)
+                {
+                    await store.ExecuteAsync(new LeaseKeepAliveCommand([]) { Caller = Caller.Member }, stopping);
+                }
             }
             catch (KvException e)
             {

@@ -101,7 +101,9 @@ internal sealed class PeerLinks(MemberContext context, ILogger log)
             Accept or Ping => Role.Acceptor,
             Promise or Propose or ProposeQuery => Role.Proposer,
             Pong m when m.ReplyTo == Role.Proposer => Role.Proposer,
-            _ => Role.Learner,
+            Pong or ChosenUpTo or Entries or SnapshotPiece => Role.Learner,
+            DataMessage => Role.Facade,
+            _ => throw new InvalidDataException($"{message.GetType().Name} is no ordered message."),
         };
 
     private Link GetLink(Address peer) => _links.GetOrAdd((peer.Host, peer.Port), static _ => new Link());

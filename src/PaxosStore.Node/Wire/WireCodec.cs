@@ -603,6 +603,7 @@ internal static class WireCodec
     private static WireHistoryPiece ToWire(HistoryRequest b, ReadOnlyMemory<byte> data) =>
         new()
         {
+            History = b.HistoryId,
             After = b.Gap.After,
             Through = b.Gap.Through,
             Name = b.Name,
@@ -611,7 +612,8 @@ internal static class WireCodec
             Data = UnsafeByteOperations.UnsafeWrap(data),
         };
 
-    private static HistoryRequest FromWire(WireHistoryPiece w) => new(new(w.After, w.Through), w.Name, w.Offset, w.End);
+    private static HistoryRequest FromWire(WireHistoryPiece w) =>
+        new(w.History, new(w.After, w.Through), w.Name, w.Offset, w.End);
 
     private static WireMemberStatus ToWire(MemberReport report)
     {

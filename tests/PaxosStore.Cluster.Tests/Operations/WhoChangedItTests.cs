@@ -173,7 +173,7 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
     private async Task<long[]> FindEraserAsync(params string[] flags)
     {
         var changes = JsonElement.Parse(
-            await PaxosctlAsync(["changes", "--since=1h", "--limit=3", "-w", "json", .. flags])
+            await PaxosctlAsync(["changes", "--since=1h", "--deletes", "--limit=3", "-w", "json", .. flags])
         );
         Assert.Equal(
             Apis.Select(api => $"eraser 127.0.0.1 {api.Api} {Entries} {api.Prefix}"),

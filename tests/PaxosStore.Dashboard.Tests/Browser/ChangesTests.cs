@@ -85,7 +85,9 @@ public class ChangesTests(Chromium chromium)
         Assert.Equal("on", await cluster.GetAsync("consul/flags/299"));
 
         await page.Link("config/timeout").First.ClickAsync();
-        await Expect(page.Locator(".versions")).ToContainTextAsync("30s");
+        await page.Having(".tabs a", "History").ClickAsync();
+        await Expect(page.Locator(".versions a")).ToHaveCountAsync(2);
+        await Expect(page.Locator(".entry")).ToContainTextAsync("30s");
     }
 
     private static async Task EndSessionsAsync(AllApisCluster cluster, IPage page)

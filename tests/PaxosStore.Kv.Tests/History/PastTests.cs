@@ -87,6 +87,72 @@ public class PastTests
         var error = Assert.Throws<KvException>(() => Reader.List(Keys, 1));
         Assert.Equal((KvErrorCode.Compacted, 2), (error.Code, error.CompactRevision));
         Assert.Empty(Reader.Reach.Gaps);
+
+        _history.ExpectsOlderRuns = true;
+        Assert.Equal(KvErrorCode.HistoryGap, Assert.Throws<KvException>(() => Reader.List(Keys, 1)).Code);
+    }
+
+    [Fact]
+    public void The_files_of_another_store_are_not_read()
+    {
+        Compact(_machine.Put("k", "other").Revision);
+        var state = new KvStateMachine();
+        KvCommand[] commands =
+        [
+            new OpenClientSessionCommand(),
+            new WriteCommand(new PutOp(Bytes.Of("j"), default)),
+            new CompactCommand(2),
+        ];
+        state.Apply(
+            new LogBatch(1, 1, default, 1, [.. commands.Select((command, i) => CommandCodec.Encode(8, i, 0, command))])
+        );
+        state.HistoryStore = _history;
+        state.Apply(new LogBatch(2, 1, default, 2, []));
+
+        Assert.Equal(2, state.View.CompactRevision);
+        Assert.Empty(ChangeReader.Unrestricted(state.View).Past(Keys));
+    }
+
+    [Fact]
+    public void Keys_that_came_and_went_cost_one_scan()
+    {
+        var revision = _machine.Put("z", "kept").Revision;
+        for (var i = 0; i < 2_000; i++)
+        {
+            _machine.Put($"{i * 7919 % 2_000}", "");
+            _machine.Delete($"{i * 7919 % 2_000}");
+        }
+
+        _machine.Run(new CompactCommand(_machine.View.Revision));
+        var (paged, whole) = (new ScanCounter(), new ScanCounter());
+
+        Assert.Single(ChangeReader.Unrestricted(_machine.View.WithBudget(paged)).List(Keys, revision, default, 500));
+        Assert.Single(ChangeReader.Unrestricted(_machine.View.WithBudget(whole)).List(Keys, revision));
+        Assert.Equal(whole.Bytes, paged.Bytes);
+    }
+
+    [Fact]
+    public void An_erasure_drops_cached_values_but_repeats_no_write()
+    {
+        _machine.Run(new RegisterClientCommand(3));
+        var overwrite = new PutOp(Bytes.Of("k"), Bytes.Of("public")) { PreviousKv = true };
+        foreach (
+            var command in (KvCommand[])[new NumberedWriteCommand(3, 1, 1, overwrite), new WriteCommand(overwrite)]
+        )
+        {
+            _machine.Put("k", "secret");
+            Assert.IsType<WriteResult>(_machine.Run(command));
+        }
+
+        var revision = _machine.Run(new EraseHistoryCommand()).Revision;
+
+        Assert.Equal(-1, Bytes.Snapshot(_machine.View).AsSpan().IndexOf("secret"u8));
+        Assert.Equal(KvErrorCode.RequestForgotten, Assert.IsType<RefusedResult>(_machine.Repeat(2)[0].Result).Code);
+        var repeated = _machine.Run(new NumberedWriteCommand(3, 1, 1, overwrite));
+        Assert.Equal(
+            (KvErrorCode.RequestForgotten, revision),
+            (Assert.IsType<RefusedResult>(repeated).Code, repeated.Revision)
+        );
     }
 
     [Fact]
@@ -287,12 +353,21 @@ public class PastTests
         Assert.False(_machine.View.HoldsCompacted);
     }
 
+    private sealed class ScanCounter : Memory.IReadBudget
+    {
+        public long Bytes { get; private set; }
+
+        public void Charge(long allocatedBytes, long scannedBytes) => Bytes += scannedBytes;
+    }
+
     private sealed class MemoryHistory : IHistoryStore
     {
-        public List<IHistoryRun> Runs { get; } = [];
+        public List<CompactedRun> Runs { get; } = [];
+
+        public bool ExpectsOlderRuns { get; set; }
 
         public void Add(CompactedRun run) => Runs.Add(run);
 
-        public IReadOnlyList<IHistoryRun> GetRuns() => Runs;
+        public IReadOnlyList<IHistoryRun> GetRuns(ulong historyId) => Runs.FindAll(run => run.HistoryId == historyId);
     }
 }

@@ -18,13 +18,16 @@ internal sealed class FaultyHistoryDisk : IHistoryDisk
     /// <summary>Gets or sets whether no file can be opened for reading.</summary>
     public bool IsUnreadable { get; set; }
 
+    /// <summary>Gets or sets a file that can't be deleted.</summary>
+    public string? Undeletable { get; set; }
+
     public IReadOnlyList<(string Name, long Bytes)> List() => [.. _files.Select(file => (file.Key, file.Value.Length))];
 
     public Stream Open(string name) =>
         IsUnreadable ? throw new IOException("too many open files")
         : _files.TryGetValue(name, out var file)
             ? new MemoryStream(file.GetBuffer(), 0, (int)file.Length, writable: false)
-            : throw new FileNotFoundException(name);
+        : throw new FileNotFoundException(name);
 
     public Stream Create(string name) => _files[name] = new StoredFile(this);
 
@@ -38,7 +41,7 @@ internal sealed class FaultyHistoryDisk : IHistoryDisk
         ((StoredFile)file).FlushedBytes = IgnoresFlushes ? 0 : file.Length;
     }
 
-    public void Delete(string name) => _files.Remove(name);
+    public void Delete(string name) => _files.Remove(name == Undeletable ? throw new IOException("busy") : name);
 
     /// <summary>Loses files that were never flushed, and the end and some sectors of the unflushed parts.</summary>
     public void LosePower(Random random)

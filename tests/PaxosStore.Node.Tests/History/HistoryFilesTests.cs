@@ -23,6 +23,8 @@ public sealed class HistoryFilesTests
 
     private static Recording Truth => Recorded.Value;
 
+    private static ulong Id => Truth.Runs[0].HistoryId;
+
     private static RevisionRange All => new(0, Truth.Runs[^1].Revisions.Through);
 
     [Fact]
@@ -34,7 +36,7 @@ public sealed class HistoryFilesTests
             using var files = Open(disk);
             var failed = Truth.Runs.FindAll(run => !TryWrite(files, run));
 
-            Assert.All(Truth.Runs.Except(failed), run => Assert.True(files.Holds(run.Revisions)));
+            Assert.All(Truth.Runs.Except(failed), run => Assert.True(Holds(files, run.Revisions)));
             AssertTrueOrReported(files);
             if (disk.FailsAfter >= 0)
             {
@@ -68,10 +70,10 @@ public sealed class HistoryFilesTests
 
             AssertTrueOrReported(files);
             files.Check(_ => { });
-            gaps += files.Holds(All) ? 0 : 1;
+            gaps += Holds(files, All) ? 0 : 1;
             Copy(files, peer);
 
-            Assert.True(files.Holds(All));
+            Assert.True(Holds(files, All));
             Assert.Equal(0, AssertTrueOrReported(files));
         }
 
@@ -88,7 +90,7 @@ public sealed class HistoryFilesTests
 
         Copy(files, peer);
 
-        Assert.False(files.Holds(All));
+        Assert.False(Holds(files, All));
         AssertTrueOrReported(files);
     }
 
@@ -96,13 +98,13 @@ public sealed class HistoryFilesTests
     public void A_peer_serves_no_other_file_than_its_runs()
     {
         using var peer = WriteAll(new FaultyHistoryDisk());
-        var run = peer.Runs[0];
+        var run = peer.GetRuns(Id)[0];
         var copier = new HistoryCopier(peer);
 
-        Assert.False(copier.Serve(new HistoryRequest(All, run.Name, 0, run.End)).Data.IsEmpty);
-        Assert.True(copier.Serve(new HistoryRequest(All, "../identity", 0, 1)).Data.IsEmpty);
-        Assert.True(copier.Serve(new HistoryRequest(All, run.Name, -1, run.End)).Data.IsEmpty);
-        Assert.True(copier.Serve(new HistoryRequest(All, run.Name, 0, run.End + 1)).Data.IsEmpty);
+        Assert.False(copier.Serve(new HistoryRequest(Id, All, run.Name, 0, run.End)).Data.IsEmpty);
+        Assert.True(copier.Serve(new HistoryRequest(Id, All, "../identity", 0, 1)).Data.IsEmpty);
+        Assert.True(copier.Serve(new HistoryRequest(Id, All, run.Name, -1, run.End)).Data.IsEmpty);
+        Assert.True(copier.Serve(new HistoryRequest(Id, All, run.Name, 0, run.End + 1)).Data.IsEmpty);
     }
 
     [Fact]
@@ -112,10 +114,11 @@ public sealed class HistoryFilesTests
         using var files = WriteAll(disk);
         var maxBytes = files.Bytes / 2;
 
-        var erased = files.Erase(0, TimeSpan.MinValue, maxBytes);
+        var erased = 0L;
+        files.Erase(_ => true, TimeSpan.MinValue, maxBytes, run => erased = run.Revisions.Through);
 
         Assert.InRange(disk.List().Sum(file => file.Bytes), 1, maxBytes);
-        Assert.True(files.Holds(All with { After = erased }));
+        Assert.True(Holds(files, All with { After = erased }));
         Assert.Empty(Truth.Read(files).Reach.Gaps);
         Assert.Equal(erased - 1, AssertTrueOrReported(files));
     }
@@ -129,17 +132,31 @@ public sealed class HistoryFilesTests
         using var files = new HistoryFiles(disk, () => 0);
 
         Assert.Throws<IOException>(() => files.Check(_ => { }));
-        files.Erase(0, TimeSpan.MinValue, long.MaxValue);
+        files.Erase(_ => true, TimeSpan.MinValue, long.MaxValue, _ => { });
         disk.IsUnreadable = false;
         files.Check(Assert.Fail);
         Assert.Equal(0, AssertTrueOrReported(files));
 
         disk.IsUnreadable = true;
-        files.Runs.ForEach(run => files.Suspect(run.Name));
+        files.GetRuns(Id).ForEach(run => files.Suspect(run.Name));
         Assert.Throws<IOException>(() => files.Check(_ => { }));
-        files.Erase(All.Through, TimeSpan.MinValue, long.MaxValue);
+        files.Erase(_ => false, TimeSpan.MinValue, long.MaxValue, _ => { });
         Assert.Empty(disk.List());
     }
+
+    [Fact]
+    public void A_file_that_cannot_be_deleted_keeps_no_other()
+    {
+        var disk = new FaultyHistoryDisk();
+        using var files = WriteAll(disk);
+        disk.Undeletable = files.GetRuns(Id)[0].Name;
+
+        Assert.Throws<IOException>(() => files.Erase(_ => false, TimeSpan.MinValue, long.MaxValue, _ => { }));
+
+        Assert.Equal([disk.Undeletable], disk.List().Select(file => file.Name));
+    }
+
+    private static bool Holds(HistoryFiles files, RevisionRange revisions) => !files.FindGaps(Id, revisions).Any();
 
     private static bool SurvivesPowerFailure(int seed, FaultyHistoryDisk disk)
     {
@@ -154,7 +171,7 @@ public sealed class HistoryFilesTests
 
         disk.LosePower(random);
         using var files = Open(disk);
-        Truth.Runs[snapshotAt..].FindAll(run => !files.Holds(run.Revisions)).ForEach(run => TryWrite(files, run));
+        Truth.Runs[snapshotAt..].FindAll(run => !Holds(files, run.Revisions)).ForEach(run => TryWrite(files, run));
         return AssertTrueOrReported(files) == 0;
     }
 
@@ -179,7 +196,7 @@ public sealed class HistoryFilesTests
         {
             foreach (var (index, block) in run.ReadBlocks().Index())
             {
-                files.Append(block, isFirst: index == 0);
+                files.Append(Id, block, isFirst: index == 0);
             }
 
             return true;
@@ -194,14 +211,15 @@ public sealed class HistoryFilesTests
     {
         var (copier, server) = (new HistoryCopier(files), new HistoryCopier(peer));
         var request = default(Outgoing?);
-        for (var pieces = 0; (request ??= copier.Tick(FindGaps(), [Peer], TimeSpan.Zero)) is { } next; pieces++)
+        for (
+            var pieces = 0;
+            (request ??= copier.Tick(Id, [.. files.FindGaps(Id, All)], [Peer], TimeSpan.Zero)) is { } next;
+            pieces++
+        )
         {
             Assert.InRange(pieces, 0, 100);
             request = copier.OnPiece(Peer, server.Serve((HistoryRequest)next.Message), TimeSpan.Zero);
         }
-
-        IEnumerable<RevisionRange> FindGaps() =>
-            All.Divide(files.Runs).Where(part => part.Run is null).Select(part => part.Part);
     }
 
     /// <summary>
@@ -264,6 +282,8 @@ public sealed class HistoryFilesTests
             }
         }
 
+        public bool ExpectsOlderRuns => false;
+
         public List<CompactedRun> Runs { get; } = [];
 
         public Dictionary<long, string> States { get; } = [];
@@ -276,7 +296,7 @@ public sealed class HistoryFilesTests
 
         public void Add(CompactedRun run) => Runs.Add(run);
 
-        public IReadOnlyList<IHistoryRun> GetRuns() => _files!.Runs;
+        public IReadOnlyList<IHistoryRun> GetRuns(ulong historyId) => _files!.GetRuns(historyId);
 
         private void Run(KvCommand command)
         {

@@ -50,13 +50,13 @@ public sealed class PromotionTests : IDisposable
 
     [Theory]
     [InlineData(0, 1, false)]
-    [InlineData(23, 0, false)]
-    [InlineData(24, 0, true)]
-    public async Task A_retention_must_not_shorten_the_default(int hours, int revisions, bool fits)
+    [InlineData(59, 0, false)]
+    [InlineData(60, 0, true)]
+    public async Task A_retention_must_not_shorten_the_default(int minutes, int revisions, bool fits)
     {
         await FillAsync(data: 0, history: 0);
 
-        var obstacle = await PublishAsync(Voter with { Retention = new(TimeSpan.FromHours(hours), revisions) });
+        var obstacle = await PublishAsync(Voter with { Retention = new(TimeSpan.FromMinutes(minutes), revisions) });
 
         Assert.Equal(fits ? null : KvErrorCode.MemberDoesNotFit, obstacle?.Code);
     }

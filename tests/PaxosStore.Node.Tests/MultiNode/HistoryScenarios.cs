@@ -18,7 +18,10 @@ public class HistoryScenarios
     public async Task The_history_survives_a_restart_and_the_replacement_of_every_member()
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
-        var revision = await OverwriteAndCompactAsync(cluster, "precious");
+
+        // Several pieces, which are too large for the lane of the small messages.
+        var precious = Convert.ToBase64String(System.Security.Cryptography.RandomNumberGenerator.GetBytes(400_000));
+        var revision = await OverwriteAndCompactAsync(cluster, precious);
         await cluster.FillUntilTruncatedAsync("a");
         await cluster.StopAsync("a");
         await cluster.StopAsync("b");
@@ -28,7 +31,7 @@ public class HistoryScenarios
         foreach (var name in Three)
         {
             await cluster.ReadyAsync(name);
-            Assert.Equal("precious", ReadPast(cluster, name, revision));
+            Assert.Equal(precious, ReadPast(cluster, name, revision));
         }
 
         foreach (var name in Three)
@@ -38,7 +41,7 @@ public class HistoryScenarios
             cluster.Start(name, Three);
             await cluster.VotesAsync(name, voters: 3);
             await cluster.EventuallyAsync($"{name} has the history", () =>
-                ReadPast(cluster, name, revision) == "precious"
+                ReadPast(cluster, name, revision) == precious
             );
         }
     }
@@ -100,6 +103,24 @@ public class HistoryScenarios
         File.Delete(blocker);
         await cluster.EventuallyAsync("a has the history", () => ReadPast(cluster, "a", revision) == "precious");
         await cluster.EventuallyAsync("a reports nothing", () => cluster["a"].Store.Status.HistoryError is null);
+    }
+
+    [Fact]
+    public async Task The_first_revisions_after_an_erasure_are_kept()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await OverwriteAndCompactAsync(cluster, "secret");
+        var history = Path.Combine(cluster.DirectoryOf("a"), "history");
+        await cluster.EventuallyAsync("a file exists", () =>
+            Directory.Exists(history) && Directory.GetFiles(history) is [_]
+        );
+        var erased = Directory.GetFiles(history)[0];
+        await cluster["a"].Store.ExecuteAsync(new EraseHistoryCommand(), cluster.End);
+
+        var revision = await OverwriteAndCompactAsync(cluster, "kept");
+
+        await cluster.EventuallyAsync("the old file is gone", () => !File.Exists(erased));
+        Assert.Equal("kept", ReadPast(cluster, "a", revision));
     }
 
     [Fact]

@@ -120,7 +120,8 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
             );
         }
 
-        await UntilAsync(() => node.Store.Status.LeaderId == 0);
+        // The member may still record what its peer has sent last.
+        await UntilAsync(() => node.Store.Status is { LeaderId: 0 } status && status.Members.Any(m => m.IsUnreachable));
         await server.CrashAsync();
         try
         {

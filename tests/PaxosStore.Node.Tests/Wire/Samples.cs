@@ -170,8 +170,8 @@ internal static class Samples
                 "MemberStatus+AuthOff",
                 new MemberStatus(default, new MemberReport(5, 6, null) { RequestsAuthOff = true })
             ),
-            ("HistoryRequest", new Node.History.HistoryRequest(new(3, 9), "f", 4, 5)),
-            ("HistoryPiece", new Node.History.HistoryPiece(new(new(3, 9), "f", 4, 5), new byte[] { 6 })),
+            ("HistoryRequest", new Node.History.HistoryRequest(1, new(3, 9), "f", 4, 5)),
+            ("HistoryPiece", new Node.History.HistoryPiece(new(1, new(3, 9), "f", 4, 5), new byte[] { 6 })),
             ("NotMember", new NotMember(4)),
             ("TakeOver", new TakeOver(Ballot)),
             ("Reconfigure", new Reconfigure(6, Configuration)),
