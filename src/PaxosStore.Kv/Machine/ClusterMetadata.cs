@@ -78,7 +78,7 @@ public sealed record ClusterMetadata
     /// </summary>
     public long HistoryStart { get; internal init; }
 
-    /// <summary>The slot of the last <see cref="History.EraseHistoryCommand"/>; or 0.</summary>
+    /// <summary>The slot of the last <see cref="EraseHistoryCommand"/>; or 0.</summary>
     public long ErasedAtSlot { get; internal init; }
 
     /// <summary>

@@ -1,4 +1,5 @@
 using System.Text;
+using PaxosStore.Kv;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
