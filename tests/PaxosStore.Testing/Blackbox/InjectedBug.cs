@@ -47,7 +47,7 @@ internal sealed record InjectedBug(
             "Leases run on the leader's wall clock.",
             Faults: "clock leader",
             Project: "PaxosStore.Node",
-            Find: "logTime, value.WallClock",
+            Find: "chosen.LogTime, value.WallClock",
             Replace: "TimeSpan.FromMilliseconds(value.WallClock), value.WallClock"
         ),
         new(
