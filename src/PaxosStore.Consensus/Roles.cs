@@ -119,6 +119,12 @@ public sealed class Roles
     /// </summary>
     public long MaxBacklogBytes { get; set; }
 
+    /// <summary>
+    /// Gets or sets whether the host can apply no more values for now. The learner then drops them, as it does those
+    /// beyond its window, and fetches them later. It belongs to the learner's thread.
+    /// </summary>
+    public bool IsApplyBehind { get; set; }
+
     /// <summary>Gets the approximate size of the journal. It belongs to the acceptor's thread.</summary>
     public long JournalBytes => _truncation.Bytes;
 
@@ -202,7 +208,7 @@ public sealed class Roles
                 output.PieceToServe = (from, request);
                 return output;
             case Role.Learner:
-                return ShouldDropCatchUp(from, message)
+                return ShouldDropCatchUp(from, message) || (IsApplyBehind && message is LocallyAccepted or Entries)
                     ? output
                     : Learn(output, Learner.Step(from, message, now.Elapsed));
             default:
@@ -351,7 +357,7 @@ public sealed class Roles
     private RoleOutput Learn(RoleOutput output, Effects effects)
     {
         output.PieceToStore = effects.PieceToStore;
-        if (_isCatchUpPaused)
+        if (_isCatchUpPaused || IsApplyBehind)
         {
             effects.ImmediateMessages.RemoveAll(o => ShouldDropCatchUp(o.To, o.Message));
         }
@@ -360,9 +366,9 @@ public sealed class Roles
     }
 
     /// <summary>
-    /// Returns whether to drop a catch-up message because too many fetched values wait for the disk. The learner
-    /// retries later. Votes do not count, because a leader that needs them can keep a slow disk busy forever.
+    /// Returns whether to drop a catch-up message because too many values wait for the disk. The learner retries
+    /// later. Votes do not count, because a leader that needs them can keep a slow disk busy forever.
     /// </summary>
     private bool ShouldDropCatchUp(MemberId peer, Message message) =>
-        _isCatchUpPaused && peer != _self && message is Fetch or Entries;
+        (_isCatchUpPaused || IsApplyBehind) && peer != _self && message is Fetch or Entries;
 }

@@ -92,7 +92,7 @@ public enum ReadConsistency
 /// <param name="ChosenSlot">The slot up to which this member knows that all slots are chosen.</param>
 /// <param name="AppliedSlot">Highest slot applied to the state.</param>
 /// <param name="StorageBytes">Bytes that the member's durable storage occupies.</param>
-/// <param name="StorageBytesInUse">See <see cref="KvView.ChargedBytes"/>.</param>
+/// <param name="StorageBytesInUse">See <see cref="KvView.Charged"/>.</param>
 /// <param name="IsNonVoting">Whether the member has no vote.</param>
 /// <param name="LacksVote">
 /// Whether the member is meant to vote, but waits for a place in the cluster or for its promotion to be done. Stopping
@@ -139,6 +139,9 @@ public sealed record StoreStatus(
 
     /// <summary>Why this member's last write of a history file has failed; null if it has not.</summary>
     public string? HistoryError { get; init; }
+
+    /// <summary>Describes a damaged value of this member, or why it can't write its value files; or null.</summary>
+    public string? ValueError { get; init; }
 
     /// <summary>Why this member's last snapshot has failed; null if it has not.</summary>
     public string? SnapshotError { get; init; }

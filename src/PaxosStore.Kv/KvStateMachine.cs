@@ -56,6 +56,19 @@ public sealed class KvStateMachine
         set => _state.HistorySource = field = value;
     }
 
+    /// <summary>
+    /// Gets or sets the writer that takes the large values of later batches out of memory, or null. Only the
+    /// <see cref="Apply"/> thread may set it.
+    /// </summary>
+    public IValueWriter? Files
+    {
+        get => Store.Files;
+        set => Store.Files = value;
+    }
+
+    /// <summary>Gets the pins that have not ended, also those of a replaced state. Thread-safe.</summary>
+    public IReadOnlyList<KvPin> Pins => _pins.GetAll();
+
     /// <summary>The number of pins that <see cref="Memory"/> has cancelled.</summary>
     public long CancelledPins => _pins.Cancellations;
 
@@ -194,10 +207,18 @@ public sealed class KvStateMachine
 
         newer._isTransferred = true;
         newer.HistoryStore = HistoryStore;
+        newer.Files = Files;
         _state = newer._state;
         _pins.Clear();
         Watches.Install(_state.TakeView());
-        Memory.OnStateChanged(incoming.MemoryBytes, current.UsedBytes);
+        Memory.OnStateChanged(incoming.MemoryBytes, current.Used.MemoryBytes);
+    }
+
+    /// <summary>Changes a state that serves no client yet, outside the log.</summary>
+    internal void Rebuild(Action<KvState> change)
+    {
+        change(_state);
+        Watches.Install(_state.TakeView());
     }
 
     /// <summary>Creates the state machine of a new cluster from a stored state.</summary>

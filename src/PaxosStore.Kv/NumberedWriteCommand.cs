@@ -75,5 +75,5 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
             _ => 0,
         };
 
-    private static long Size(KeyValue pair) => (long)EntryOverhead + pair.Key.Length + pair.Value.Length;
+    private static long Size(KeyValue pair) => (long)EntryOverhead + pair.Key.Length + pair.Stored.Length;
 }

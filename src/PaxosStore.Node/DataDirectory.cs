@@ -1,12 +1,13 @@
 using System.IO.Enumeration;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
+using PaxosStore.Node.Values;
 
 namespace PaxosStore.Node;
 
 /// <summary>
-/// The directory that holds a member's snapshots and, with file storage, its journal. A lock file restricts it to one
-/// process.
+/// The directory that holds a member's snapshots, its large values and, with file storage, its journal. A lock file
+/// restricts it to one process.
 /// </summary>
 internal sealed class DataDirectory : IDisposable
 {
@@ -37,6 +38,7 @@ internal sealed class DataDirectory : IDisposable
     private const string Journal = "journal";
     private const string Snapshots = "snapshots";
     private const string History = "history";
+    private const string ValuesName = "values";
     private const string LockName = "LOCK";
     private const string Damaged = ".damaged-";
     private const string Replaced = ".replaced-";
@@ -49,6 +51,7 @@ internal sealed class DataDirectory : IDisposable
     {
         Path = path;
         Space = new DiskSpace(this, TimeProvider.System);
+        Values = new ValueFiles(new ValueDirectory(GetValuePath(path), bytes => Space.Measure().Fits(bytes)));
     }
 
     /// <summary>Gets the content of the identity file. Available once startup has read or written it.</summary>
@@ -65,6 +68,9 @@ internal sealed class DataDirectory : IDisposable
 
     public DiskSpace Space { get; }
 
+    /// <summary>Gets the value files. They are open from the survey of the directory until it is disposed.</summary>
+    public ValueFiles Values { get; }
+
     public string SnapshotPath => System.IO.Path.Combine(Path, Snapshots);
 
     public string HistoryPath => System.IO.Path.Combine(Path, History);
@@ -80,6 +86,9 @@ internal sealed class DataDirectory : IDisposable
 
     /// <summary>The directory of the journal's files within a member's directory.</summary>
     public static string GetJournalPath(string path) => System.IO.Path.Combine(path, Journal);
+
+    /// <summary>The directory of the value files within a member's directory.</summary>
+    public static string GetValuePath(string path) => System.IO.Path.Combine(path, ValuesName);
 
     /// <summary>Opens a directory for reading, and locks it if a member has used it. Creates nothing.</summary>
     /// <exception cref="MemberStartupException">The directory is not writable, or another process uses it.</exception>
@@ -129,6 +138,9 @@ internal sealed class DataDirectory : IDisposable
             Durable.WriteFile(PathOf(JoiningName), IdentityFile.Encode(joining));
         }
     }
+
+    /// <summary>Durably records that the next start must replace the member.</summary>
+    public void MarkAsLost() => WriteJoining(new JoiningDirectory(MemberIdentity.CreateRandomId(), IsOutdated: true));
 
     /// <summary>Reads the file <see cref="DisplacedName"/>. Returns null if it is missing.</summary>
     public string? ReadDisplacement() => Has(DisplacedName) ? File.ReadAllText(PathOf(DisplacedName)).Trim() : null;
@@ -204,6 +216,21 @@ internal sealed class DataDirectory : IDisposable
         return target;
     }
 
+    /// <summary>Moves value files into a directory that the member never deletes, and returns its path.</summary>
+    public string SetAside(IEnumerable<ValueFile> files, bool isDamaged)
+    {
+        var target = FindFreePath(ValuesName + (isDamaged ? Damaged : Replaced));
+        Durable.CreateDirectory(target);
+        foreach (var file in files)
+        {
+            Values.Forget(file);
+            File.Move(System.IO.Path.Combine(GetValuePath(Path), file.Name), System.IO.Path.Combine(target, file.Name));
+        }
+
+        Durable.FlushDirectory(target);
+        return target;
+    }
+
     /// <summary>
     /// Moves a former member's files into a subdirectory that the member never deletes, and returns its path. The
     /// offline commands accept it as a data directory.
@@ -212,7 +239,12 @@ internal sealed class DataDirectory : IDisposable
     {
         var target = FindFreePath($"member{Damaged}");
         Durable.CreateDirectory(target);
-        foreach (var name in new[] { History, Journal, Snapshots, IdentityName }.Where(Has))
+        foreach (var file in Values.All)
+        {
+            Values.Forget(file);
+        }
+
+        foreach (var name in new[] { History, Journal, Snapshots, ValuesName, IdentityName }.Where(Has))
         {
             Directory.Move(PathOf(name), System.IO.Path.Combine(target, name));
             Durable.FlushDirectory(target);
@@ -235,6 +267,7 @@ internal sealed class DataDirectory : IDisposable
 
     public void Dispose()
     {
+        Values.Dispose();
         lock (_gate)
         {
             _lock?.Dispose();

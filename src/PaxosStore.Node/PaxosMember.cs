@@ -14,6 +14,7 @@ using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Tls;
 using PaxosStore.Node.Transport;
+using PaxosStore.Node.Values;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node;
@@ -55,17 +56,19 @@ public sealed class PaxosMember : IAsyncDisposable
         _context = new MemberContext(_settings, TimeProvider.System, meters);
         _context.SetIdentity(start.Identity);
         _progress = new MemberProgress(_state.View);
-        _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes);
+        _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes + directory.Values.Bytes);
         _admin = new StoreAdmin(_context, _store, _progress);
         _state.HistoryStore = _context.History = new HistoryWorker(
             _context,
             _progress,
             new HistoryDirectory(directory.HistoryPath),
             directory.Space,
-            maxQueuedBytes: _state.Memory.MaxQuotaBytes / 4,
+            maxQueuedBytes: _state.Memory.MaxStateBytes / 4,
             log
         );
 
+        _state.Files = directory.Values.Appender;
+        _context.Values = new ValueWorker(_context, _progress, directory.Values, log, ReplaceDamaged, Fail);
         _context.Routes.Links = new PeerLinks(_context, log);
         _system = CreateSystem(_context.Routes.Links);
         _ = FailOnTerminationAsync(_system);
@@ -102,7 +105,7 @@ public sealed class PaxosMember : IAsyncDisposable
     public Task<string> Failed => _failed.Task;
 
     /// <summary>
-    /// Whether the member has failed because its directory is outdated. A new start replaces the member.
+    /// Whether the member has failed because its directory is outdated or damaged. A new start replaces the member.
     /// </summary>
     public bool IsOutdated => _context.Status.IsOutdated;
 
@@ -324,6 +327,24 @@ public sealed class PaxosMember : IAsyncDisposable
                 // The cluster has no quorum yet. Do not log here: the host warns if the wait is long.
                 await Task.Delay(_settings.HeartbeatInterval, _stopping.Token);
             }
+        }
+    }
+
+    /// <summary>Stops the member for a damaged value, so that its next start replaces it.</summary>
+    private void ReplaceDamaged(string damage)
+    {
+        try
+        {
+            if (!_failed.Task.IsCompleted)
+            {
+                _directory.MarkAsLost();
+                _context.Status.IsOutdated = true;
+                Fail(MemberFailures.ValueDamaged(_context, damage).Reason);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ObjectDisposedException)
+        {
+            Fail($"{damage}, and the directory can't be written ({e.Message}): start the member on a new disk");
         }
     }
 

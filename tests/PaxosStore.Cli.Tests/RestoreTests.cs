@@ -171,7 +171,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     [InlineData(typeof(RestoreCommitCommand))]
     public async Task A_failure_changes_nothing(Type failing)
     {
-        var before = _api.Store.View.UsedBytes;
+        var before = _api.Store.View.Used.Bytes;
         _api.Store.BeforeCommand = command =>
         {
             if (command.GetType() == failing)
@@ -184,7 +184,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
 
         run.AssertFailure(Ctl.Failure, "The cluster's data is unchanged");
         Assert.Equal("present", await ReadAsync());
-        Assert.Equal(before, _api.Store.View.UsedBytes);
+        Assert.Equal(before, _api.Store.View.Used.Bytes);
     }
 
     [Fact]

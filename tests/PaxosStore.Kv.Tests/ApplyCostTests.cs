@@ -194,7 +194,7 @@ public partial class ApplyCostTests
             // History that fills the quota gives way at the start of the next batch.
             var batchBytes = (_machine.View.Work - before) * Mvcc.MvccStore.WrittenBytesPerUnit;
             Assert.InRange(
-                _machine.View.UsedBytes,
+                _machine.View.Used.Bytes,
                 1,
                 QuotaBytes + (compactsAutomatically ? batchBytes : QuotaBytes / 8)
             );
@@ -230,7 +230,7 @@ public partial class ApplyCostTests
     public void A_rename_that_multiplies_the_service_name_is_refused(int nameLength, KvErrorCode expected)
     {
         _machine.Run(ManyChecks(2_000, "c"));
-        var quotaBytes = _machine.View.UsedBytes + (1 << 20);
+        var quotaBytes = _machine.View.Used.Bytes + (1 << 20);
         _machine.Run(new PublishSettingsCommand(1, new PublishedSettings(1, 1, quotaBytes, default)));
         _machine.Run(new ConfigureCommand([1]));
         var revision = _machine.View.Revision;

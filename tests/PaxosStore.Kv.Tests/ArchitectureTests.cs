@@ -11,8 +11,8 @@ public class ArchitectureTests
     // A layer may use only the layers before it. The command table lists the commands of all layers.
     private static readonly string[] Layers =
     [
-        $"{Root}.Primitives",
         $"{Root}.Memory",
+        $"{Root}.Primitives",
         $"{Root}.Mvcc",
         $"{Root}.Auth",
         $"{Root}.Machine",

@@ -73,7 +73,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
         var maxWork = store.View.Work + (4 * WorkBudget.MaxUnits);
         for (
             var round = 0;
-            round == 0 || (round < 200 && store.View.ChargedBytes < bytes && store.View.Work < maxWork);
+            round == 0 || (round < 200 && store.View.Charged.Bytes < bytes && store.View.Work < maxWork);
             round++
         )
         {
@@ -92,7 +92,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
             }
         }
 
-        for (var i = 0; store.View.ChargedBytes < bytes && !store.View.HasAlarm(AlarmKind.NoSpace); i++)
+        for (var i = 0; store.View.Charged.Bytes < bytes && !store.View.HasAlarm(AlarmKind.NoSpace); i++)
         {
             store.Run(new WriteCommand(new PutOp(Bytes.Of($"plain{i}"), new byte[MiB])));
         }
@@ -137,7 +137,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
 
         SendAndMeasure(Callers);
         store.Settle();
-        var (heap, charged) = (MeasureHeap() - empty, store.View.UsedBytes);
+        var (heap, charged) = (MeasureHeap() - empty, store.View.Used.Bytes);
         output.WriteLine($"{context}: heap {heap >> 10} KiB, charged {charged >> 10} KiB");
         Assert.True(charged <= QuotaBytes * 5 / 4, $"{context}: the store holds {charged} bytes");
         Assert.True(

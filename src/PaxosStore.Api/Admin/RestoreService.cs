@@ -34,7 +34,8 @@ internal sealed class RestoreService(IKvStore store, RestoreMonitor monitor) : R
                 Leases = view.LeaseCount,
                 Users = view.Auth.Users.Count,
                 AuthEnabled = view.Auth.Enabled,
-                MaxBytes = view.MaxRestoreBytes,
+                MaxBytes = view.MaxRestore.Bytes,
+ MaxMemoryBytes = view.MaxRestore.MemoryBytes,
                 ConsulRoot = view.Auth.Apis.ConsulRoot,
                 ClosesConsul = view.Auth.Apis.ClosesConsul,
                 ClosesZookeeper = view.Auth.Apis.ClosesZooKeeper,
@@ -68,7 +69,7 @@ internal sealed class RestoreService(IKvStore store, RestoreMonitor monitor) : R
                     request.Begin.StateBytes,
                     request.Begin.IsMove,
                     request.Begin.MayOpenAccess
-                )
+                ) { LargeBytes = request.Begin.LargeBytes }
             ),
             StepKind.Piece when request.Piece.Data.Length <= RestorePieceCommand.MaxBytes => new RestorePieceCommand(
                 request.RestoreId,

@@ -230,6 +230,14 @@ internal static class EtcdErrors
             KvErrorCode.ClientSessionExpired => RequestTimedOut,
             KvErrorCode.RequestForgotten => CreateError(StatusCode.Aborted, "request is no longer remembered"),
             KvErrorCode.NoSpace => NoSpace,
+            KvErrorCode.NoMemory => CreateError(
+                StatusCode.ResourceExhausted,
+                "mvcc: database space exceeded: the memory holds no more keys; delete keys or give the members more memory"
+            ),
+            KvErrorCode.ValueDamaged => CreateError(
+                StatusCode.Unavailable,
+                "this member's copy of a value is damaged; ask another member"
+            ),
             KvErrorCode.NotReady => NoLeader,
             KvErrorCode.FeatureLevelTooLow => CreateError(StatusCode.FailedPrecondition, "not capable"),
             KvErrorCode.MemberNotFound => MemberNotFound,

@@ -339,7 +339,7 @@ internal sealed class Connection(
             var result = results[writeIndex];
             switch (request)
             {
-                case Request.Write when result is RefusedResult { Code: KvErrorCode.NoSpace }:
+                case Request.Write when result is RefusedResult { Code: KvErrorCode.NoSpace or KvErrorCode.NoMemory }:
                     refusals.WriteRefusedForSpace(client.Address);
                     var refused = new Request.Refused(ZnodeError.ConnectionLoss);
                     await ReadAsync(xid, refused, result.Revision);
@@ -403,12 +403,12 @@ internal sealed class Connection(
             );
             return result is SequenceResult sequence ? sequence.Results : [result];
         }
-        catch (KvException e) when (e.Code == KvErrorCode.NoSpace && commands.Count > 1)
+        catch (KvException e) when (e.Code is KvErrorCode.NoSpace or KvErrorCode.NoMemory && commands.Count > 1)
         {
             // A lack of disk space refuses the whole sequence, although its deletes could run.
             return await ExecuteAsync(commands[..1]);
         }
-        catch (KvException e) when (e.Code is KvErrorCode.NoSpace or KvErrorCode.TooCostly)
+        catch (KvException e) when (e.Code is KvErrorCode.NoSpace or KvErrorCode.NoMemory or KvErrorCode.TooCostly)
         {
             // Keep the connection open, so that the client can read, delete or split its request. Only a single
             // command fails this way; a sequence reports errors per command.

@@ -91,6 +91,11 @@ internal static class LogCommands
         }
 
         using var backup = TranslateErrors(() => log.Export(context.Cancellation));
+        if (log.Loss is { } loss)
+        {
+            context.Output.Warn($"warning: {loss}");
+        }
+
         var part = file + ".part";
         try
         {

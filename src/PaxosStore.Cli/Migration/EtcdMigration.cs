@@ -147,7 +147,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
         var plan = new MigrationPlan { Pause = (2 * rehearsal.Elapsed) + (pieces * TimePerPiece) };
         plan.Moves.AddRange(
             $"{Units.Count(copy.CountKeys(KeySpace.User), "key")} from etcd {members[0].Status.Version}, with "
-                + $"revisions {Math.Max(1, copy.CompactRevision)} to {copy.Revision} ({Units.Size(copy.UsedBytes)})",
+                + $"revisions {Math.Max(1, copy.CompactRevision)} to {copy.Revision} ({Units.Size(copy.Used.Bytes)})",
             $"{Units.Count(copy.LeaseCount, "lease")}; each starts its time to live again",
             $"{Units.Count(copy.Auth.Users.Count, "user")} and {Units.Count(copy.Auth.Roles.Count, "role")}, which "
                 + $"replace the cluster's; authentication will be {(copy.Auth.Enabled ? "on" : "off")}"

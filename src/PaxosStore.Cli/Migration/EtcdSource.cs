@@ -26,6 +26,9 @@ internal sealed class EtcdSource(CommandContext context, ClusterAccess access, I
 
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1);
 
+    // The file of the last copy, which holds its large values.
+    private SnapshotFile? _copy;
+
     internal static Symbol[] Options => [Addresses, SourceOptions.User, .. SourceOptions.Tls];
 
     internal ClusterAccess Access => access;
@@ -90,9 +93,11 @@ internal sealed class EtcdSource(CommandContext context, ClusterAccess access, I
 
     internal Task ThawAsync() => SendAlarmAsync(Client, AlarmRequest.Types.AlarmAction.Deactivate);
 
-    /// <summary>Takes a snapshot of a member, and converts it.</summary>
+    /// <summary>Takes a snapshot of a member, and converts it. The image is readable until the next copy.</summary>
     internal async Task<RestoreImage> CopyAsync(EtcdMember member)
     {
+        _copy?.Dispose();
+
         // Only this user can read the directory, which holds the password hashes.
         var directory = Directory.CreateTempSubdirectory("paxosctl-");
         try
@@ -103,9 +108,9 @@ internal sealed class EtcdSource(CommandContext context, ClusterAccess access, I
                 await member.Client.Maintenance.SaveSnapshotAsync(stream, cancellationToken: context.Cancellation);
             }
 
-            using var file = SnapshotFile.Open(path);
-            return file.HasHash
-                ? file.LoadImage(isMove: true)
+            _copy = SnapshotFile.Open(path);
+            return _copy.HasHash
+                ? _copy.LoadImage(isMove: true)
                 : throw new CtlException($"{member.Name} sent an incomplete snapshot");
         }
         finally
@@ -114,7 +119,11 @@ internal sealed class EtcdSource(CommandContext context, ClusterAccess access, I
         }
     }
 
-    public void Dispose() => access.Dispose();
+    public void Dispose()
+    {
+        _copy?.Dispose();
+        access.Dispose();
+    }
 
     // Ctrl-C must not interrupt these calls: a freeze that is still on its way could follow the thaw.
     private static Task<AlarmResponse> SendAlarmAsync(PaxosStoreClient client, AlarmRequest.Types.AlarmAction action) =>

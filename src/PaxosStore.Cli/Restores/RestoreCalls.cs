@@ -41,15 +41,24 @@ internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient clie
     /// <summary>Retires the cluster. Ctrl-C does not interrupt it, so that its outcome becomes known.</summary>
     internal Task RetireAsync() => SendAsync(new Step { Retire = new() }, CancellationToken.None);
 
-    /// <exception cref="CtlException">The data exceeds the quota.</exception>
+    /// <exception cref="CtlException">The data exceeds the quota or the memory.</exception>
     internal static void RequireRoom(RestoreImage image, RestoreSummary cluster)
     {
-        if (image.Offer.Bytes > cluster.MaxBytes)
+        var size = image.Offer.Size;
+        if (size.Bytes > cluster.MaxBytes)
         {
             throw new CtlException(
-                $"the data takes {Units.Size(image.Offer.Bytes)}, but this cluster's quota admits "
+                $"the data takes {Units.Size(size.Bytes)}, but this cluster's quota admits "
                     + $"{Units.Size(cluster.MaxBytes)}: raise --quota-backend-bytes on all members, and their "
-                    + "memory as docs/operate/sizing.md says"
+                    + "disks as docs/operate/sizing.md says"
+            );
+        }
+
+        if (size.MemoryBytes > cluster.MaxMemoryBytes)
+        {
+            throw new CtlException(
+                $"the keys take {Units.Size(size.MemoryBytes)} of memory, but this cluster admits "
+                    + $"{Units.Size(cluster.MaxMemoryBytes)}: give all members more, as docs/operate/sizing.md says"
             );
         }
     }
@@ -109,6 +118,7 @@ internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient clie
         {
             Length = length,
             StateBytes = stateBytes,
+            LargeBytes = image.Offer.LargeBytes,
             IsMove = isMove,
             MayOpenAccess = context.Get(AccessChange.Allow),
         };

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Security.Cryptography;
+using Microsoft.Win32.SafeHandles;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
@@ -15,11 +16,13 @@ internal sealed class SnapshotFile : IDisposable
     private const string DatabaseInDirectory = "member/snap/db";
 
     private readonly FileStream _stream;
+    private readonly SafeFileHandle _handle;
 
     private SnapshotFile(string path, FileStream stream)
     {
         Path = path;
         _stream = stream;
+        _handle = stream.SafeFileHandle;
         HasHash = KvBackupReader.HasHash(stream.Length);
     }
 
@@ -90,7 +93,7 @@ internal sealed class SnapshotFile : IDisposable
         return result!;
     }
 
-    /// <summary>Loads the state that a member would restore from the file.</summary>
+    /// <summary>Loads the state that a member would restore. It reads large values from the open file.</summary>
     /// <exception cref="CtlException">The database is damaged.</exception>
     internal KvView Load() =>
         Use(reader =>
@@ -151,11 +154,7 @@ internal sealed class SnapshotFile : IDisposable
     public void Dispose() => _stream.Dispose();
 
     /// <summary>Reads bytes at an offset of the file.</summary>
-    internal void ReadAt(long offset, Span<byte> into)
-    {
-        _stream.Position = offset;
-        _stream.ReadExactly(into);
-    }
+    internal void ReadAt(long offset, Span<byte> into) => FileReads.ReadExactly(_handle, into, offset);
 
     // A copy loses its modification time, so the time in a scheduled backup's name takes precedence.
     private static DateTime GetBackupTime(FileInfo file) =>
@@ -174,7 +173,7 @@ internal sealed class SnapshotFile : IDisposable
     {
         try
         {
-            return new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, 0, FileOptions.RandomAccess);
+            return new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete, 0, FileOptions.RandomAccess);
         }
         catch (IOException e)
         {

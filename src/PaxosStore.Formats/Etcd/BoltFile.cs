@@ -6,6 +6,16 @@ namespace PaxosStore.Formats.Etcd;
 /// <summary>Fills a span with the bytes at a file offset.</summary>
 public delegate void ReadAt(long offset, Span<byte> into);
 
+/// <summary>An entry of a leaf page.</summary>
+/// <param name="Key">The key.</param>
+/// <param name="Value">The value.</param>
+/// <param name="IsBucket">Whether the value refers to a bucket.</param>
+/// <param name="ValueOffset">The position of the value in the file, or null in a small bucket.</param>
+internal readonly record struct BoltItem(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsBucket, long? ValueOffset)
+{
+    public void Deconstruct(out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value) => (key, value) = (Key, Value);
+}
+
 /// <summary>Reads a bbolt database. Throws a <see cref="FormatException"/> that identifies any corrupt page.</summary>
 internal sealed class BoltFile
 {
@@ -30,7 +40,7 @@ internal sealed class BoltFile
             );
         }
 
-        foreach (var (key, value, isBucket) in Walk(root))
+        foreach (var (key, value, isBucket, _) in Walk(root))
         {
             if (isBucket)
             {
@@ -44,7 +54,7 @@ internal sealed class BoltFile
 
     /// <summary>Enumerates a bucket's entries in key order. A missing bucket has no entries.</summary>
     /// <exception cref="FormatException">Thrown during enumeration if the file is corrupt.</exception>
-    public IEnumerable<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)> Entries(string bucket)
+    public IEnumerable<BoltItem> Entries(string bucket)
     {
         if (!_buckets.TryGetValue(bucket, out var reference))
         {
@@ -57,10 +67,10 @@ internal sealed class BoltFile
         }
 
         var root = BinaryPrimitives.ReadInt64LittleEndian(reference);
-        var entries = root == 0 ? Leaf(reference.AsMemory(Bolt.BucketBytes), "a small bucket") : Walk(root);
-        foreach (var (key, value, _) in entries)
+        var entries = root == 0 ? Leaf(reference.AsMemory(Bolt.BucketBytes), "a small bucket", offset: null) : Walk(root);
+        foreach (var entry in entries)
         {
-            yield return (key, value);
+            yield return entry;
         }
     }
 
@@ -114,7 +124,7 @@ internal sealed class BoltFile
     }
 
     /// <summary>Enumerates the entries of the tree rooted at a page, in key order.</summary>
-    private IEnumerable<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsBucket)> Walk(long root)
+    private IEnumerable<BoltItem> Walk(long root)
     {
         var open = new Stack<(byte[] Page, int Next)>();
         var seen = 0L;
@@ -134,7 +144,7 @@ internal sealed class BoltFile
             }
             else
             {
-                foreach (var entry in Leaf(page, $"page {id}"))
+                foreach (var entry in Leaf(page, $"page {id}", id * _pageBytes))
                 {
                     if (last is { } before && entry.Key.Span.SequenceCompareTo(before.Span) <= 0)
                     {
@@ -199,9 +209,10 @@ internal sealed class BoltFile
         return whole;
     }
 
-    private static IEnumerable<(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsBucket)> Leaf(
+    private static IEnumerable<BoltItem> Leaf(
         ReadOnlyMemory<byte> page,
-        string name
+        string name,
+        long? offset
     )
     {
         for (var i = 0; i < Count(page.Span); i++)
@@ -222,10 +233,11 @@ internal sealed class BoltFile
                 throw new FormatException($"{name} is damaged: entry {i} is out of bounds");
             }
 
-            yield return (
+            yield return new BoltItem(
                 page.Slice((int)start, (int)key),
                 page.Slice((int)(start + key), (int)value),
-                (flags & Bolt.IsBucket) != 0
+                (flags & Bolt.IsBucket) != 0,
+ offset + start + key
             );
         }
     }

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Formats.Etcd;
 
@@ -10,7 +11,7 @@ namespace PaxosStore.Formats.Etcd;
 internal readonly record struct BoltEntry(
     ReadOnlyMemory<byte> Key,
     ReadOnlyMemory<byte> Head,
-    ReadOnlyMemory<byte> Tail = default
+    StoredValue Tail = default
 )
 {
     public int Bytes => Bolt.ElementBytes + Key.Length + Head.Length + Tail.Length;
@@ -262,7 +263,8 @@ internal sealed class BoltPages
         BinaryPrimitives.WriteUInt32LittleEndian(element[12..], (uint)(entry.Head.Length + entry.Tail.Length));
         Append(entry.Key.Span);
         Append(entry.Head.Span);
-        Append(entry.Tail.Span);
+        entry.Tail.CopyTo(_buffer.AsSpan(_data, entry.Tail.Length));
+        _data += entry.Tail.Length;
         _element += Bolt.ElementBytes;
     }
 

@@ -35,7 +35,6 @@ public sealed class KvBackup : IStoreBackup
     /// <summary>The field number of a role's permissions outside the user key space.</summary>
     internal const int OtherPermission = 15;
 
-    // The memory of a backup is its buffers, a reference to each version, and a copy of leases, users and roles.
     private const long BufferBytes = 2 << 20;
     private const int CorruptAlarm = 2;
 
@@ -51,7 +50,7 @@ public sealed class KvBackup : IStoreBackup
         ArgumentNullException.ThrowIfNull(pin);
         _pin = pin;
         var view = pin.View;
-        if (!pin.TryCharge(BufferBytes + (view.UsedBytes / 16) + (view.Leases.Count * 128L) + view.Auth.Bytes))
+        if (!pin.TryCharge(MeasureMemory(view)))
         {
             pin.Dispose();
             throw new KvException(KvErrorCode.Overloaded);
@@ -101,6 +100,17 @@ public sealed class KvBackup : IStoreBackup
 
     /// <inheritdoc/>
     public void Dispose() => _pin.Dispose();
+
+    /// <summary>
+    /// A backup holds its buffers, a reference to each version, the first key of each page, and a copy of leases, users
+    /// and roles. A large value begins at most one page.
+    /// </summary>
+    private static long MeasureMemory(KvView view) =>
+        BufferBytes
+        + (view.Used.MemoryBytes / 16)
+        + Math.Min(view.Used.LargeBytes / 48, view.Used.MemoryBytes / 3)
+        + (view.Leases.Count * 128L)
+        + view.Auth.Bytes;
 
     private void ThrowIfCancelled()
     {

@@ -6,6 +6,7 @@ using System.Text.Unicode;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
@@ -22,6 +23,7 @@ public sealed class KvBackupReader
     private const long MaxBumpedRevision = long.MaxValue / 4 * 3;
 
     private readonly BoltFile _file;
+    private readonly FileValues _values;
 
     /// <summary>Opens the database and checks its first pages and the names of its buckets.</summary>
     /// <param name="read">Reads the file.</param>
@@ -31,6 +33,7 @@ public sealed class KvBackupReader
     {
         ArgumentNullException.ThrowIfNull(read);
         _file = new BoltFile(read, length);
+        _values = new FileValues(read);
         if (!_file.Buckets.Contains(EtcdBuckets.Keys))
         {
             throw new FormatException("it is a bbolt database, but not etcd's: it has no bucket 'key'");
@@ -94,16 +97,17 @@ public sealed class KvBackupReader
     public long FindRevision()
     {
         var latestRevision = Math.Max(1, Revision(EtcdBuckets.ScheduledCompaction));
-        foreach (var (id, _, _) in Versions())
+        foreach (var (entry, _) in Versions())
         {
-            latestRevision = Math.Max(latestRevision, GetRevision(id.Span));
+            latestRevision = Math.Max(latestRevision, GetRevision(entry.Key.Span));
         }
 
         return latestRevision;
     }
 
     /// <summary>
-    /// Builds the initial state of a new cluster. The result depends only on the file and the options.
+    /// Builds the initial state of a new cluster. The result depends only on the file and the options. Its large values
+    /// stay in the file, which must be readable as long as the state is used.
     /// </summary>
     /// <exception cref="FormatException">The file is damaged.</exception>
     /// <exception cref="ArgumentOutOfRangeException">
@@ -204,8 +208,9 @@ public sealed class KvBackupReader
         using var authors = ReadAuthors().GetEnumerator();
         var hasAuthor = authors.MoveNext();
         var revision = 0L;
-        foreach (var (id, value, isUserKey) in Versions())
+        foreach (var (entry, isUserKey) in Versions())
         {
+            var (id, value) = entry;
             var isTombstone = id.Length > EtcdBuckets.RevisionBytes;
             revision = GetRevision(id.Span);
 
@@ -226,7 +231,7 @@ public sealed class KvBackupReader
             }
 
             var (_, unixMs, author) = hasAuthor && authors.Current.Revision == revision ? authors.Current : default;
-            var version = ReadVersion(value, revision, isTombstone, isUserKey);
+            var version = ReadVersion(entry, revision, isTombstone, isUserKey);
             version.ModifiedAtUnixMs = unixMs;
             restore(version, author);
         }
@@ -246,37 +251,37 @@ public sealed class KvBackupReader
     }
 
     /// <summary>Merges the versions of both key buckets in revision order.</summary>
-    private IEnumerable<(ReadOnlyMemory<byte> Id, ReadOnlyMemory<byte> Value, bool IsUserKey)> Versions()
+    private IEnumerable<(BoltItem Entry, bool IsUserKey)> Versions()
     {
         using var others = _file.Entries(EtcdBuckets.OtherKeys).GetEnumerator();
         var more = others.MoveNext();
-        foreach (var (id, value) in _file.Entries(EtcdBuckets.Keys))
+        foreach (var entry in _file.Entries(EtcdBuckets.Keys))
         {
-            for (; more && others.Current.Key.Span.SequenceCompareTo(id.Span) < 0; more = others.MoveNext())
+            for (; more && others.Current.Key.Span.SequenceCompareTo(entry.Key.Span) < 0; more = others.MoveNext())
             {
-                yield return (others.Current.Key, others.Current.Value, false);
+                yield return (others.Current, false);
             }
 
-            yield return (id, value, true);
+            yield return (entry, true);
         }
 
         for (; more; more = others.MoveNext())
         {
-            yield return (others.Current.Key, others.Current.Value, false);
+            yield return (others.Current, false);
         }
     }
 
-    private static KeyVersion ReadVersion(ReadOnlyMemory<byte> value, long revision, bool isTombstone, bool isUserKey)
+    private KeyVersion ReadVersion(BoltItem entry, long revision, bool isTombstone, bool isUserKey)
     {
         ReadOnlyMemory<byte> name = default;
-        byte[] content = [];
+        ReadOnlyMemory<byte> content = default;
         var created = 0L;
         var modified = 0L;
         var version = 0L;
         var lease = 0L;
         var flags = 0L;
         var lockIndex = 0L;
-        foreach (var (field, number, bytes) in Protobuf.Read(value))
+        foreach (var (field, number, bytes) in Protobuf.Read(entry.Value))
         {
             switch (field)
             {
@@ -293,7 +298,7 @@ public sealed class KvBackupReader
                     version = number;
                     break;
                 case 5:
-                    content = bytes.ToArray();
+                    content = bytes;
                     break;
                 case 6:
                     lease = number;
@@ -318,7 +323,11 @@ public sealed class KvBackupReader
             throw new FormatException($"the key at revision {revision} has inconsistent metadata");
         }
 
-        return new KeyVersion(key, content, revision, isTombstone: false)
+        entry.Value.Span.Overlaps(content.Span, out var within);
+        var value = KeyVersion.IsLargeValue(key, content.Length) && entry.ValueOffset is { } offset
+            ? new StoredValue(LargeValue.Of(content.Span, _values, offset + within))
+            : content.ToArray();
+        return new KeyVersion(key, value, revision, isTombstone: false)
         {
             CreateRevision = created,
             Version = version,
@@ -503,5 +512,17 @@ public sealed class KvBackupReader
             $"the name of the user or role '{name}' (hex {Convert.ToHexString(bytes.Span)}) is not UTF-8; "
                 + "replace it in etcd and save a new snapshot"
         );
+    }
+
+    /// <summary>Reads large values from the database, so that no state holds a second copy of them.</summary>
+    private sealed class FileValues(ReadAt read) : IValueSource
+    {
+        public bool TryRead(long place, Span<byte> into, IReadBudget? budget)
+        {
+            read(place, into);
+            return true;
+        }
+
+        public Exception OnDamaged(long place) => new IOException($"the backup has changed at byte {place} while it was in use");
     }
 }

@@ -245,7 +245,7 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
         var quota = edit.State.Quota;
         if (Status != check.Status && !quota.AllowsRewrite)
         {
-            return new RefusedResult(KvErrorCode.NoSpace);
+            return new RefusedResult(quota.Error);
         }
 
         // Once the reserve is used up, the check keeps its old output, so that a renewal writes nothing.

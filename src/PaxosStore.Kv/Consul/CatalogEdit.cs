@@ -632,18 +632,18 @@ internal sealed class CatalogEdit
     private T Read<T>(byte[] key, KeyContent content, ByteReader.Item<T> read)
     {
         var isLarge = content.Value.Length >= MinCachedBytes;
-        if (isLarge && _decoded.TryGetValue(key, out var known) && known.Bytes.Equals(content.Value))
+        if (isLarge && _decoded.TryGetValue(key, out var known) && known.Bytes.Equals(content.Value.Read()))
         {
             return (T)known.Record!;
         }
 
         _budget.ChargeBytes(content.Value.Length);
-        var reader = new ByteReader(content.Value);
+        var reader = new ByteReader(content.Value.Read());
         var record = read(ref reader);
         if (isLarge)
         {
             _budget.Charge((long)reader.TextCount * UnitsPerText);
-            Cache(key, content.Value, record);
+            Cache(key, content.Value.Read(), record);
         }
 
         return record;

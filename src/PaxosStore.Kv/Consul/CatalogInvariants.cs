@@ -41,7 +41,7 @@ internal sealed class CatalogInvariants(MvccReader reader, IReadOnlyDictionary<l
 
     private static T Decode<T>(KeyVersion record, ByteReader.Item<T> read)
     {
-        var bytes = new ByteReader(record.Value) { MaxItems = RestoreOffer.MaxItems };
+        var bytes = new ByteReader(record.Value.Read()) { MaxItems = RestoreOffer.MaxItems };
         return read(ref bytes);
     }
 

@@ -83,7 +83,7 @@ public sealed class CatalogView(KvView view)
     /// <summary>Returns the runner that suspects a check of being critical, or 0.</summary>
     public ulong SuspectedBy(string node, string id) =>
         view.Find(CatalogKeys.Of(CatalogKeys.Suspicions, node, id)) is { } suspicion
-            ? BinaryPrimitives.ReadUInt64BigEndian(KeyContent.Of(suspicion).Value.Span)
+            ? BinaryPrimitives.ReadUInt64BigEndian(suspicion.Value.Read().Span)
             : 0;
 
     /// <summary>An ACL policy, or null.</summary>
@@ -230,7 +230,7 @@ public sealed class CatalogView(KvView view)
             version.Lease != 0 && view.Find(CatalogKeys.Session(version.Lease)) is not null ? version.Lease : 0;
         return new ConsulEntry(
             version.Name[view.Auth.Apis.RootBytes..],
-            version.Value,
+            version.Value.Load(view.Reader.Budget),
             version.Attributes?.Flags ?? 0,
             version.Attributes?.LockIndex ?? 0,
             session,
@@ -247,7 +247,7 @@ public sealed class CatalogView(KvView view)
 
     private Recorded<T> Of<T>(KeyVersion version, ByteReader.Item<T> read)
     {
-        var reader = new ByteReader(version.Value);
+        var reader = new ByteReader(version.Value.Read());
         var record = read(ref reader);
         view.Reader.ChargeDecoding(version, reader.TextCount);
         return new Recorded<T>(record, version.CreateRevision, version.ModRevision);

@@ -246,7 +246,7 @@ public sealed record ConsulKvOp(
         edit.ChargeReply(key.Length + (withValue ? content.Value.Length : 0));
         return new ConsulEntry(
             Key: key.AsMemory(1 + edit.Apis.RootBytes),
-            Value: withValue ? content.Value : (ReadOnlyMemory<byte>?)null,
+            Stored: withValue ? content.Value : default(StoredValue?),
             Flags: content.Attributes?.Flags ?? 0,
             LockIndex: content.Attributes?.LockIndex ?? 0,
             Session: edit.HolderOf(content),

@@ -61,7 +61,7 @@ public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, Immuta
 
 /// <summary>A key-value entry of the Consul API.</summary>
 /// <param name="Key">The key, relative to the root.</param>
-/// <param name="Value">The value; null where the operation does not return it.</param>
+/// <param name="Stored">The value; null where the operation does not return it.</param>
 /// <param name="Flags">The opaque client flags.</param>
 /// <param name="LockIndex">The number of times that the lock was acquired.</param>
 /// <param name="Session">The session that holds the lock, or 0.</param>
@@ -69,7 +69,7 @@ public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, Immuta
 /// <param name="ModRevision">Revision of its last change.</param>
 public sealed record ConsulEntry(
     ReadOnlyMemory<byte> Key,
-    ReadOnlyMemory<byte>? Value,
+    StoredValue? Stored,
     ulong Flags,
     long LockIndex,
     long Session,
@@ -77,10 +77,13 @@ public sealed record ConsulEntry(
     long ModRevision
 ) : TxnEntry
 {
+    /// <inheritdoc cref="KeyValue.Value"/>
+    public ReadOnlyMemory<byte>? Value => Stored?.Read();
+
     internal static ConsulEntry Read(ref ByteReader reader) =>
         new(
             Key: reader.Bytes(),
-            Value: reader.Flag() ? reader.Bytes() : (ReadOnlyMemory<byte>?)null,
+            Stored: reader.Flag() ? new StoredValue(reader.Bytes()) : default(StoredValue?),
             Flags: reader.Unsigned(),
             LockIndex: reader.Signed(),
             Session: reader.Signed(),
@@ -90,10 +93,10 @@ public sealed record ConsulEntry(
 
     internal override void Write(ByteWriter writer)
     {
-        writer.Bytes(Key.Span).Flag(Value is not null);
-        if (Value is { } value)
+        writer.Bytes(Key.Span).Flag(Stored is not null);
+        if (Stored is { } value)
         {
-            writer.Bytes(value.Span);
+            writer.Value(value);
         }
 
         writer.Unsigned(Flags).Signed(LockIndex).Signed(Session).Signed(CreateRevision).Signed(ModRevision);

@@ -364,7 +364,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         var parent = now.Find(parentPath) ?? new ZnodeTree(view, then).Find(parentPath);
         return parent is not null
             && Allows(parent)
-            && (record is null || Allows(Znode.Decode(record.Value)))
+            && (record is null || Allows(Znode.Decode(record.Value.Read())))
             && (now.Find(path) is not { } present || Allows(present));
 
         bool Allows(Znode znode)
@@ -385,11 +385,11 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
     private StampedEvent ToEvent(KeyVersion version, ReadOnlyMemory<byte> name)
     {
         view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + name.Length, version.Value.Length);
-        var znode = version is { Space: KeySpace.Znodes, IsTombstone: false } ? Znode.Decode(version.Value) : null;
+        var znode = version is { Space: KeySpace.Znodes, IsTombstone: false } ? Znode.Decode(version.Value.Read()) : null;
         var entry = znode is null
             ? new KeyValue(
                 name,
-                version.Value,
+                version.Value.Load(view.Reader.Budget),
                 version.CreateRevision,
                 version.ModRevision,
                 version.Version,
@@ -410,7 +410,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + name.Length, version.Value.Length);
         if (version.Space == KeySpace.User)
         {
-            var key = new EntryContent(version.Value) { Flags = version.Attributes?.Flags ?? 0 };
+            var key = new EntryContent(version.Value.Read(view.Reader.Budget)) { Flags = version.Attributes?.Flags ?? 0 };
             return new EntryState(name, version.ModRevision, key)
             {
                 IsTemporary = version.Lease != 0 || key.Flags == SemaphoreFlags,
@@ -423,7 +423,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
             return null;
         }
 
-        var znode = Znode.Decode(version.Value, new ZnodeTree(view, revision).CountersOf(path));
+        var znode = Znode.Decode(version.Value.Read(), new ZnodeTree(view, revision).CountersOf(path));
         view.Reader.ChargeRecords(znode.Acl.Length - 1);
         var content = new EntryContent(znode.Data)
         {
@@ -455,7 +455,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
             if (reader.ToState(version, filter, revision) is { } entry)
             {
                 Entries.Add(entry);
-                _bytes += version.HeldBytes;
+                _bytes += version.Size.Bytes;
             }
 
             return _bytes < maxBytes;

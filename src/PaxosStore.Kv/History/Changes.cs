@@ -32,7 +32,7 @@ public sealed record EntryFilter(KeySpace? Space, ReadOnlyMemory<byte> Name, boo
     internal static bool IsHeartbeat(KeyVersion version, KeyVersion? previous) =>
         previous is { IsTombstone: false }
         && previous.Lease == version.Lease
-        && (version.Lease != 0 || previous.Value.Span.SequenceEqual(version.Value.Span));
+        && (version.Lease != 0 || previous.Value.Hash == version.Value.Hash);
 
     internal bool Matches(ReadOnlySpan<byte> name) =>
         IsPrefix ? name.StartsWith(Name.Span) : name.SequenceEqual(Name.Span);

@@ -47,7 +47,7 @@ public sealed class CompactedRun : IHistoryRun
             var replaced = version.Previous is { IsTombstone: false } live ? live : null;
             if (IsKept(version))
             {
-                MemoryBytes += EventBytes + (replaced?.HeldBytes ?? version.Key.Length);
+                MemoryBytes += EventBytes + (replaced?.Size.MemoryBytes ?? version.Key.Length);
                 _events[count++] = new CompactedEvent(
                     version.Key,
                     version.ModRevision,
@@ -71,6 +71,9 @@ public sealed class CompactedRun : IHistoryRun
 
     /// <summary>Gets the approximate memory that only this run keeps.</summary>
     public long MemoryBytes { get; }
+
+    /// <summary>Gets the large values that the blocks need.</summary>
+    public IEnumerable<LargeValue> LargeValues => _events.Select(e => GetValue(e).Large).OfType<LargeValue>();
 
     /// <inheritdoc/>
     public IReadOnlyList<HistoryBlock> ReadBlocks()
@@ -99,7 +102,7 @@ public sealed class CompactedRun : IHistoryRun
                 or [(byte)KeySpace.Znodes, ZnodeKeys.Nodes or ZnodeKeys.BuiltIn or ZnodeKeys.Counters, ..]
         || EntryNames.IsCatalogEntry(version.Key);
 
-    private static ReadOnlyMemory<byte> GetValue(in CompactedEvent compacted) =>
+    private static StoredValue GetValue(in CompactedEvent compacted) =>
         PastEvent.GetKeptValue(compacted.Replaced);
 
     private BlockSummary Summarize(int start, int end)
@@ -158,7 +161,7 @@ public sealed class CompactedRun : IHistoryRun
             var rest = values.AsSpan();
             foreach (var compacted in events.Span)
             {
-                GetValue(compacted).Span.CopyTo(rest);
+                GetValue(compacted).CopyTo(rest[..GetValue(compacted).Length]);
                 rest = rest[GetValue(compacted).Length..];
             }
 

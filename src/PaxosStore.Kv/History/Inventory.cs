@@ -20,8 +20,8 @@ public static class Inventory
     public static IEnumerable<string> ListPatroniReplicas(KvView view) =>
         ListLeased(view, entry =>
             entry.Name.Span.IndexOf("members"u8) >= 0
-            && entry.Value.Span.IndexOf("\"role\":\"replica\""u8) >= 0
-            && entry.Value.Span.IndexOf("\"state\":\"running\""u8) >= 0
+            && entry.Value.Read().Span.IndexOf("\"role\":\"replica\""u8) >= 0
+            && entry.Value.Read().Span.IndexOf("\"state\":\"running\""u8) >= 0
         );
 
     /// <summary>Returns the parts of the live data that take the most space, largest first. Reads all keys.</summary>
@@ -36,8 +36,8 @@ public static class Inventory
                 .Take(count)
                 .Select(part => Narrow(keys, part))
                 .Select(part => (Show(keys[part.Start].Name.Span[..part.PrefixLength]), part.Bytes)),
-            ("Consul's catalog", view.Under([(byte)KeySpace.Catalog]).Sum(record => record.LiveBytes)),
-            ("ZooKeeper's znodes", view.Under([(byte)KeySpace.Znodes]).Sum(record => record.LiveBytes)),
+            ("Consul's catalog", view.Under([(byte)KeySpace.Catalog]).Sum(record => record.LiveSize.Bytes)),
+            ("ZooKeeper's znodes", view.Under([(byte)KeySpace.Znodes]).Sum(record => record.LiveSize.Bytes)),
         ];
         return [.. parts.Where(part => part.Bytes > 0).OrderByDescending(part => part.Bytes).Take(count)];
     }
@@ -84,7 +84,7 @@ public static class Inventory
                 end++
             )
             {
-                bytes += keys[end].LiveBytes;
+                bytes += keys[end].LiveSize.Bytes;
             }
 
             yield return new Part(start, end, prefix.Length, bytes);

@@ -34,7 +34,7 @@ internal struct PastEvent
     public readonly bool HasReplacedVersionAt(long revision) => HasReplaced && _modRevision <= revision;
 
     /// <summary>Returns the value that a block keeps for an event. Nothing reverts the catalog.</summary>
-    public static ReadOnlyMemory<byte> GetKeptValue(KeyVersion? replaced) =>
+    public static StoredValue GetKeptValue(KeyVersion? replaced) =>
         replaced is null or { Space: KeySpace.Catalog } ? default : replaced.Value;
 
     /// <summary>Encodes an event as its difference from the one before it.</summary>
@@ -116,7 +116,7 @@ internal struct PastEvent
     public readonly KeyVersion ToReplaced(byte[] key, ReadOnlyMemory<byte> values) =>
         new(
             key,
-            _valueLength == 0 ? default : values.Slice(_valueOffset, _valueLength).ToArray(),
+            _valueLength == 0 ? default(StoredValue) : values.Slice(_valueOffset, _valueLength).ToArray(),
             _modRevision,
             isTombstone: false
         )

@@ -11,9 +11,6 @@ namespace PaxosStore.Kv.History;
 /// </summary>
 internal sealed class PastReader
 {
-    // The scanned bytes that make a request a large read, which leaves the threads of the other requests.
-    private const int DiskAccessBytes = 4 << 20;
-
     // No batch has this number, so a rewind copies every node of the tree that it changes.
     private const long RewindEdit = -1;
 
@@ -30,7 +27,7 @@ internal sealed class PastReader
         var compacted = new RevisionRange(view.Cluster.HistoryStart, view.CompactRevision);
         if (!compacted.IsEmpty && view.HistorySource is { } store)
         {
-            view.Reader.Budget?.Charge(0, DiskAccessBytes);
+            view.Reader.Budget?.Charge(0, IReadBudget.DiskAccessBytes);
             _parts.AddRange(compacted.Divide(store.GetRuns(view.Cluster.HistoryId)));
         }
 
@@ -172,20 +169,20 @@ internal sealed class PastReader
         {
             if (EntryNames.IsCounters(version.Key))
             {
-                budget?.Charge(version.HeldBytes + EntryBytes, 0);
+                budget?.Charge(version.Size.Bytes + EntryBytes, 0);
                 _counters.Add(version);
                 return;
             }
 
-            _bytes += version.HeldBytes;
+            _bytes += version.Size.Bytes;
             _largestFirst.Enqueue(version, version.Key);
             var heldBytes = _bytes + ((long)_largestFirst.Count * EntryBytes);
             budget?.Charge(Math.Max(0, heldBytes - _chargedBytes), 0);
             _chargedBytes = Math.Max(_chargedBytes, heldBytes);
-            while (_largestFirst.Count > 1 && _bytes - _largestFirst.Peek().HeldBytes >= maxBytes)
+            while (_largestFirst.Count > 1 && _bytes - _largestFirst.Peek().Size.Bytes >= maxBytes)
             {
                 var largest = _largestFirst.Dequeue();
-                _bytes -= largest.HeldBytes;
+                _bytes -= largest.Size.Bytes;
                 End = largest.Key;
             }
         }

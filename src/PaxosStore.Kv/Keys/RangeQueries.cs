@@ -38,7 +38,7 @@ internal static class RangeQueries
             }
 
             reader.ChargeRecords(1, op.CountOnly ? 0 : SharedBytes(version, op));
-            return new RangeResult(op.CountOnly ? [] : [version.ToKeyValue(op.KeysOnly)], false, 1);
+            return new RangeResult(op.CountOnly ? [] : [version.ToKeyValue(reader.Budget, op.KeysOnly)], false, 1);
         }
 
         var count = KeyTree.Count(reader.Root, range, at, reader.Budget);
@@ -59,7 +59,11 @@ internal static class RangeQueries
             // With a limit, this selects the first keys without sorting the others. One more key shows that some
             // remain.
             var wanted = op.Limit is > 0 and < int.MaxValue ? (int)op.Limit + 1 : int.MaxValue;
-            versions = [.. versions.Order(new VersionOrder(op.Target, op.Order == SortOrder.Descend)).Take(wanted)];
+            var values = op.Target == SortTarget.Value
+                ? versions.ToDictionary(version => version, version => version.Value.Read(reader.Budget))
+                : null;
+            var order = new VersionOrder(op.Target, op.Order == SortOrder.Descend, values);
+            versions = [.. versions.Order(order).Take(wanted)];
         }
 
         var more = op.Limit > 0 && versions.Count > op.Limit;
@@ -69,7 +73,7 @@ internal static class RangeQueries
         for (var i = 0; i < taken; i++)
         {
             reader.ChargeRecords(0, SharedBytes(versions[i], op));
-            kvs.Add(versions[i].ToKeyValue(op.KeysOnly));
+            kvs.Add(versions[i].ToKeyValue(reader.Budget, op.KeysOnly));
         }
 
         return new RangeResult(kvs.MoveToImmutable(), more, count);
@@ -189,7 +193,9 @@ internal static class RangeQueries
                 CompareTarget.Create => version.CreateRevision.CompareTo(comparison.Number),
                 CompareTarget.Mod => version.ModRevision.CompareTo(comparison.Number),
                 CompareTarget.Lease => version.Lease.CompareTo(comparison.Number),
-                _ => version.Value.Span.SequenceCompareTo(comparison.Value.Span),
+                _ when comparison.Result is CompareResult.Equal or CompareResult.NotEqual =>
+                    version.Value.SequenceEqual(comparison.Value, reader.Budget) ? 0 : 1,
+                _ => version.Value.SequenceCompareTo(comparison.Value, reader.Budget),
             };
             Failed = !Satisfies(comparison, order);
             return !Failed;
@@ -206,7 +212,7 @@ internal static class RangeQueries
     }
 
     /// <summary>Sorts range results by the target field, then by ascending key.</summary>
-    private sealed class VersionOrder(SortTarget target, bool descending) : IComparer<KeyVersion>
+    private sealed class VersionOrder(SortTarget target, bool descending, Dictionary<KeyVersion, ReadOnlyMemory<byte>>? values) : IComparer<KeyVersion>
     {
         public int Compare(KeyVersion? x, KeyVersion? y)
         {
@@ -215,15 +221,17 @@ internal static class RangeQueries
                 SortTarget.Version => x!.Version.CompareTo(y!.Version),
                 SortTarget.Create => x!.CreateRevision.CompareTo(y!.CreateRevision),
                 SortTarget.Mod => x!.ModRevision.CompareTo(y!.ModRevision),
-                SortTarget.Value => x!.Value.Span.SequenceCompareTo(y!.Value.Span),
+                SortTarget.Value => ValueOf(x!).SequenceCompareTo(ValueOf(y!)),
                 _ => x!.Key.AsSpan().SequenceCompareTo(y!.Key),
             };
             if (order == 0)
             {
-                return x.Key.AsSpan().SequenceCompareTo(y.Key);
+                return x!.Key.AsSpan().SequenceCompareTo(y!.Key);
             }
 
             return descending ? -Math.Sign(order) : order;
         }
+
+        private ReadOnlySpan<byte> ValueOf(KeyVersion version) => values![version].Span;
     }
 }

@@ -10,11 +10,15 @@ namespace PaxosStore.Kv.Keys;
 /// </summary>
 internal sealed class Transaction
 {
+    // Every member reads these values from its disk while it applies the log.
+    private const long MaxComparedBytes = 32 << 20;
+
     private readonly MvccStore? _store;
     private readonly WorkBudget _budget;
     private readonly HistoryView _history;
     private Dictionary<TxnOp, bool>? _outcomes;
     private ReadMeter? _reads;
+    private long _comparedBytes;
 
     /// <summary>Creates a transaction that may write.</summary>
     public Transaction(MvccStore store, WorkBudget budget)
@@ -55,7 +59,7 @@ internal sealed class Transaction
     public bool TryCharge(RangeOp scan)
     {
         IsTooCostly |= !Reads.TryAdd(scan);
-        return !IsTooCostly;
+        return !IsTooCostly && (scan is not { Target: SortTarget.Value, CountOnly: false } || TryChargeValues(scan));
     }
 
     /// <summary>Charges a stored value that a put writes again. A snapshot holds a copy for each version.</summary>
@@ -69,8 +73,25 @@ internal sealed class Transaction
     public void RecordLastRead() => _reads?.RecordLast();
 
     private bool TryCharge(Comparison comparison) =>
-        comparison.Range.IsSingle
-        || TryCharge(new RangeOp(comparison.Range) { KeysOnly = comparison.Target != CompareTarget.Value });
+        (
+            comparison.Range.IsSingle
+            || TryCharge(new RangeOp(comparison.Range) { KeysOnly = comparison.Target != CompareTarget.Value })
+        ) && (comparison.Target != CompareTarget.Value || TryChargeValues(new RangeOp(comparison.Range)));
+
+    /// <summary>Charges the large values that a transaction in the log compares or sorts by.</summary>
+    private bool TryChargeValues(RangeOp read)
+    {
+        if (_store is not null)
+        {
+            var scan = new RangeOp(read.Range) { Revision = read.Revision };
+            var bytes = Before.Find(scan).Sum(version => version.Size.LargeBytes);
+            _budget.RecordBytes(bytes);
+            _comparedBytes += bytes;
+            IsTooCostly |= _comparedBytes > MaxComparedBytes;
+        }
+
+        return !IsTooCostly;
+    }
 
     /// <summary>
     /// Returns whether all comparisons of <paramref name="txn"/> are true. The result is computed before any write, and

@@ -31,7 +31,7 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
         // As in etcd, the alarm also refuses a put in the branch that would not run.
         if (state.Quota.IsFull && Op.HasPut)
         {
-            return new RefusedResult(KvErrorCode.NoSpace);
+            return new RefusedResult(state.Quota.Error);
         }
 
         var transaction = new Transaction(state.Store, state.Budget);

@@ -40,7 +40,7 @@ public sealed record AlarmCommand(bool Raise, ulong MemberId, AlarmKind Kind) : 
         state.Alarms = state.Alarms.Except(disarmed);
         if (disarmed.Contains(state.QuotaAlarm))
         {
-            state.Cluster = state.Cluster with { RequiredFreeBytes = 0 };
+            state.Cluster = state.Cluster with { RequiredFree = default };
         }
 
         return new AlarmResult(disarmed);

@@ -15,13 +15,17 @@ public readonly record struct PublishedSettings(
     Retention Retention
 )
 {
+    /// <summary>Gets the memory that the member has for the state; 0 for no limit.</summary>
+    public long MemoryBytes { get; init; }
+
     internal static PublishedSettings Read(ref ByteReader reader) =>
-        new(reader.Int(), reader.Int(), reader.Signed(), Retention.Read(ref reader));
+        new(reader.Int(), reader.Int(), reader.Signed(), Retention.Read(ref reader)) { MemoryBytes = reader.Signed() };
 
     internal void Write(ByteWriter writer)
     {
         writer.Signed(SupportedLevel).Signed(StoredLevel).Signed(QuotaBytes);
         Retention.Write(writer);
+        writer.Signed(MemoryBytes);
     }
 }
 
@@ -32,13 +36,34 @@ public readonly record struct PublishedSettings(
 /// <param name="Retention">The longest retention that a voter has set, or the default.</param>
 public readonly record struct ClusterSettings(int FeatureLevel, long QuotaBytes, ulong QuotaMember, Retention Retention)
 {
+    /// <summary>Gets the least memory that a voter has for the state; 0 for no limit.</summary>
+    public long MemoryBytes { get; init; }
+
+    /// <summary>Gets the voter with the least memory.</summary>
+    public ulong MemoryMember { get; init; }
+
+    /// <summary>Gets both limits. The quota bounds the memory too.</summary>
+    public Footprint Limit
+    {
+        get
+        {
+            var quota = QuotaBytes > 0 ? QuotaBytes : long.MaxValue;
+            return new Footprint(quota, MemoryBytes > 0 ? Math.Min(MemoryBytes, quota) : quota);
+        }
+    }
+
     internal static ClusterSettings Read(ref ByteReader reader) =>
-        new(reader.Int(), reader.Signed(), reader.Fixed64(), Retention.Read(ref reader));
+        new(reader.Int(), reader.Signed(), reader.Fixed64(), Retention.Read(ref reader))
+        {
+            MemoryBytes = reader.Signed(),
+            MemoryMember = reader.Fixed64(),
+        };
 
     internal void Write(ByteWriter writer)
     {
         writer.Signed(FeatureLevel).Signed(QuotaBytes).Fixed64(QuotaMember);
         Retention.Write(writer);
+        writer.Signed(MemoryBytes).Fixed64(MemoryMember);
     }
 }
 
@@ -102,15 +127,18 @@ public sealed record ClusterMetadata
     public ImmutableSortedDictionary<ulong, PublishedSettings> Published { get; internal init; } =
         ImmutableSortedDictionary<ulong, PublishedSettings>.Empty;
 
-    /// <summary>The free bytes that a full store needs before it accepts data again; 0 while it is not full.</summary>
-    internal long RequiredFreeBytes { get; init; }
+    /// <summary>Whether the store is full because of the limit of memory, and not because of the quota.</summary>
+    public bool LacksMemory => RequiredFree.MemoryBytes > 0;
+
+    /// <summary>What a full store needs of the limit that it has reached, before it accepts data again.</summary>
+    internal Footprint RequiredFree { get; init; }
 
     /// <summary>
     /// Whether the store was restored, and has yet to move its revision past those of earlier stores.
     /// </summary>
     internal bool AwaitsRevisionJump { get; init; }
 
-    internal bool IsFull => RequiredFreeBytes > 0;
+    internal bool IsFull => RequiredFree.Bytes > 0 || LacksMemory;
 
     internal bool IsInitial =>
         LastIncarnation == 0
@@ -136,6 +164,11 @@ public sealed record ClusterMetadata
             if (member.QuotaBytes > 0 && (combined.QuotaBytes == 0 || member.QuotaBytes < combined.QuotaBytes))
             {
                 combined = combined with { QuotaBytes = member.QuotaBytes, QuotaMember = id };
+            }
+
+            if (member.MemoryBytes > 0 && (combined.MemoryBytes == 0 || member.MemoryBytes < combined.MemoryBytes))
+            {
+                combined = combined with { MemoryBytes = member.MemoryBytes, MemoryMember = id };
             }
         }
 
@@ -172,7 +205,7 @@ public sealed record ClusterMetadata
     {
         var incarnation = reader.Fixed64();
         var settings = ClusterSettings.Read(ref reader);
-        var requiredFreeBytes = reader.Signed();
+        var requiredFree = new Footprint(reader.Signed(), reader.Signed());
         var published = Initial.Published;
         for (var count = reader.Count(); count > 0; count--)
         {
@@ -191,7 +224,7 @@ public sealed record ClusterMetadata
             ErasedAtSlot = reader.Signed(),
             Timeline = reader.List(ClusterEvent.Read),
             Settings = settings,
-            RequiredFreeBytes = requiredFreeBytes,
+            RequiredFree = requiredFree,
             Published = published,
         };
     }
@@ -199,7 +232,7 @@ public sealed record ClusterMetadata
     internal void Write(ByteWriter writer)
     {
         Settings.Write(writer.Fixed64(Incarnation));
-        writer.Signed(RequiredFreeBytes).Unsigned((uint)Published.Count);
+        writer.Signed(RequiredFree.Bytes).Signed(RequiredFree.MemoryBytes).Unsigned((uint)Published.Count);
         foreach (var (id, member) in Published)
         {
             member.Write(writer.Fixed64(id));

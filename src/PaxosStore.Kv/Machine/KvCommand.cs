@@ -124,6 +124,18 @@ public abstract record KvResult
         return counter.Count + (counter.Items * ItemBytes);
     }
 
+    /// <summary>Returns the large values that the result refers to.</summary>
+    internal List<LargeValue> FindLargeValues()
+    {
+        var values = new List<LargeValue>();
+        if (RecordCount > 0)
+        {
+            Write(new ByteWriter(16, onlyCounts: true) { LargeValues = values });
+        }
+
+        return values;
+    }
+
     private protected ByteWriter WriteHead(ByteWriter writer, byte tag) =>
         writer.Byte(tag).Signed(Revision).Unsigned(Term);
 }

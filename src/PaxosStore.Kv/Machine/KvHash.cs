@@ -19,6 +19,7 @@ internal static class KvHash
         var writer = new ByteWriter(FlushAt + 4096);
         writer.Signed(view.CompactRevision);
         writer.Signed(revision);
+        Action flush = Flush;
         foreach (var head in KeyTree.Heads(view.Root))
         {
             var newestVersion = head;
@@ -29,18 +30,19 @@ internal static class KvHash
 
             if (newestVersion is not null)
             {
-                StateDigest.AppendKey(newestVersion, view.CompactRevision, writer);
+                StateDigest.AppendKey(newestVersion, view.CompactRevision, writer, flush);
             }
-
-            if (writer.Length < FlushAt)
-            {
-                continue;
-            }
-
-            crc = Crc32C.Compute(writer.Written, crc);
-            writer.Clear();
         }
 
         return Crc32C.Compute(writer.Written, crc);
+
+        void Flush()
+        {
+            if (writer.Length >= FlushAt)
+            {
+                crc = Crc32C.Compute(writer.Written, crc);
+                writer.Clear();
+            }
+        }
     }
 }

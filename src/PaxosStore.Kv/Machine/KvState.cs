@@ -34,7 +34,8 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>The raised alarms, and <see cref="QuotaAlarm"/> while the store is full.</summary>
     public ImmutableSortedSet<AlarmInfo> ActiveAlarms => Cluster.IsFull ? Alarms.Add(QuotaAlarm) : Alarms;
 
-    public AlarmInfo QuotaAlarm => new(Cluster.Settings.QuotaMember, AlarmKind.NoSpace);
+    public AlarmInfo QuotaAlarm =>
+        new(Cluster.LacksMemory ? Cluster.Settings.MemoryMember : Cluster.Settings.QuotaMember, AlarmKind.NoSpace);
 
     public ClusterMetadata Cluster { get; set; } = ClusterMetadata.Initial;
 
@@ -58,7 +59,9 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>The restore that is being received, or null.</summary>
     public StagedRestore? Restore { get; set; }
 
-    /// <summary>Has read all pieces of <see cref="Restore"/>, from which it is derived.</summary>
+    /// <summary>
+    /// Has read all pieces of <see cref="Restore"/>, from which it is derived. It is null after a snapshot was loaded.
+    /// </summary>
     public IRestoreLoader? RestoreLoader { get; set; }
 
     /// <summary>Whether expiry and compaction are suspended, because the data must stay as it is.</summary>
@@ -236,7 +239,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     private KvResult ApplyWithinQuota(KvCommand command, QuotaRule rule)
     {
         var limitBytes = Quota.WriteLimitBytes;
-        var before = new Savepoint(Store.Save(limitBytes), Auth, Cluster, Members, Alarms, Quota.ChargedBytes);
+        var before = new Savepoint(Store.Save(limitBytes), Auth, Cluster, Members, Alarms, Quota.Charged);
         Budget.Reset(limitBytes);
         KvResult result;
         try
@@ -245,7 +248,8 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         }
         catch (WriteLimitException)
         {
-            return RollBack(before, KvErrorCode.TooCostly);
+            RollBack(before);
+            return new RefusedResult(KvErrorCode.TooCostly);
         }
 
         RecordAuthChange(before.Auth);
@@ -254,28 +258,28 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             Store.PutBytes + ((long)addedLeases * Quota.LeaseBytes) + Math.Max(0, Auth.Bytes - before.Auth.Bytes);
         if (writtenBytes > limitBytes)
         {
-            return RollBack(before, KvErrorCode.TooCostly);
+            RollBack(before);
+            return new RefusedResult(KvErrorCode.TooCostly);
         }
 
-        var growthBytes = Quota.ChargedBytes - before.ChargedBytes;
-        if (writtenBytes == 0 || Quota.Admits(rule, growthBytes))
+        var growth = Quota.Charged - before.Charged;
+        if (writtenBytes == 0 || Quota.Admits(rule, growth))
         {
             return result;
         }
 
-        var refused = RollBack(before, KvErrorCode.NoSpace);
-        Quota.OnRefused(growthBytes);
-        return refused;
+        RollBack(before);
+        Quota.OnRefused(growth);
+        return new RefusedResult(Quota.Error);
     }
 
-    private RefusedResult RollBack(in Savepoint saved, KvErrorCode error)
+    private void RollBack(in Savepoint saved)
     {
         Store.RollBack(saved.Store);
         Auth = saved.Auth;
         Cluster = saved.Cluster;
         Members = saved.Members;
         Alarms = saved.Alarms;
-        return new RefusedResult(error);
     }
 
     private void RecordAuthChange(AuthState before)
@@ -293,6 +297,6 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         ClusterMetadata Cluster,
         ImmutableSortedDictionary<ulong, MemberAttributes> Members,
         ImmutableSortedSet<AlarmInfo> Alarms,
-        long ChargedBytes
+        Footprint Charged
     );
 }

@@ -24,9 +24,9 @@ public sealed class KvView
         _alarms = state.ActiveAlarms;
         RaisedAlarms = state.Alarms;
         Cluster = state.Cluster;
-        UsedBytes = state.Quota.UsedBytes;
-        ChargedBytes = state.Quota.ChargedBytes;
-        MaxRestoreBytes = state.Quota.MaxRestoreBytes;
+        Used = state.Quota.Used;
+        Charged = state.Quota.Charged;
+        MaxRestore = state.Quota.MaxRestore;
         Work = state.Work;
         _sum = store.Sum + store.Leases.Sum + state.Auth.Sum;
         Auth = state.Auth;
@@ -39,8 +39,8 @@ public sealed class KvView
         HistorySource = state.HistorySource;
         EarlyCompactRevision = store.EarlyCompactRevision;
         WallClockUnixMs = store.WallClockUnixMs;
-        DataBytes = store.DataBytes;
-        HistoryBytes = store.HistoryBytes;
+        DataBytes = store.Data.Bytes;
+        Held = store.Held;
         HoldsCompacted = store.HoldsCompacted;
         Sessions = state.Sessions.Freeze();
         RetryClients = state.RetryClients.ById;
@@ -85,13 +85,13 @@ public sealed class KvView
     public ClusterMetadata Cluster { get; }
 
     /// <summary>The size of live keys, leases, users, roles and readable history. It is equal on all members.</summary>
-    public long UsedBytes { get; }
+    public Footprint Used { get; }
 
-    /// <summary>The part of <see cref="UsedBytes"/> that counts against the quota.</summary>
-    public long ChargedBytes { get; }
+    /// <summary>The part of <see cref="Used"/> that counts against the limits.</summary>
+    public Footprint Charged { get; }
 
-    /// <summary>The largest <see cref="RestoreOffer.Bytes"/> that the store accepts.</summary>
-    public long MaxRestoreBytes { get; }
+    /// <summary>The largest <see cref="RestoreOffer.Size"/> that the store accepts.</summary>
+    public Footprint MaxRestore { get; }
 
     /// <summary>
     /// A counter of applied work: one unit for each visited record and each 16 written bytes. Only the difference
@@ -109,10 +109,10 @@ public sealed class KvView
     public long DataBytes { get; }
 
     /// <summary>
-    /// The approximate size in bytes of all versions in memory. It can differ between members, which free compacted
-    /// versions independently.
+    /// The size of all versions that this member holds. It can differ between members, which free compacted versions
+    /// independently.
     /// </summary>
-    public long HistoryBytes { get; }
+    public Footprint Held { get; }
 
     /// <summary>
     /// Whether compacted versions are still in memory. They are freed incrementally, unless a snapshot or backup pins
@@ -135,11 +135,14 @@ public sealed class KvView
     /// <inheritdoc cref="KvState.Restore"/>
     internal StagedRestore? Restore { get; }
 
-    /// <summary>The memory of the state, and of the pieces and the state of an unfinished restore.</summary>
-    public long MemoryBytes => UsedBytes + (Restore is { Offer: var offer } ? offer.Length + offer.StateBytes : 0);
+    /// <summary>The memory of the state, and of the state of an unfinished restore.</summary>
+    public long MemoryBytes => SnapshotBytes + (Restore?.Offer.Size.MemoryBytes ?? 0);
 
-    /// <summary>An estimate of the size of a snapshot, which is usually too high.</summary>
-    public long SnapshotBytes => UsedBytes + (Restore?.ReceivedBytes ?? 0);
+    /// <summary>An estimate of the size of a snapshot without its large values, which is usually too high.</summary>
+    public long SnapshotBytes => Used.MemoryBytes + (Restore?.PieceOverhead ?? 0);
+
+    /// <summary>The approximate size of the large values, with those of an unfinished restore.</summary>
+    public long LargeBytes => Used.LargeBytes + (Restore is { } restore ? restore.ReceivedBytes + restore.LoadedBytes : 0);
 
     internal MvccReader Reader => _reader;
 

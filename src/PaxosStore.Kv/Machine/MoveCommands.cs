@@ -19,7 +19,7 @@ public sealed record StandbyCommand(bool Retires = false) : KvCommand
 
     internal override KvResult Apply(KvState state)
     {
-        var isUnused = state.Store.DataBytes == 0 && state.Store.Leases.Table.IsEmpty;
+        var isUnused = state.Store.Data.Bytes == 0 && state.Store.Leases.Table.IsEmpty;
         var refusal = (Retires, state.Cluster.Move) switch
         {
             // A switch would later serve a copy that was never completed, or was withdrawn.
@@ -61,7 +61,7 @@ public sealed record SwitchCommand(ulong RestoreId) : KvCommand
     {
         var hasCopy =
             state.Cluster.Move == MigrationPhase.None
-                ? state.Store.DataBytes > 0
+                ? state.Store.Data.Bytes > 0
                 : state.Cluster.Move != MigrationPhase.Waiting;
         if (state.Cluster.RestoreId != RestoreId || !hasCopy)
         {

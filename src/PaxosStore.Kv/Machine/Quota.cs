@@ -1,3 +1,5 @@
+using PaxosStore.Kv.Primitives;
+
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>How the quota treats the bytes that a command writes. A command that writes none always passes.</summary>
@@ -16,8 +18,8 @@ internal enum QuotaRule
 }
 
 /// <summary>
-/// Enforces the cluster's quota. Its decisions depend only on the replicated state, so all members reject the same
-/// commands and compact the same revisions.
+/// Enforces the cluster's two limits: the quota, which the disks bound, and the memory. Its decisions depend only on
+/// the replicated state, so all members reject the same commands and compact the same revisions.
 /// </summary>
 internal readonly struct Quota(KvState state)
 {
@@ -32,32 +34,37 @@ internal readonly struct Quota(KvState state)
     private const long MaxCacheBytes = 32 << 20;
 
     /// <summary>The size of live keys, leases, users, roles and readable history.</summary>
-    public long UsedBytes => LiveBytes + HistoryBytes;
+    public Footprint Used => Live + History;
 
-    /// <summary>The size that counts against the quota. With automatic compaction, history does not.</summary>
-    public long ChargedBytes => LiveBytes + (CompactsAutomatically ? 0 : state.Store.SupersededBytes);
+    /// <summary>The size that counts against the limits. With automatic compaction, history does not.</summary>
+    public Footprint Charged => Live + (CompactsAutomatically ? default : state.Store.Superseded);
 
     /// <summary>
     /// The size of each table that evicts its oldest entries instead of refusing new ones: tokens, and the
     /// results that applications may ask for again.
     /// </summary>
-    public long CacheBytes => Math.Clamp(Limit / 8, MinCacheBytes, MaxCacheBytes);
+    public long CacheBytes => Math.Clamp(Limit.MemoryBytes / 8, MinCacheBytes, MaxCacheBytes);
 
     /// <summary>The space for ZooKeeper sessions. They need no credentials, so they must not fill the store.</summary>
-    public long MaxSessionBytes => Math.Max(Limit / 8, MinCacheBytes);
+    public long MaxSessionBytes => Math.Max(Limit.MemoryBytes / 8, MinCacheBytes);
 
-    /// <summary>The bytes that one command may write.</summary>
-    public long WriteLimitBytes => GetWriteLimit(state.Cluster);
+    /// <summary>The bytes that one command may write. They all pass through memory.</summary>
+    public long WriteLimitBytes => Math.Clamp(Limit.MemoryBytes / 8, MinWriteLimitBytes, MaxWriteLimitBytes);
 
     /// <summary>
-    /// The largest state that a restore may bring: whatever a store with this quota, or this store, can hold. It
-    /// arrives beside the quota, in the memory that each member reserves for a second copy of the state.
+    /// The largest state that a restore may bring: whatever a store with these limits, or this store, can hold. It
+    /// arrives beside them, in the room that each member reserves for a second copy of the state.
     /// </summary>
-    public long MaxRestoreBytes =>
-        Limit + Math.Min(Math.Max(Math.Max(Limit / 8, 2 * MinReserveBytes), LiveBytes - Limit), long.MaxValue - Limit);
+    public Footprint MaxRestore =>
+        Footprint.Max(
+            Live,
+            Limit.Select(static limit =>
+                limit + Math.Min(Math.Max(limit / 8, 2 * MinReserveBytes), long.MaxValue - limit)
+            )
+        );
 
-    /// <summary>Whether the store is within its quota plus a reserve of one sixteenth of the quota.</summary>
-    public bool HasReserve => -FreeBytes <= Math.Max(Limit / 16, MinReserveBytes);
+    /// <summary>Whether the store is within its limits plus a reserve of one sixteenth of each.</summary>
+    public bool HasReserve => (Charged - Limit).IsWithin(Limit.Select(static limit => Math.Max(limit / 16, MinReserveBytes)));
 
     /// <summary>Whether a command may write a new version of a record that does not grow.</summary>
     public bool AllowsRewrite => CompactsAutomatically || HasReserve;
@@ -65,62 +72,65 @@ internal readonly struct Quota(KvState state)
     /// <summary>Whether the NOSPACE alarm is active.</summary>
     public bool IsFull => state.Cluster.IsFull || state.Alarms.IsActive(AlarmKind.NoSpace);
 
-    private long Limit => GetLimit(state.Cluster);
+    /// <summary>The error for a command that a full store refuses.</summary>
+    public KvErrorCode Error => state.Cluster.LacksMemory ? KvErrorCode.NoMemory : KvErrorCode.NoSpace;
+
+    private Footprint Limit => state.Cluster.Settings.Limit;
 
     private bool CompactsAutomatically => state.Cluster.Settings.Retention.IsAutomatic;
 
-    private long LiveBytes =>
-        state.Store.DataBytes + ((long)state.Store.Leases.Table.Count * LeaseBytes) + state.Auth.Bytes;
+    private Footprint Live =>
+        state.Store.Data + Footprint.InMemory(((long)state.Store.Leases.Table.Count * LeaseBytes) + state.Auth.Bytes);
 
-    private long HistoryBytes => state.Store.SupersededBytes + state.Store.LastTombstoneBytes;
+    private Footprint History => state.Store.Superseded + Footprint.InMemory(state.Store.LastTombstoneBytes);
 
-    private long FreeBytes => Limit - ChargedBytes;
-
-    /// <summary>Returns the bytes that one command may write: an eighth of the quota, within fixed bounds.</summary>
-    public static long GetWriteLimit(ClusterMetadata cluster) =>
-        Math.Clamp(GetLimit(cluster) / 8, MinWriteLimitBytes, MaxWriteLimitBytes);
-
-    /// <summary>Returns whether the bytes fit into the quota.</summary>
-    public bool Fits(long bytes) => bytes <= FreeBytes;
+    private Footprint Free => Limit - Charged;
 
     /// <summary>Returns whether the state may keep a command's writes, which changed its size so much.</summary>
-    public bool Admits(QuotaRule rule, long growthBytes) =>
-        rule == QuotaRule.Reserve ? growthBytes <= 0 || HasReserve : !IsFull && (growthBytes <= 0 || FreeBytes >= 0);
+    public bool Admits(QuotaRule rule, Footprint growth) =>
+        rule == QuotaRule.Reserve
+            ? growth.IsWithin(default) || HasReserve
+            : !IsFull
+                && (growth.Bytes <= 0 || Free.Bytes >= 0)
+                && (growth.MemoryBytes <= 0 || Free.MemoryBytes >= 0);
 
-    /// <summary>Marks the store as full, after a command that needed so many bytes was rolled back.</summary>
-    public void OnRefused(long growthBytes)
+    /// <summary>Marks the store as full, after a command that needed so much was rolled back.</summary>
+    public void OnRefused(Footprint growth)
     {
-        if (!IsFull)
+        if (IsFull)
         {
-            // The cap keeps one oversized request from blocking a store that has room for ordinary ones.
-            var cap = Math.Clamp(Limit / 2, 1, MaxRequiredFreeBytes);
-            state.Cluster = state.Cluster with { RequiredFreeBytes = Math.Min(growthBytes, cap) };
+            return;
         }
+
+        // The cap keeps one oversized request from blocking a store that has room for ordinary ones.
+        var cap = Limit.Select(static limit => Math.Clamp(limit / 2, 1, MaxRequiredFreeBytes));
+        var required =
+            growth.Bytes > Math.Max(0, Free.Bytes)
+                ? new Footprint(Math.Min(growth.Bytes, cap.Bytes), 0)
+                : new Footprint(0, Math.Min(growth.MemoryBytes, cap.MemoryBytes));
+        state.Cluster = state.Cluster with { RequiredFree = required };
     }
 
     /// <summary>Clears the full state if enough space is free.</summary>
     public void Reevaluate()
     {
-        if (state.Cluster.IsFull && FreeBytes >= state.Cluster.RequiredFreeBytes)
+        if (state.Cluster.IsFull && state.Cluster.RequiredFree.IsWithin(Free))
         {
-            state.Cluster = state.Cluster with { RequiredFreeBytes = 0 };
+            state.Cluster = state.Cluster with { RequiredFree = default };
         }
     }
 
     /// <summary>
-    /// Compacts the oldest history if it exceeds the free quota. The history may always use an eighth of the quota, so
-    /// that watchers can keep up in a full store.
+    /// Compacts the oldest history if it exceeds what the data leaves free. The history may always use an eighth of
+    /// each limit, so that watchers can keep up in a full store.
     /// </summary>
     public void CompactUnderPressure()
     {
-        var maxBytes = Math.Max(FreeBytes, Limit / 8);
-        if (CompactsAutomatically && HistoryBytes > maxBytes)
+        var max = Footprint.Max(Free, Limit.Select(static limit => limit / 8));
+        if (CompactsAutomatically && !History.IsWithin(max))
         {
             // The margin keeps every batch from compacting.
-            state.Store.CompactToSize(maxBytes - (Limit / 64));
+            state.Store.CompactToSize(max - Limit.Select(static limit => limit / 64));
         }
     }
-
-    private static long GetLimit(ClusterMetadata cluster) =>
-        cluster.Settings.QuotaBytes is > 0 and var bytes ? bytes : long.MaxValue;
 }

@@ -29,16 +29,20 @@ public readonly record struct RestoreOffer(
 
     private const long MaxBytes = 1L << 50;
 
-    /// <summary>The size that must not exceed <see cref="KvView.MaxRestoreBytes"/>.</summary>
-    public long Bytes => Math.Max(Length, StateBytes);
+    /// <summary>Gets the part of <see cref="StateBytes"/> that the restore never needs in memory.</summary>
+    public long LargeBytes { get; init; }
 
-    internal bool IsValid => Id != 0 && Length is > 0 and <= MaxBytes && StateBytes is >= 0 and <= MaxBytes;
+    /// <summary>The size that must not exceed <see cref="KvView.MaxRestore"/>.</summary>
+    public Footprint Size => new(Math.Max(Length, StateBytes), StateBytes - LargeBytes);
+
+    internal bool IsValid =>
+        Id != 0 && Length is > 0 and <= MaxBytes && StateBytes <= MaxBytes && LargeBytes >= 0 && LargeBytes <= StateBytes;
 
     internal static RestoreOffer Read(ref ByteReader reader) =>
-        new(reader.Fixed64(), reader.Signed(), reader.Signed(), reader.Flag(), reader.Flag());
+        new(reader.Fixed64(), reader.Signed(), reader.Signed(), reader.Flag(), reader.Flag()) { LargeBytes = reader.Signed() };
 
     internal ByteWriter Write(ByteWriter writer) =>
-        writer.Fixed64(Id).Signed(Length).Signed(StateBytes).Flag(IsMove).Flag(MayOpenAccess);
+        writer.Fixed64(Id).Signed(Length).Signed(StateBytes).Flag(IsMove).Flag(MayOpenAccess).Signed(LargeBytes);
 }
 
 /// <summary>
@@ -52,11 +56,31 @@ internal sealed record StagedRestore(RestoreOffer Offer, TimeSpan Deadline)
     /// <summary>The time that a sender may stay silent.</summary>
     public static readonly TimeSpan IdleTime = TimeSpan.FromMinutes(1);
 
-    public ImmutableList<ReadOnlyMemory<byte>> Pieces { get; private init; } = [];
+    public ImmutableList<StoredValue> Pieces { get; private init; } = [];
 
     public long ReceivedBytes { get; private init; }
 
-    public StagedRestore Add(ReadOnlyMemory<byte> piece) =>
+    /// <summary>The most memory that the pieces take, since the large ones are in files.</summary>
+    public long PieceOverhead => (long)Pieces.Count * 2 * LargeValue.MinBytes;
+
+    /// <summary>The large values that the loader has stored. They are local, and no snapshot holds them.</summary>
+    public ImmutableStack<LargeValue> Loaded { get; private init; } = [];
+
+    /// <summary>The size of <see cref="Loaded"/>.</summary>
+    public long LoadedBytes { get; private init; }
+
+    /// <summary>Moves the values that a loader has stored to <see cref="Loaded"/>.</summary>
+    public StagedRestore TakeValues(IRestoreLoader loader)
+    {
+        var values = loader.TakeValues();
+        return this with
+        {
+            Loaded = values.Aggregate(Loaded, static (loaded, value) => loaded.Push(value)),
+            LoadedBytes = LoadedBytes + values.Sum(static value => (long)value.Length),
+        };
+    }
+
+    public StagedRestore Add(StoredValue piece) =>
         this with
         {
             Pieces = Pieces.Add(piece),
@@ -76,11 +100,16 @@ internal interface IRestoreLoader : IDisposable
     /// <summary>The state, once all its pieces have arrived and passed the checks.</summary>
     KvState? State { get; }
 
-    /// <summary>The size of what has been built, as the quota counts.</summary>
-    long StateBytes { get; }
+    /// <summary>The size of what has been built.</summary>
+    Footprint Size { get; }
 
+    /// <param name="piece">The next bytes.</param>
+    /// <param name="files">Takes the large values; or null.</param>
     /// <exception cref="FormatException">The snapshot is damaged.</exception>
-    void Add(ReadOnlySpan<byte> piece);
+    void Add(ReadOnlySpan<byte> piece, IValueWriter? files);
+
+    /// <summary>Returns the values that it has given to the files since the last call.</summary>
+    IReadOnlyList<LargeValue> TakeValues();
 }
 
 /// <summary>

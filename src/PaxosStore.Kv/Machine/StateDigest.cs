@@ -18,10 +18,10 @@ internal static class StateDigest
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var writer = new ByteWriter(FlushAt + 4096);
         AppendCounters(view, writer);
+        var flush = () => Flush(writer, hash, FlushAt);
         foreach (var head in KeyTree.Heads(view.Root))
         {
-            AppendKey(head, view.CompactRevision, writer);
-            Flush(writer, hash, FlushAt);
+            AppendKey(head, view.CompactRevision, writer, flush);
         }
 
         AppendAuthors(view, writer, hash);
@@ -46,7 +46,7 @@ internal static class StateDigest
         AppendAuth(view.Auth, writer, hash);
         if (!view.Cluster.IsInitial)
         {
-            view.Cluster.Write(writer.Signed(view.UsedBytes));
+            view.Cluster.Write(writer.Signed(view.Used.Bytes));
         }
 
         foreach (var client in view.RetryClients.Values)
@@ -58,7 +58,7 @@ internal static class StateDigest
         view.Restore?.WriteHead(writer);
         foreach (var piece in view.Restore?.Pieces ?? [])
         {
-            writer.Bytes(piece.Span);
+            writer.Value(piece);
             Flush(writer, hash, FlushAt);
         }
 
@@ -80,9 +80,10 @@ internal static class StateDigest
 
     /// <summary>
     /// Appends the versions of one key that a reader can still reach: those above the compact revision, and the newest
-    /// at or below it unless that is a tombstone.
+    /// at or below it unless that is a tombstone. It calls <paramref name="flush"/> before each, since one key can
+    /// have more bytes than memory.
     /// </summary>
-    internal static void AppendKey(KeyVersion head, long compactRevision, ByteWriter writer)
+    internal static void AppendKey(KeyVersion head, long compactRevision, ByteWriter writer, Action flush)
     {
         if (head.IsTombstone && head.ModRevision <= compactRevision)
         {
@@ -99,9 +100,10 @@ internal static class StateDigest
                 break;
             }
 
+            flush();
             writer.Flag(true);
             writer.Flag(version.IsTombstone);
-            writer.Bytes(version.Value.Span);
+            writer.Value(version.Value);
             writer.Signed(version.CreateRevision);
             writer.Signed(version.ModRevision);
             writer.Signed(version.Version);

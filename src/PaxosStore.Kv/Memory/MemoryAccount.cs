@@ -1,8 +1,8 @@
 namespace PaxosStore.Kv.Memory;
 
 /// <summary>
-/// Divides the memory of one member. After a fixed working set, a quarter is for the replicated state, which the quota
-/// bounds. A quarter is for its second copy, which exists during a snapshot or an install. Three eighths are for the
+/// Divides the memory of one member. After a fixed working set, a quarter is for the replicated state without its
+/// large values. A quarter is for its second copy, which exists during a snapshot or an install. Three eighths are for the
 /// <see cref="MemoryHolder"/>s: connections with their requests, replies and watches, and backups. When they need more,
 /// the account cancels some of them. The last eighth is for cancelled holders until they have freed their memory.
 /// <para>The account is thread-safe and local to the member, and never affects a command's result.</para>
@@ -29,8 +29,8 @@ public sealed class MemoryAccount
     /// <summary>Gets or sets the limit of the heap in bytes. By default there is none.</summary>
     public long LimitBytes { get; set; } = long.MaxValue;
 
-    /// <summary>The largest quota that fits into <see cref="LimitBytes"/>.</summary>
-    public long MaxQuotaBytes => UsableBytes / 4;
+    /// <summary>The largest state that fits into <see cref="LimitBytes"/>.</summary>
+    public long MaxStateBytes => UsableBytes / 4;
 
     /// <summary>The bytes that all holders together may use.</summary>
     public long CapacityBytes => UsableBytes / 8 * 3;
@@ -45,9 +45,9 @@ public sealed class MemoryAccount
     internal long StateBytes => Volatile.Read(ref _stateBytes);
 
     /// <summary>
-    /// A restore into a full store also keeps its pieces. They take the room of the holders meanwhile.
+    /// A restore into a full store is slightly larger than its quarter. It takes the room of the holders meanwhile.
     /// </summary>
-    private long ExcessStateBytes => Math.Clamp(StateBytes - (2 * MaxQuotaBytes), 0, CapacityBytes / 3 * 2);
+    private long ExcessStateBytes => Math.Clamp(StateBytes - (2 * MaxStateBytes), 0, CapacityBytes / 3 * 2);
 
     private long UsableBytes => Math.Max(LimitBytes - WorkingBytes, LimitBytes / 4);
 
@@ -137,8 +137,8 @@ public sealed class MemoryAccount
     {
         var discardedBytes = _holders.Select(holder => holder.DiscardedBytes).DefaultIfEmpty().Max();
         var retainedBytes = Math.Min(discardedBytes, _holders.Sum(holder => holder.RetainedBytes));
-        var unusedQuotaBytes = Math.Max(0, MaxQuotaBytes - StateBytes);
-        Volatile.Write(ref _retainedBytes, Math.Max(0, retainedBytes - unusedQuotaBytes) + ExcessStateBytes);
+        var unusedBytes = Math.Max(0, MaxStateBytes - StateBytes);
+        Volatile.Write(ref _retainedBytes, Math.Max(0, retainedBytes - unusedBytes) + ExcessStateBytes);
     }
 
     /// <summary>

@@ -4,12 +4,12 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Mvcc;
 
 /// <summary>The value, lease and attributes of a key.</summary>
-internal readonly record struct KeyContent(ReadOnlyMemory<byte> Value, long Lease = 0, KeyAttributes? Attributes = null)
+internal readonly record struct KeyContent(StoredValue Value, long Lease = 0, KeyAttributes? Attributes = null)
 {
     public static KeyContent Of(KeyVersion version) => new(version.Value, version.Lease, version.Attributes);
 
     public bool Equals(KeyContent other) =>
-        Lease == other.Lease && Attributes == other.Attributes && Value.Span.SequenceEqual(other.Value.Span);
+        Lease == other.Lease && Attributes == other.Attributes && Value.SequenceEqual(other.Value);
 
     public override int GetHashCode() => (Value.Length, Lease).GetHashCode();
 }

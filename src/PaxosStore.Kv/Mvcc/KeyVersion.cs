@@ -1,4 +1,4 @@
-using System.Runtime.InteropServices;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
@@ -15,7 +15,7 @@ internal sealed class KeyVersion : KeyEntry
 
     private KeyVersion? _previous;
 
-    public KeyVersion(byte[] key, ReadOnlyMemory<byte> value, long modRevision, bool isTombstone)
+    public KeyVersion(byte[] key, StoredValue value, long modRevision, bool isTombstone)
         : base(key)
     {
         Value = value;
@@ -31,8 +31,10 @@ internal sealed class KeyVersion : KeyEntry
 
     public ReadOnlyMemory<byte> Name => Key.AsMemory(1);
 
-    /// <summary>The value, which may be a slice of the command's buffer; see <see cref="Own"/>.</summary>
-    public ReadOnlyMemory<byte> Value { get; set; }
+    public StoredValue Value { get; set; }
+
+    /// <summary>Whether the value counts as large, wherever it lies.</summary>
+    public bool IsLarge => IsLargeValue(Key, Value.Length);
 
     /// <summary>The revision at which the key was most recently created, or 0 for a tombstone.</summary>
     public long CreateRevision { get; set; }
@@ -75,23 +77,26 @@ internal sealed class KeyVersion : KeyEntry
     /// <summary>The <see cref="StateHash"/> of the finished version; 0 for a tombstone.</summary>
     public UInt128 Hash { get; set; }
 
-    /// <summary>This version's contribution to <c>KvView.DataBytes</c> while it is the latest version.</summary>
-    public long LiveBytes => IsTombstone ? 0 : HeldBytes;
+    /// <summary>This version's contribution to the size of the data while it is the latest version.</summary>
+    public Footprint LiveSize => IsTombstone ? default : Size;
 
-    /// <summary>This version's contribution to <c>KvView.HistoryBytes</c>.</summary>
-    public long HeldBytes => SizeOf(Key, Value);
+    /// <summary>The size of this version, also as a tombstone or in the history.</summary>
+    public Footprint Size =>
+        new(SizeOf(Key, Value), IsLarge ? Key.Length + Overhead + LargeValue.Overhead : SizeOf(Key, Value));
 
-    /// <summary>Returns the memory of a version with this internal key and this value.</summary>
-    public static long SizeOf(byte[] key, ReadOnlyMemory<byte> value) => (long)key.Length + value.Length + Overhead;
+    /// <summary>Returns the <see cref="Footprint.Bytes"/> of a version with this internal key and this value.</summary>
+    public static long SizeOf(byte[] key, StoredValue value) => (long)key.Length + value.Length + Overhead;
 
     /// <summary>
-    /// Returns memory that is safe to retain. A value is copied unless it fills nearly all of its buffer, because
-    /// nobody is charged for the rest.
+    /// Returns whether a value may leave memory. Commands decode the records of the other key spaces, and must not wait
+    /// for a disk.
     /// </summary>
-    public static ReadOnlyMemory<byte> Own(ReadOnlyMemory<byte> part) =>
-        MemoryMarshal.TryGetArray(part, out var within) && within.Array!.Length - part.Length <= part.Length / 16
-            ? part
-            : part.ToArray();
+    public static bool IsLargeValue(byte[] key, int length) =>
+        length >= LargeValue.MinBytes && key[0] == (byte)KeySpace.User;
+
+    /// <summary>Returns a value for a key that is safe to retain, and gives a large one to the files.</summary>
+    public static StoredValue Own(byte[] key, StoredValue value, IValueWriter? files) =>
+        value.Own(IsLargeValue(key, value.Length) ? files : null);
 
     /// <summary>
     /// The version that a reader at <paramref name="revision"/> sees; null when the key does not exist there.
@@ -107,8 +112,10 @@ internal sealed class KeyVersion : KeyEntry
         return version is null || version.IsTombstone ? null : version;
     }
 
-    public KeyValue ToKeyValue(bool dropValue = false) =>
-        new(Name, dropValue ? default : Value, CreateRevision, ModRevision, Version, Lease);
+    /// <param name="budget">See <see cref="StoredValue.Load"/>.</param>
+    /// <param name="dropValue">Whether to omit the value.</param>
+    public KeyValue ToKeyValue(IReadBudget? budget = null, bool dropValue = false) =>
+        new(Name, dropValue ? default : Value.Load(budget), CreateRevision, ModRevision, Version, Lease);
 }
 
 /// <summary>Consul's per-key metadata. Writes through the etcd API preserve it.</summary>

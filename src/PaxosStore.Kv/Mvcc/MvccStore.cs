@@ -34,7 +34,7 @@ internal sealed class MvccStore
     private readonly PinnedVersions _pinned = new();
     private long _writing;
     private long _unitsAtLastTrim;
-    private long _supersededVersionBytes;
+    private Footprint _supersededVersions;
     private long _maxPutBytes = long.MaxValue;
     private long _savedEnd = -1;
 
@@ -68,16 +68,20 @@ internal sealed class MvccStore
     /// <summary>The revision of the last <see cref="CompactToSize"/> since this node loaded the state, or 0.</summary>
     public long EarlyCompactRevision { get; private set; }
 
-    public long DataBytes { get; private set; }
+    /// <summary>Takes the large values of new versions, or null to keep them in memory.</summary>
+    public IValueWriter? Files { get; set; }
 
-    /// <summary>Approximate size in bytes of all versions held in memory.</summary>
-    public long HistoryBytes { get; private set; }
+    /// <summary>The size of the live versions.</summary>
+    public Footprint Data { get; private set; }
+
+    /// <summary>The size of all versions that this member holds.</summary>
+    public Footprint Held { get; private set; }
 
     /// <summary>
-    /// The size of the old versions that are still readable, and of the authors. Unlike <see cref="HistoryBytes"/>, it
+    /// The size of the old versions that are still readable, and of the authors. Unlike <see cref="Held"/>, it
     /// is equal on all nodes.
     /// </summary>
-    public long SupersededBytes => _supersededVersionBytes + Authors.Bytes;
+    public Footprint Superseded => _supersededVersions + Footprint.InMemory(Authors.Bytes);
 
     /// <summary>
     /// The size of the tombstones at the compact revision. They stay until the next compaction, because a watcher may
@@ -85,7 +89,7 @@ internal sealed class MvccStore
     /// </summary>
     public long LastTombstoneBytes { get; private set; }
 
-    /// <summary>The size of all versions that were compacted since this node loaded the state.</summary>
+    /// <summary>The memory of all versions that were compacted since this node loaded the state.</summary>
     public long CompactedBytes { get; private set; }
 
     /// <summary>The size of all versions that this node has added, in the units of <see cref="WorkBudget"/>.</summary>
@@ -144,7 +148,7 @@ internal sealed class MvccStore
         PutBytes = 0;
         _maxPutBytes = maxPutBytes;
         _savedEnd = History.End;
-        return new Savepoint(Revision, DataBytes, HistoryBytes, _supersededVersionBytes, Sum, Leases.Save());
+        return new Savepoint(Revision, Data, Held, _supersededVersions, Sum, Leases.Save());
     }
 
     /// <summary>Undoes all changes to keys and leases since <see cref="Save"/>. Their work stays counted.</summary>
@@ -161,9 +165,9 @@ internal sealed class MvccStore
         }
 
         Revision = saved.Revision;
-        DataBytes = saved.DataBytes;
-        HistoryBytes = saved.HistoryBytes;
-        _supersededVersionBytes = saved.SupersededVersionBytes;
+        Data = saved.Data;
+        Held = saved.Held;
+        _supersededVersions = saved.SupersededVersions;
         Sum = saved.Sum;
         Leases.RollBack(saved.Leases);
     }
@@ -180,7 +184,7 @@ internal sealed class MvccStore
     /// <exception cref="WriteLimitException">The command has exceeded its limit.</exception>
     public KeyVersion? Put(
         byte[] key,
-        ReadOnlyMemory<byte> value,
+        StoredValue value,
         long lease,
         KeyAttributes? attributes,
         bool keepsAttributes = false
@@ -192,7 +196,7 @@ internal sealed class MvccStore
             throw new WriteLimitException();
         }
 
-        var version = new KeyVersion(key, KeyVersion.Own(value), _writing, isTombstone: false)
+        var version = new KeyVersion(key, KeyVersion.Own(key, value, Files), _writing, isTombstone: false)
         {
             Lease = lease,
             CreateRevision = _writing,
@@ -279,27 +283,27 @@ internal sealed class MvccStore
                 revision
             )
         );
-        var bytesBefore = SupersededBytes;
+        var before = Superseded;
         foreach (var version in Uncompacted(through: revision))
         {
-            _supersededVersionBytes -= SupersededBy(version);
+            _supersededVersions -= SupersededBy(version);
             Authors.Release(version);
         }
 
-        CompactedBytes += bytesBefore - SupersededBytes;
+        CompactedBytes += (before - Superseded).MemoryBytes;
         CompactRevision = revision;
         LastTombstoneBytes = MeasureLastTombstones();
         return KvErrorCode.None;
     }
 
-    /// <summary>Compacts one revision, and as many more as reduce <see cref="SupersededBytes"/> to a size.</summary>
-    public void CompactToSize(long maxBytes)
+    /// <summary>Compacts one revision, and as many more as reduce <see cref="Superseded"/> to a size.</summary>
+    public void CompactToSize(Footprint max)
     {
-        var remaining = SupersededBytes;
+        var remaining = Superseded;
         foreach (var version in Uncompacted(through: Revision))
         {
-            remaining -= SupersededBy(version) + Authors.BytesFreedBy(version);
-            if (remaining <= maxBytes)
+            remaining -= SupersededBy(version) + Footprint.InMemory(Authors.BytesFreedBy(version));
+            if (remaining.IsWithin(max))
             {
                 Compact(version.ModRevision);
                 EarlyCompactRevision = CompactRevision;
@@ -331,7 +335,7 @@ internal sealed class MvccStore
         Revision = revision;
         CompactRevision = compactRevision;
         WallClockUnixMs = wallClockUnixMs;
-        _supersededVersionBytes = Uncompacted(through: Revision).Sum(SupersededBy);
+        _supersededVersions = Footprint.Sum(Uncompacted(through: Revision).Select(SupersededBy));
         LastTombstoneBytes = MeasureLastTombstones();
 
         // Older history was never loaded, so treat it as trimmed.
@@ -390,7 +394,8 @@ internal sealed class MvccStore
         Edit = replaced.Edit;
         WallClockUnixMs = replaced.WallClockUnixMs;
         WrittenUnits = replaced.WrittenUnits;
-        CompactedBytes = replaced.CompactedBytes + replaced.DataBytes + replaced.SupersededBytes;
+        CompactedBytes = replaced.CompactedBytes + (replaced.Data + replaced.Superseded).MemoryBytes;
+        Files = replaced.Files;
 
         // The loaded history is no burst of events that the next batch would have to trim at once.
         _unitsAtLastTrim = WrittenUnits;
@@ -401,7 +406,7 @@ internal sealed class MvccStore
     {
         Revision += revisionBump;
         CompactRevision = Revision;
-        _supersededVersionBytes = 0;
+        _supersededVersions = default;
         LastTombstoneBytes = MeasureLastTombstones();
         Authors = new AuthorTable();
     }
@@ -410,8 +415,8 @@ internal sealed class MvccStore
     /// Returns the bytes freed by compacting at a version's revision: its predecessor, plus the version itself if it is
     /// a tombstone.
     /// </summary>
-    private static long SupersededBy(KeyVersion version) =>
-        (version.Previous?.LiveBytes ?? 0) + (version.IsTombstone ? version.HeldBytes : 0);
+    private static Footprint SupersededBy(KeyVersion version) =>
+        (version.Previous?.LiveSize ?? default) + (version.IsTombstone ? version.Size : default);
 
     private void Append(KeyVersion version, Author? author)
     {
@@ -431,7 +436,7 @@ internal sealed class MvccStore
         var bytes = 0L;
         for (var position = history.Seek(CompactRevision); position < end; position++)
         {
-            bytes += history[position] is { IsTombstone: true } tombstone ? tombstone.HeldBytes : 0;
+            bytes += history[position] is { IsTombstone: true } tombstone ? tombstone.Size.Bytes : 0;
         }
 
         return bytes;
@@ -455,12 +460,13 @@ internal sealed class MvccStore
     /// <summary>Updates the size counters and the checksum for a new version.</summary>
     private void Count(KeyVersion version, KeyVersion? previous)
     {
-        WrittenUnits += version.HeldBytes / WrittenBytesPerUnit;
-        HistoryBytes += version.HeldBytes;
-        _supersededVersionBytes += SupersededBy(version);
+        var size = version.Size;
+        WrittenUnits += size.Bytes / WrittenBytesPerUnit;
+        Held += size;
+        _supersededVersions += SupersededBy(version);
         if (previous is not null)
         {
-            DataBytes -= previous.LiveBytes;
+            Data -= previous.Size;
             Sum -= previous.Hash;
         }
 
@@ -469,7 +475,7 @@ internal sealed class MvccStore
             return;
         }
 
-        DataBytes += version.LiveBytes;
+        Data += size;
         version.Hash = StateHash.Of(version);
         Sum += version.Hash;
     }
@@ -518,7 +524,7 @@ internal sealed class MvccStore
             }
 
             // Each version frees only its predecessor, which has its own turn for the older ones.
-            HistoryBytes -= version.Previous?.HeldBytes ?? 0;
+            Held -= version.Previous?.Size ?? default;
             version.Previous = null;
             if (!version.IsTombstone || !ReferenceEquals(KeyTree.Find(Root, version.Key), version))
             {
@@ -526,7 +532,7 @@ internal sealed class MvccStore
             }
 
             Root = KeyTree.Remove(Root, version.Key, Edit);
-            HistoryBytes -= version.HeldBytes;
+            Held -= version.Size;
         }
 
         History.DropBelow(through);
@@ -535,9 +541,9 @@ internal sealed class MvccStore
     /// <summary>The counters and the leases before a command.</summary>
     internal readonly record struct Savepoint(
         long Revision,
-        long DataBytes,
-        long HistoryBytes,
-        long SupersededVersionBytes,
+        Footprint Data,
+        Footprint Held,
+        Footprint SupersededVersions,
         UInt128 Sum,
         KeyLeases.Savepoint Leases
     );

@@ -1,12 +1,12 @@
-using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
 
 /// <summary>
 /// Computes additive 128-bit hashes of state records. Their sum is order-independent, and updating a record takes one
 /// subtraction and one addition. Snapshots store the sum, so the algorithm and the hashed fields must never change. The
-/// hash uses two multiply-and-fold lanes and is not cryptographic.
+/// hash mixes numbers in two multiply-and-fold lanes, takes bytes by their XXH3, and is not cryptographic.
 /// </summary>
 internal struct StateHash
 {
@@ -37,8 +37,7 @@ internal struct StateHash
             hash.Add(attributes.Flags, (ulong)attributes.LockIndex);
         }
 
-        hash.Add(version.Name.Span);
-        hash.Add(version.Value.Span);
+        hash.Add(LargeValue.ComputeHash(version.Name.Span), version.Value.Hash);
         return hash.End();
     }
 
@@ -61,24 +60,7 @@ internal struct StateHash
         return hash.End();
     }
 
-    public void Add(ReadOnlySpan<byte> bytes)
-    {
-        for (; bytes.Length >= 16; bytes = bytes[16..])
-        {
-            Add(BinaryPrimitives.ReadUInt64LittleEndian(bytes), BinaryPrimitives.ReadUInt64LittleEndian(bytes[8..]));
-        }
-
-        if (bytes.IsEmpty)
-        {
-            return;
-        }
-
-        // Zero padding is unambiguous, because the lengths are hashed first.
-        Span<byte> rest = stackalloc byte[16];
-        rest.Clear();
-        bytes.CopyTo(rest);
-        Add(BinaryPrimitives.ReadUInt64LittleEndian(rest), BinaryPrimitives.ReadUInt64LittleEndian(rest[8..]));
-    }
+    public void Add(ReadOnlySpan<byte> bytes) => Add(LargeValue.ComputeHash(bytes), (ulong)bytes.Length);
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Add(ulong x, ulong y)

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Text;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Kv.Primitives;
 
@@ -22,6 +23,12 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
     private long _discarded;
 
     public int Length => _length;
+
+    /// <summary>Pays for the reads of large values; or null.</summary>
+    public IReadBudget? Budget { get; init; }
+
+    /// <summary>Receives each large value that is written; or null.</summary>
+    public List<LargeValue>? LargeValues { get; init; }
 
     /// <summary>The number of items in the longest list that has been written.</summary>
     public int LongestList { get; private set; }
@@ -87,6 +94,9 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
         return this;
     }
 
+    /// <summary>Overwrites a byte that was written before.</summary>
+    public void PatchByte(int position, byte value) => _buffer[position] = value;
+
     /// <summary>Overwrites four bytes that were written before.</summary>
     public void Patch32(int position, uint value) =>
         BinaryPrimitives.WriteUInt32LittleEndian(_buffer.AsSpan(position), value);
@@ -114,6 +124,28 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
         Reserve(value.Length);
         value.CopyTo(_buffer.AsSpan(_length));
         _length += value.Length;
+        return this;
+    }
+
+    /// <summary>Writes a value as <see cref="Bytes"/> does. A writer that only counts reads no large value.</summary>
+    public ByteWriter Value(StoredValue value)
+    {
+        if (value.Large is not { } large)
+        {
+            return Bytes(value.Read().Span);
+        }
+
+        LargeValues?.Add(large);
+        Unsigned((uint)large.Length);
+        if (onlyCounts)
+        {
+            _discarded += large.Length;
+            return this;
+        }
+
+        Reserve(large.Length);
+        large.CopyTo(_buffer.AsSpan(_length, large.Length), Budget);
+        _length += large.Length;
         return this;
     }
 

@@ -4,20 +4,23 @@ namespace PaxosStore.Kv.Primitives;
 
 /// <summary>An immutable key with its value and metadata. Its memory is shared and must not be modified.</summary>
 /// <param name="Key">The key.</param>
-/// <param name="Value">The value, or empty for a keys-only read.</param>
+/// <param name="Stored">The value, or empty for a keys-only read.</param>
 /// <param name="CreateRevision">The revision at which the key was most recently created.</param>
 /// <param name="ModRevision">Revision of the last change.</param>
 /// <param name="Version">Number of changes since creation, from 1.</param>
 /// <param name="Lease">The attached lease, or 0.</param>
 public sealed record KeyValue(
     ReadOnlyMemory<byte> Key,
-    ReadOnlyMemory<byte> Value,
+    StoredValue Stored,
     long CreateRevision,
     long ModRevision,
     long Version,
     long Lease
 )
 {
+    /// <summary>Gets the bytes of <see cref="Stored"/>. A read with a budget has loaded them already.</summary>
+    public ReadOnlyMemory<byte> Value => Stored.Read();
+
     internal static KeyValue Read(ref ByteReader reader) =>
         new(reader.Bytes(), reader.Bytes(), reader.Signed(), reader.Signed(), reader.Signed(), reader.Signed());
 
@@ -32,7 +35,7 @@ public sealed record KeyValue(
     internal void Write(ByteWriter writer) =>
         writer
             .Bytes(Key.Span)
-            .Bytes(Value.Span)
+            .Value(Stored)
             .Signed(CreateRevision)
             .Signed(ModRevision)
             .Signed(Version)

@@ -37,6 +37,11 @@ public enum KvErrorCode
     /// </summary>
     NoSpace = 14,
 
+    /// <summary>
+    /// The store is full, because the memory of its voters holds no more keys: it rejects commands that add data.
+    /// </summary>
+    NoMemory = 17,
+
     /// <summary>The request exceeds the work budget, or writes more than one request may. Split it.</summary>
     TooCostly = 15,
 
@@ -225,4 +230,7 @@ public enum KvErrorCode
 
     /// <summary>A read and its reply need more memory than the member has for all its clients.</summary>
     ReplyTooLarge = 58,
+
+    /// <summary>This member's copy of a value is damaged. Another member has it.</summary>
+    ValueDamaged = 59,
 }

@@ -42,6 +42,9 @@ public sealed class KvException : Exception
             KvErrorCode.RequestTooLarge => "The request is too large.",
             KvErrorCode.ClientSessionExpired => "The client session has expired.",
             KvErrorCode.NoSpace => "The store is full. Delete data, raise the quota, or free disk space.",
+            KvErrorCode.NoMemory =>
+                "The store is full: the memory holds no more keys. Delete keys, or give the members more memory.",
+            KvErrorCode.ValueDamaged => "This member's copy of a value is damaged. Ask another member.",
             KvErrorCode.TooCostly => "The request reads or writes too much. Split it.",
             KvErrorCode.ReplyTooLarge => "The reply needs more memory than the member has. Read less at once.",
             KvErrorCode.RequestForgotten => "The request is no longer remembered. Register the client again.",

@@ -8,7 +8,7 @@ namespace PaxosStore.Kv.Snapshot;
 /// <summary>
 /// Serializes a state deterministically as a 64-byte header, a sequence of records, and an end record with the SHA-256
 /// of all preceding bytes. Each record consists of a 32-bit little-endian length, a <see cref="SnapshotTag"/> and its
-/// fields.
+/// fields. A member's own snapshots are <em>detached</em>: they hold only the length and the hash of a large value.
 /// </summary>
 public static class KvSnapshot
 {
@@ -37,7 +37,7 @@ public static class KvSnapshot
         IEnumerable<ReadOnlyMemory<byte>> WithHash()
         {
             using var hash = NewHash();
-            foreach (var chunk in SplitIntoChunks(view, chunkBytes, hash))
+            foreach (var chunk in SplitIntoChunks(view, chunkBytes, hash, detached: null))
             {
                 yield return chunk;
             }
@@ -45,26 +45,29 @@ public static class KvSnapshot
     }
 
     /// <summary>
-    /// Streams a snapshot and appends all its bytes to <paramref name="hash"/>, which must be a new instance from
-    /// <see cref="NewHash"/>.
+    /// Streams a detached snapshot, which reads no large value.
     /// </summary>
-    public static IEnumerable<ReadOnlyMemory<byte>> Write(KvView view, int chunkBytes, IncrementalHash hash)
+    /// <param name="view">The state.</param>
+    /// <param name="chunkBytes">The size of all chunks but the last.</param>
+    /// <param name="hash">Receives all bytes. It must be a new instance from <see cref="NewHash"/>.</param>
+    /// <param name="detached">Receives the large values, in the order of their records.</param>
+    public static IEnumerable<ReadOnlyMemory<byte>> WriteDetached(KvView view, int chunkBytes, IncrementalHash hash, List<LargeValue> detached)
     {
         ArgumentNullException.ThrowIfNull(view);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(chunkBytes);
         ArgumentNullException.ThrowIfNull(hash);
-        return SplitIntoChunks(view, chunkBytes, hash);
+        return SplitIntoChunks(view, chunkBytes, hash, detached);
     }
 
     /// <summary>Creates the SHA-256 hash that snapshots use.</summary>
     public static IncrementalHash NewHash() => IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
 
-    private static IEnumerable<ReadOnlyMemory<byte>> SplitIntoChunks(KvView view, int chunkBytes, IncrementalHash hash)
+    private static IEnumerable<ReadOnlyMemory<byte>> SplitIntoChunks(KvView view, int chunkBytes, IncrementalHash hash, List<LargeValue>? detached)
     {
         var chunk = new byte[chunkBytes];
         var filled = 0;
         var hashed = 0;
-        foreach (var piece in Chunks(view, HashSoFar))
+        foreach (var piece in Chunks(view, HashSoFar, detached))
         {
             for (var rest = piece; !rest.IsEmpty; )
             {
@@ -109,7 +112,7 @@ public static class KvSnapshot
     /// Enumerates the bytes of the snapshot in segments, each valid only until the enumerator advances. Calls
     /// <paramref name="hashSoFar"/> just before the end record.
     /// </summary>
-    private static IEnumerable<ReadOnlyMemory<byte>> Chunks(KvView view, Func<byte[]> hashSoFar)
+    private static IEnumerable<ReadOnlyMemory<byte>> Chunks(KvView view, Func<byte[]> hashSoFar, List<LargeValue>? detached)
     {
         yield return new KvSnapshotHeader(
             Slot: view.AppliedSlot,
@@ -124,10 +127,19 @@ public static class KvSnapshot
         var writer = new ByteWriter(1024);
         foreach (var tail in EnumerateRecords(view, writer))
         {
-            yield return Frame(writer, tail.Length);
-            if (!tail.IsEmpty)
+            if (detached is not null && tail.Large is { } large)
             {
-                yield return tail;
+                detached.Add(large);
+                writer.PatchByte(LengthBytes, (byte)(writer.Written[LengthBytes] | (byte)SnapshotTag.Detached));
+                SnapshotRecord.WriteDetached(writer, large);
+                yield return Frame(writer, tail: 0);
+                continue;
+            }
+
+            yield return Frame(writer, tail.Length);
+            if (tail.Length > 0)
+            {
+                yield return tail.Read();
             }
         }
 
@@ -142,7 +154,7 @@ public static class KvSnapshot
     /// <summary>
     /// Writes the fields of each record to <paramref name="writer"/> and yields the record's trailing value, if any.
     /// </summary>
-    private static IEnumerable<ReadOnlyMemory<byte>> EnumerateRecords(KvView view, ByteWriter writer)
+    private static IEnumerable<StoredValue> EnumerateRecords(KvView view, ByteWriter writer)
     {
         Begin(writer, SnapshotTag.Counters);
         SnapshotRecord.WriteCounters(writer, view);
@@ -242,7 +254,7 @@ public static class KvSnapshot
         }
     }
 
-    private static IEnumerable<ReadOnlyMemory<byte>> EnumerateAuthRecords(AuthState auth, ByteWriter writer)
+    private static IEnumerable<StoredValue> EnumerateAuthRecords(AuthState auth, ByteWriter writer)
     {
         Begin(writer, SnapshotTag.Auth);
         AuthRecord.WriteSwitch(writer, auth);

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Snapshot;
 
@@ -11,6 +12,9 @@ namespace PaxosStore.Kv.Snapshot;
 /// </summary>
 public sealed class KvSnapshotReader : IDisposable
 {
+    // A restore's offer counts every record but its few settings.
+    private const int MaxUncountedRecordBytes = 1 << 20;
+
     private readonly IncrementalHash _hash = KvSnapshot.NewHash();
     private byte[] _buffer = [];
     private int _filledBytes;
@@ -35,21 +39,31 @@ public sealed class KvSnapshotReader : IDisposable
     /// </summary>
     public Func<byte[]>? GetDigest { get; init; }
 
+    /// <summary>Takes the large values that the snapshot holds. If null, they stay in memory.</summary>
+    public IValueWriter? Files { get; set; }
+
+    /// <summary>
+    /// Receives the values of a detached snapshot, in the order of their records. The caller must give each its place.
+    /// If null, the snapshot must hold all its values.
+    /// </summary>
+    public List<LargeValue>? Detached { get; init; }
+
     /// <summary>Set for a restore, which comes from outside and may hold nothing that belongs to a cluster.</summary>
     internal RestoreOffer? Offer { get; init; }
 
     /// <summary>The state as far as it has been read; null before the header.</summary>
     internal KvState? PartialState => _state ?? _builder?.State;
 
-    /// <summary>The memory of the keys, leases, users and roles as far as they have been read.</summary>
-    public long StateBytes =>
+    /// <summary>The size of the keys, leases, users and roles as far as they have been read.</summary>
+    public Footprint Size =>
         PartialState is { Store: var store }
             ? RestoreLoader.SizeOf(
-                store.HistoryBytes + store.Authors.Bytes,
+                store.Held,
+                store.Authors.Bytes,
                 store.Leases.Table.Count,
                 _state?.Auth.Bytes ?? _builder!.AuthBytes
             )
-            : 0;
+            : default;
 
     /// <summary>Verifies that a snapshot can be loaded, without keeping its keys in memory.</summary>
     /// <param name="source">The pinned view that the snapshot was written from.</param>
@@ -57,7 +71,7 @@ public sealed class KvSnapshotReader : IDisposable
     /// <exception cref="FormatException">The snapshot would not load, or its keys differ from the view's.</exception>
     public static void Verify(KvView source, IEnumerable<ReadOnlyMemory<byte>> pieces)
     {
-        using var reader = new KvSnapshotReader { _verifier = new VersionVerifier(source) };
+        using var reader = new KvSnapshotReader { _verifier = new VersionVerifier(source), Detached = [] };
         foreach (var piece in pieces)
         {
             reader.Add(piece.Span);
@@ -158,7 +172,7 @@ public sealed class KvSnapshotReader : IDisposable
             }
 
             Header = KvSnapshotHeader.Parse(_buffer);
-            _builder = new StateBuilder(Header, _verifier, Offer);
+            _builder = new StateBuilder(Header, _verifier, Offer, Detached);
             Hash(_buffer.AsSpan(0, KvSnapshotHeader.Length));
             position = KvSnapshotHeader.Length;
             _offset = position;
@@ -193,7 +207,8 @@ public sealed class KvSnapshotReader : IDisposable
         }
 
         var length = BinaryPrimitives.ReadUInt32LittleEndian(_buffer.AsSpan(position));
-        if (length == 0 || length > Array.MaxLength - KvSnapshot.LengthBytes)
+        var maxLength = Offer?.Size.MemoryBytes + MaxUncountedRecordBytes ?? long.MaxValue;
+        if (length == 0 || length > Math.Min(maxLength, Array.MaxLength - KvSnapshot.LengthBytes))
         {
             throw new FormatException($"a record can't be {length} bytes long");
         }
@@ -207,7 +222,7 @@ public sealed class KvSnapshotReader : IDisposable
         if (record.Span[0] != (byte)SnapshotTag.End)
         {
             Hash(framed.Span);
-            _builder!.Take(record);
+            _builder!.Take(record, Files);
             return;
         }
 

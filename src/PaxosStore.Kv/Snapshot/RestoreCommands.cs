@@ -52,9 +52,10 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepComman
         }
 
         // A restore that is too large must not mark the store as full.
-        if (Offer.Bytes > state.Quota.MaxRestoreBytes)
+        var max = state.Quota.MaxRestore;
+        if (!Offer.Size.IsWithin(max))
         {
-            return new RefusedResult(KvErrorCode.NoSpace);
+            return new RefusedResult(Offer.Size.Bytes > max.Bytes ? KvErrorCode.NoSpace : KvErrorCode.NoMemory);
         }
 
         state.DropRestore();
@@ -95,21 +96,22 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
             return new DoneResult();
         }
 
-        var loader = state.RestoreLoader!;
-        var bytesBefore = loader.StateBytes;
-        var isAccepted = TryLoad(restore, loader);
-        state.Budget.Record((Bytes.Length + loader.StateBytes - bytesBefore) / MvccStore.WrittenBytesPerUnit);
+        var loader = RestoreLoader.Resume(state);
+        var bytesBefore = loader.Size.Bytes;
+        var isAccepted = TryLoad(restore, loader, state.Store.Files);
+        state.Budget.Record((Bytes.Length + loader.Size.Bytes - bytesBefore) / MvccStore.WrittenBytesPerUnit);
         if (!isAccepted)
         {
             state.DropRestore();
             return new RefusedResult(KvErrorCode.RestoreInvalid);
         }
 
-        state.Restore = restore.Add(KeyVersion.Own(Bytes)) with { Deadline = state.LogTime + StagedRestore.IdleTime };
+        var piece = new StoredValue(Bytes).Own(state.Store.Files);
+        state.Restore = state.Restore.Add(piece).TakeValues(loader) with { Deadline = state.LogTime + StagedRestore.IdleTime };
         return new DoneResult();
     }
 
-    private bool TryLoad(StagedRestore restore, IRestoreLoader loader)
+    private bool TryLoad(StagedRestore restore, IRestoreLoader loader, IValueWriter? files)
     {
         if (Offset != restore.ReceivedBytes || Bytes.Length > Math.Min(MaxBytes, restore.Offer.Length - Offset))
         {
@@ -118,8 +120,8 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
 
         try
         {
-            loader.Add(Bytes.Span);
-            return loader.StateBytes <= restore.Offer.StateBytes;
+            loader.Add(Bytes.Span, files);
+            return loader.Size.IsWithin(restore.Offer.Size with { Bytes = restore.Offer.StateBytes });
         }
         catch (FormatException)
         {
@@ -147,7 +149,7 @@ public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
             );
         }
 
-        var restored = state.RestoreLoader!.State;
+        var restored = RestoreLoader.Resume(state).State;
         state.DropRestore();
         if (
             restored is null

@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Snapshot;
 
@@ -18,17 +19,17 @@ public sealed class RestoreImage
         View = view;
         var length = 0L;
         KvSnapshotReader.Verify(view, Measured());
-        var versionBytes = SnapshotVersions.Base(view).Concat(SnapshotVersions.Events(view)).Sum(v => v.HeldBytes);
-        Offer = new RestoreOffer(
-            id,
-            length,
-            RestoreLoader.SizeOf(
-                versionBytes + view.Authors.Values.Sum(author => author.Bytes),
-                view.Leases.Count,
-                view.Auth.Bytes
-            ),
-            isMove
+        var versions = SnapshotVersions.All(view);
+        var size = RestoreLoader.SizeOf(
+            Footprint.Sum(versions.Select(version => version.Size)),
+            view.Authors.Values.Sum(author => author.Bytes),
+            view.Leases.Count,
+            view.Auth.Bytes
         );
+
+        // A member holds one record at a time in memory.
+        var largest = versions.Select(version => version.Size.LargeBytes).DefaultIfEmpty().Max();
+        Offer = new RestoreOffer(id, length, size.Bytes, isMove) { LargeBytes = size.LargeBytes - largest };
 
         IEnumerable<ReadOnlyMemory<byte>> Measured()
         {

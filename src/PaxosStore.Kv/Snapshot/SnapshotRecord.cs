@@ -74,6 +74,12 @@ internal enum SnapshotTag : byte
     Author = 19,
 
     /// <summary>
+    /// A flag for Base, Put and RestorePiece: the record ends with the length and the hash of a large value, in place
+    /// of its bytes.
+    /// </summary>
+    Detached = 64,
+
+    /// <summary>
     /// A flag for Base, Put and Delete: the key is not a user key, and is prefixed with its key space.
     /// </summary>
     WithSpace = 128,
@@ -152,7 +158,7 @@ internal static class SnapshotRecord
     /// <summary>
     /// Writes a version's key and metadata. The value is returned separately, because it may be larger than a chunk.
     /// </summary>
-    public static ReadOnlyMemory<byte> WriteVersion(ByteWriter writer, KeyVersion version)
+    public static StoredValue WriteVersion(ByteWriter writer, KeyVersion version)
     {
         writer.Bytes(version.Space == KeySpace.User ? version.Name.Span : version.Key);
         writer.Signed(version.ModRevision);
@@ -176,7 +182,8 @@ internal static class SnapshotRecord
         return version.Value;
     }
 
-    public static KeyVersion ReadVersion(ref ByteReader reader, bool isTombstone, bool withSpace)
+    /// <summary>Reads a version. Its value is a slice of the record, unless it is detached.</summary>
+    public static KeyVersion ReadVersion(ref ByteReader reader, bool isTombstone, bool withSpace, bool isDetached)
     {
         var key = KeyRange.InternalKey(!withSpace, reader.Bytes().Span);
         var modRevision = reader.Signed();
@@ -191,7 +198,7 @@ internal static class SnapshotRecord
         var lease = reader.Signed();
         var createdAt = reader.Signed();
         var attributes = reader.Flag() ? new KeyAttributes(reader.Unsigned(), reader.Signed()) : null;
-        return new KeyVersion(key, reader.Rest().ToArray(), modRevision, isTombstone: false)
+        return new KeyVersion(key, ReadValue(ref reader, isDetached), modRevision, isTombstone: false)
         {
             CreateRevision = createRevision,
             Version = version,
@@ -200,6 +207,21 @@ internal static class SnapshotRecord
             ModifiedAtUnixMs = modifiedAt,
             Attributes = attributes,
         };
+    }
+
+    public static void WriteDetached(ByteWriter writer, LargeValue value) =>
+        writer.Signed(value.Length).Fixed64(value.Hash);
+
+    /// <summary>Reads the value at the end of a record. A detached one has no place yet.</summary>
+    public static StoredValue ReadValue(ref ByteReader reader, bool isDetached)
+    {
+        if (!isDetached)
+        {
+            return reader.Rest();
+        }
+
+        var value = new LargeValue(reader.Int(), reader.Fixed64());
+        return value.Length >= LargeValue.MinBytes ? new(value) : throw new FormatException("a small value is detached");
     }
 
     /// <summary>Writes an author, and adds a new one to the <paramref name="numbers"/> of those before it.</summary>
@@ -257,6 +279,9 @@ internal static class SnapshotVersions
 {
     public static long Count(KvView view) =>
         Base(view).LongCount() + view.History.End - view.History.Seek(view.CompactRevision);
+
+    /// <summary>All of them, in the order of the snapshot.</summary>
+    public static IEnumerable<KeyVersion> All(KvView view) => Base(view).Concat(Events(view));
 
     /// <summary>
     /// The versions that are live at the compact revision and not among <see cref="Events"/>, in key order.

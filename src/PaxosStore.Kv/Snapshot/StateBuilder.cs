@@ -9,7 +9,8 @@ namespace PaxosStore.Kv.Snapshot;
 /// <param name="header">The header of the snapshot.</param>
 /// <param name="verifier">If not null, receives the key versions, which are then not added to the state.</param>
 /// <param name="offer">See <see cref="KvSnapshotReader.Offer"/>.</param>
-internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier, RestoreOffer? offer)
+/// <param name="detached">Receives the detached values; null if the snapshot may have none.</param>
+internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier, RestoreOffer? offer, List<LargeValue>? detached)
 {
     private readonly KvState _state = new(LeaseEndings.End)
     {
@@ -37,19 +38,23 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
     public long AuthBytes => _auth?.Bytes ?? 0;
 
     /// <summary>Processes the next record.</summary>
+    /// <param name="record">The record, which is valid only during the call.</param>
+    /// <param name="files">Takes the large values that the record holds; or null.</param>
     /// <exception cref="FormatException">The record is damaged or out of order.</exception>
-    public void Take(ReadOnlyMemory<byte> record)
+    public void Take(ReadOnlyMemory<byte> record, IValueWriter? files)
     {
         // The lists of a restore are grants and permissions, and its offer must cover each.
-        var maxItems = Math.Min(offer?.StateBytes / AuthState.RecordBytes ?? int.MaxValue, int.MaxValue);
+        var maxItems = Math.Min(offer?.Size.MemoryBytes / AuthState.RecordBytes ?? int.MaxValue, int.MaxValue);
         var reader = new ByteReader(record) { MaxItems = (int)maxItems };
         var tag = (SnapshotTag)reader.Byte();
         var withSpace = tag.HasFlag(SnapshotTag.WithSpace);
-        if (withSpace)
-        {
-            tag &= ~SnapshotTag.WithSpace;
-        }
-
+        var isDetached = tag.HasFlag(SnapshotTag.Detached);
+        tag &= ~(SnapshotTag.WithSpace | SnapshotTag.Detached);
+        Require(
+            !isDetached
+                || (detached is not null && !withSpace && tag is SnapshotTag.Base or SnapshotTag.Put or SnapshotTag.RestorePiece),
+            "a record lacks its value"
+        );
         Require(
             !withSpace || tag is SnapshotTag.Base or SnapshotTag.Put or SnapshotTag.Delete,
             $"record {(byte)tag} has no key"
@@ -71,10 +76,11 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
                 Take(SnapshotRecord.ReadLease(ref reader));
                 break;
             case SnapshotTag.Base:
-                TakeBase(SnapshotRecord.ReadVersion(ref reader, isTombstone: false, withSpace));
+                TakeBase(Own(SnapshotRecord.ReadVersion(ref reader, isTombstone: false, withSpace, isDetached), files));
                 break;
             case SnapshotTag.Put or SnapshotTag.Delete:
-                TakeEvent(SnapshotRecord.ReadVersion(ref reader, isTombstone: tag == SnapshotTag.Delete, withSpace));
+                var isTombstone = tag == SnapshotTag.Delete;
+                TakeEvent(Own(SnapshotRecord.ReadVersion(ref reader, isTombstone, withSpace, isDetached), files));
                 break;
             case SnapshotTag.Author:
                 _author = SnapshotRecord.ReadAuthor(ref reader, _authors);
@@ -109,7 +115,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
                 Take(StagedRestore.ReadHead(ref reader));
                 break;
             case SnapshotTag.RestorePiece:
-                TakeRestorePiece(reader.Rest());
+                TakeRestorePiece(Own(SnapshotRecord.ReadValue(ref reader, isDetached), files));
                 break;
             default:
                 throw new FormatException($"record {(byte)tag} is unknown");
@@ -151,7 +157,7 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
             throw new FormatException($"a key has lease {orphan.Lease}, which does not exist");
         }
 
-        var live = verifier?.Totals ?? new LiveTotals(store.Root?.Live ?? 0, store.DataBytes, store.Sum);
+        var live = verifier?.Totals ?? new LiveTotals(store.Root?.Live ?? 0, store.Data.Bytes, store.Sum);
         var sum = live.Sum + store.Leases.Sum + _state.Auth.Sum;
         var checksum = StateHash.Of(sum, header.Revision, header.CompactRevision, header.LogTime.Ticks, live.Bytes);
         Require(live.Keys == header.LiveKeys, $"{live.Keys} of {header.LiveKeys} keys are alive");
@@ -184,19 +190,38 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         Require(_state.Restore is null, "the restore appears twice");
         Require(restore.Offer.IsValid, "the restore is invalid");
         _state.Restore = restore;
-        _state.RestoreLoader = verifier is null ? new RestoreLoader(restore.Offer) : null;
     }
 
-    private void TakeRestorePiece(ReadOnlyMemory<byte> piece)
+    private void TakeRestorePiece(StoredValue piece)
     {
         Require(_state.Restore is not null, "a piece belongs to no restore");
-
-        // Verification keeps no data. The member has loaded these pieces once already.
-        if (_state.RestoreLoader is { } loader)
+        if (verifier is null)
         {
-            loader.Add(piece.Span);
-            _state.Restore = _state.Restore.Add(piece.ToArray());
+            _state.Restore = _state.Restore.Add(piece);
         }
+    }
+
+    private KeyVersion Own(KeyVersion version, IValueWriter? files)
+    {
+        version.Value = Own(version.Value, version.IsLarge ? files : null);
+        return version;
+    }
+
+    /// <summary>Takes a value out of the reader's buffer. Verification keeps no value.</summary>
+    private StoredValue Own(StoredValue value, IValueWriter? files)
+    {
+        if (verifier is not null)
+        {
+            return value;
+        }
+
+        if (value.Large is { } large)
+        {
+            detached!.Add(large);
+            return value;
+        }
+
+        return files is not null && value.Length >= LargeValue.MinBytes ? value.Own(files) : value.Read().ToArray();
     }
 
     private void Take(KeyLease lease)

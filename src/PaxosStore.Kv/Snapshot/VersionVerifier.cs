@@ -12,10 +12,7 @@ internal readonly record struct LiveTotals(long Keys, long Bytes, UInt128 Sum);
 /// </summary>
 internal sealed class VersionVerifier(KvView source)
 {
-    private readonly IEnumerator<KeyVersion> _written = SnapshotVersions
-        .Base(source)
-        .Concat(SnapshotVersions.Events(source))
-        .GetEnumerator();
+    private readonly IEnumerator<KeyVersion> _written = SnapshotVersions.All(source).GetEnumerator();
 
     public LiveTotals Totals { get; private set; }
 
@@ -39,7 +36,7 @@ internal sealed class VersionVerifier(KvView source)
             throw new FormatException($"a key has lease {version.Lease}, which does not exist");
         }
 
-        Totals = new LiveTotals(Totals.Keys + 1, Totals.Bytes + version.LiveBytes, Totals.Sum + hash);
+        Totals = new LiveTotals(Totals.Keys + 1, Totals.Bytes + version.LiveSize.Bytes, Totals.Sum + hash);
     }
 
     private static UInt128 HashOf(KeyVersion original) => original.IsTombstone ? StateHash.Of(original) : original.Hash;

@@ -18,7 +18,7 @@ public sealed class KvPin : MemoryHolder
     {
         _pins = pins;
         Owner = "(backups)";
-        View = pins.Add(this, hub);
+        pins.Add(this, hub);
         if (isOptional)
         {
             RetainState(true);
@@ -27,7 +27,7 @@ public sealed class KvPin : MemoryHolder
     }
 
     /// <summary>The pinned view.</summary>
-    public KvView View { get; }
+    public KvView View { get; internal set; } = null!;
 
     /// <summary>
     /// Signals that the member needed the memory and the pin has lost its history. Its user must stop.
@@ -55,6 +55,7 @@ internal sealed class ViewPins
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<KvPin, PinnedRange> _ranges = [];
+    private readonly HashSet<KvPin> _pins = [];
     private long _cancellations;
 
     /// <summary>The number of pins that were cancelled.</summary>
@@ -64,13 +65,13 @@ internal sealed class ViewPins
     /// Copies the view and adds the pin atomically with respect to <see cref="GetRanges"/>. A concurrent trim therefore
     /// either sees the pin, or stops at the compact revision of the pinned view.
     /// </summary>
-    public KvView Add(KvPin pin, WatchHub hub)
+    public void Add(KvPin pin, WatchHub hub)
     {
         lock (_gate)
         {
-            var view = hub.View.WithOwnHistory();
+            var view = pin.View = hub.View.WithOwnHistory();
             _ranges.Add(pin, new PinnedRange(view.CompactRevision, view.Revision));
-            return view;
+            _pins.Add(pin);
         }
     }
 
@@ -79,12 +80,21 @@ internal sealed class ViewPins
         lock (_gate)
         {
             _ranges.Remove(pin);
+            _pins.Remove(pin);
+        }
+    }
+
+    public IReadOnlyList<KvPin> GetAll()
+    {
+        lock (_gate)
+        {
+            return [.. _pins];
         }
     }
 
     public void RecordCancellation() => Interlocked.Increment(ref _cancellations);
 
-    /// <summary>Drops the pins of a replaced state. Nothing trims that state, so their views stay complete.</summary>
+    /// <summary>Drops the ranges of a replaced state. Nothing trims that state, so their views stay complete.</summary>
     public void Clear()
     {
         lock (_gate)

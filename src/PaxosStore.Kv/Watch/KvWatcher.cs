@@ -227,12 +227,12 @@ internal sealed class KvWatcher : IKvWatcher
                 continue;
             }
 
-            var kvEvent = ToEvent(version, view.CompactRevision);
+            var kvEvent = ToEvent(version, view.CompactRevision, _spec.FirstEventOnly ? null : budget);
             var eventBytes =
                 EventOverhead
                 + kvEvent.Kv.Key.Length
-                + kvEvent.Kv.Value.Length
-                + (kvEvent.Previous is { } previous ? previous.Key.Length + previous.Value.Length : 0);
+                + kvEvent.Kv.Stored.Length
+                + (kvEvent.Previous is { } previous ? previous.Key.Length + previous.Stored.Length : 0);
             budget?.Charge(IReadBudget.RecordBytes, eventBytes);
             events.Add(kvEvent);
             bytes += eventBytes;
@@ -247,7 +247,7 @@ internal sealed class KvWatcher : IKvWatcher
 
     private bool MatchesFilter(KeyVersion version) => version.IsTombstone ? _spec.IncludeDeletes : _spec.IncludePuts;
 
-    private KvEvent ToEvent(KeyVersion version, long compactRevision)
+    private KvEvent ToEvent(KeyVersion version, long compactRevision, IReadBudget? budget)
     {
         KeyValue? previous = null;
         if (!_spec.OmitsPrevious && version.ModRevision - 1 >= compactRevision)
@@ -260,10 +260,10 @@ internal sealed class KvWatcher : IKvWatcher
 
             if (before is { IsTombstone: false })
             {
-                previous = before.ToKeyValue();
+                previous = before.ToKeyValue(budget);
             }
         }
 
-        return new KvEvent(version.IsTombstone, version.ToKeyValue(), previous);
+        return new KvEvent(version.IsTombstone, version.ToKeyValue(budget), previous);
     }
 }

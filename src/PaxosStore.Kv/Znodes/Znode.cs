@@ -229,7 +229,7 @@ internal readonly record struct ChildCounters(int Created, int Count, long Zxid)
 {
     public static ChildCounters Decode(KeyVersion version)
     {
-        var reader = new ByteReader(version.Value);
+        var reader = new ByteReader(version.Value.Read());
         return new ChildCounters(reader.Int(), reader.Int(), version.ModRevision);
     }
 

@@ -32,7 +32,7 @@ public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, stri
             var path = ZnodeKeys.GetPath(version.Key);
             if (change is not (ZnodeChange.Deleted or ZnodeChange.Children))
             {
-                acls[path] = Znode.Decode(version.Value).Acl;
+                acls[path] = Znode.Decode(version.Value.Read()).Acl;
             }
             else if (!acls.ContainsKey(path))
             {
@@ -55,7 +55,7 @@ public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, stri
         {
             ZnodeKeys.Nodes or ZnodeKeys.BuiltIn => version.IsTombstone
                 ? ZnodeChange.Deleted
-                : Znode.ChangeOf(version.Value),
+                : Znode.ChangeOf(version.Value.Read()),
             ZnodeKeys.Counters when !version.IsTombstone => ZnodeChange.Children,
             _ => null,
         };

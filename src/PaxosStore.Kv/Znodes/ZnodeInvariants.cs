@@ -48,12 +48,12 @@ internal sealed class ZnodeInvariants(MvccReader reader, IReadOnlyDictionary<lon
 
     private bool HoldsNode(KeyVersion record, string path)
     {
-        if (record.Value.IsEmpty)
+        if (record.Value.Length == 0)
         {
             return false;
         }
 
-        var node = Znode.Decode(record.Value, maxAclEntries: RestoreOffer.MaxItems);
+        var node = Znode.Decode(record.Value.Read(), maxAclEntries: RestoreOffer.MaxItems);
         if (record.Lease != node.Owner || node.TtlMs is < 0 or > ZnodeCreate.MaxTtlMs)
         {
             return false;

@@ -30,7 +30,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
     internal override KvResult Apply(KvState state)
     {
         var store = state.Store;
-        if (Id != 0 && store.Find(ZnodeKeys.Session(Id))?.Value.Span.SequenceEqual(Secret.Span) != true)
+        if (Id != 0 && store.Find(ZnodeKeys.Session(Id))?.Value.SequenceEqual(Secret) != true)
         {
             return new RefusedResult(KvErrorCode.SessionNotFound);
         }

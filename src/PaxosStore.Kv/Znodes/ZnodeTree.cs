@@ -60,7 +60,7 @@ public readonly struct ZnodeTree
 
         _reader.ChargeRecords(0, IReadBudget.RecordBytes + (record?.Value.Length ?? 0));
         var children = CountersOf(path);
-        return record is null ? Untouched(path) with { Children = children } : Znode.Decode(record.Value, children);
+        return record is null ? Untouched(path) with { Children = children } : Znode.Decode(record.Value.Read(), children);
     }
 
     /// <summary>The names of the children of a znode, in UTF-8.</summary>
@@ -97,7 +97,7 @@ public readonly struct ZnodeTree
     internal long BytesOfDescendants(string path) =>
         Live(ZnodeKeys.Children(path))
             .Concat(Live(ZnodeKeys.BelowChildren(path)))
-            .Sum(version => (long)Znode.LengthOf(version.Value));
+            .Sum(version => (long)Znode.LengthOf(version.Value.Read()));
 
     internal ChildCounters CountersOf(string path) =>
         Live(ZnodeKeys.Of(ZnodeKeys.Counters, path)) is { } counters

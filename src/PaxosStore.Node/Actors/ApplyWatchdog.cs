@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Actors;
 
@@ -41,9 +42,12 @@ internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
     : Exception(
         $"slot {batch.Slot} ({batch.Describe()}) can't be applied: {cause.Message} "
             + (
-                cause is OutOfMemoryException
-                    ? "Raise the memory limit and start the member again."
-                    : "If a newer version wrote it, run that version."
+                cause switch
+                {
+                    OutOfMemoryException => "Raise the memory limit and start the member again.",
+                    KvException { Code: KvErrorCode.ValueDamaged } => "A member with peers replaces itself.",
+                    _ => "If a newer version wrote it, run that version.",
+                }
             )
             + " Otherwise save the state before it with 'paxosctl offline export FILE --data-dir "
             + $"DIR --slot {batch.Slot - 1}' and give FILE to 'paxosctl offline restore'",

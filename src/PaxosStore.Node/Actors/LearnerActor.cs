@@ -9,6 +9,7 @@ using PaxosStore.Node.Integrity;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
+using PaxosStore.Node.Values;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
@@ -42,6 +43,7 @@ internal sealed class LearnerActor : UntypedActor
     private readonly KvStateMachine _state;
     private readonly MemberProgress _progress;
     private readonly DiskSpace _disk;
+    private readonly ValueFiles _values;
     private readonly IActorRef _facade;
     private readonly IActorRef _snapshots;
     private readonly IActorRef _parent;
@@ -64,7 +66,7 @@ internal sealed class LearnerActor : UntypedActor
     public LearnerActor(
         MemberContext context,
         StartupState startup,
-        DiskSpace disk,
+        DataDirectory directory,
         KvStateMachine state,
         MemberProgress progress,
         IActorRef facade,
@@ -75,7 +77,8 @@ internal sealed class LearnerActor : UntypedActor
     {
         _context = context;
         _roles = startup.Roles;
-        _disk = disk;
+        _disk = directory.Space;
+        _values = directory.Values;
         _state = state;
         _progress = progress;
         _facade = facade;
@@ -84,10 +87,11 @@ internal sealed class LearnerActor : UntypedActor
         _log = log;
         _appliedConfiguration = Learner.ActiveConfigurations[^1].Configuration;
         var headStart = SnapshotTrigger.GetHeadStart(_appliedConfiguration, context.Self);
-        var snapshotBytes = startup.Snapshots is [var newest, ..] ? newest.Bytes : 0;
+        var snapshotBytes = startup.Snapshots is [var newest, ..] ? newest.FileBytes : 0;
         _snapshotTrigger = new SnapshotTrigger(context.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
         _snapshotTrigger.OnApplied(startup.ReplayedBytes);
         _erasure = new ErasureTracker(startup.JournalBase.Number);
+        _needsSnapshot = _values.All.Any(file => file.ErasedAtSlot != state.View.Cluster.ErasedAtSlot);
         _checksums = new ChecksumLedger(context.Self, context.Settings.HeartbeatInterval);
         _checksums.Record(Learner.LastDeliveredSlot, Learner.Base.Hash, state.View.Checksum);
 
@@ -132,6 +136,7 @@ internal sealed class LearnerActor : UntypedActor
             return;
         }
 
+        _roles.IsApplyBehind = _context.Values?.IsBehind == true;
         switch (message)
         {
             case PeerMessage m when _context.Routes.Accepts(m):
@@ -270,11 +275,12 @@ internal sealed class LearnerActor : UntypedActor
     private void TakeSnapshotIfDue()
     {
         var view = _state.View;
-        var budget = _disk.RecordState(view.SnapshotBytes, view.Cluster.Settings.QuotaBytes);
+        var budget = _disk.RecordState(view.SnapshotBytes, view.Cluster.Settings.QuotaBytes, view.LargeBytes, _values.Bytes);
         var now = _context.Elapsed;
         var isDue =
-            _snapshotTrigger.IsDue(view.HistoryBytes)
+            _snapshotTrigger.IsDue(SnapshotTrigger.GetWeight(view))
             || _snapshotTrigger.IsUrgent(budget)
+            || _snapshotTrigger.IsCleaningUrgent(budget)
             || _erasure.NeedsSnapshot(view.AppliedSlot, now)
             || _needsSnapshot;
         if (isDue && !_snapshotTrigger.IsRunning && now >= _nextSnapshotAt && !Learner.IsFetchingSnapshot)
@@ -284,7 +290,13 @@ internal sealed class LearnerActor : UntypedActor
             _snapshotStartedAt = now;
             _erasure.OnSnapshotStarted(view.AppliedSlot, now);
             _snapshotTrigger.OnSnapshotStarted();
-            _snapshots.Tell(new TakeSnapshot(_state.PinView(isOptional: false), Learner.Base));
+            _snapshotTrigger.OnCleaningStarted(budget);
+            var pin = _state.PinView(isOptional: false);
+            var collection = new ValueCollection(_values, _state, pin, _context.History?.GetQueuedValues() ?? [])
+            {
+                IsUrgent = budget.NeedsCleaning,
+            };
+            _snapshots.Tell(new TakeSnapshot(pin, Learner.Base, collection));
         }
     }
 
@@ -298,7 +310,7 @@ internal sealed class LearnerActor : UntypedActor
             _snapshots.Tell(KeepOneSnapshot.Instance);
         }
 
-        if (m.HasFailed)
+        if (m.MustRepeat)
         {
             var delay = RetryDelayInAttempts * (_context.Elapsed - _snapshotStartedAt);
             _nextSnapshotAt = _context.Elapsed + (delay > MinRetryDelay ? delay : MinRetryDelay);
@@ -389,6 +401,9 @@ internal sealed class LearnerActor : UntypedActor
             RequireSupportedLevel(received.State.View);
             RequireMemory(MemoryLimit.Holds(_state.Memory, received.State.View));
             _state.Install(received.State);
+
+            // The value files of the replaced state go with the next collection.
+            _needsSnapshot |= _values.Bytes > 0;
             _appliedConfiguration = received.Base.Configurations[^1].Configuration;
             _checksums.Record(received.Base.Through, received.Base.Hash, _state.View.Checksum);
             _progress.RecordApplied(_state.View, _context.Elapsed);
@@ -397,6 +412,7 @@ internal sealed class LearnerActor : UntypedActor
             _log.SnapshotInstalled(received.Base.Through.Number, received.Bytes);
         }
 
+        received.Values.Close();
         Dispatch(_roles.Install(received.Base, _context.Elapsed));
     }
 

@@ -6,6 +6,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.History;
+using PaxosStore.Node.Values;
 
 namespace PaxosStore.Node.Actors;
 
@@ -43,6 +44,9 @@ internal sealed class MemberContext
 
     /// <summary>Keeps the compacted history. The member sets it before any actor runs.</summary>
     public HistoryWorker? History { get; set; }
+
+    /// <summary>Writes and checks the large values. The member sets it before any actor runs.</summary>
+    public ValueWorker? Values { get; set; }
 
     public MemberIdentity Identity => Volatile.Read(ref _identity);
 

@@ -68,6 +68,7 @@ internal sealed class MemberSupervisor : UntypedActor
         failure switch
         {
             InvariantViolationException => $"a protocol invariant was violated: {failure.Message}",
+            ApplyFailedException { InnerException: MemberStartupException cause } => cause.Message,
             MemberStartupException or ApplyFailedException => failure.Message,
 
             // Akka wraps the failure of a constructor, which is where the learner replays the journal.
@@ -124,7 +125,7 @@ internal sealed class MemberSupervisor : UntypedActor
 
     private MemberFailure MarkOutdated()
     {
-        _services.Directory.WriteJoining(new JoiningDirectory(MemberIdentity.CreateRandomId(), IsOutdated: true));
+        _services.Directory.MarkAsLost();
         _context.Status.IsOutdated = true;
         return MemberFailures.Outdated(_context);
     }
@@ -197,7 +198,7 @@ internal sealed class MemberSupervisor : UntypedActor
                 new LearnerActor(
                     _context,
                     startup,
-                    _services.Directory.Space,
+                    _services.Directory,
                     _services.State,
                     _services.Progress,
                     _facade,

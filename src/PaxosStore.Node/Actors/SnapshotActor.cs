@@ -2,18 +2,21 @@ using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Storage;
+using PaxosStore.Node.Values;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>Writes a snapshot of a pinned state, then releases the pin.</summary>
-internal sealed record TakeSnapshot(KvPin Pin, LogBase Base) : INoSerializationVerificationNeeded;
+/// <summary>Collects the garbage of the value files, writes a snapshot of a pinned state, and releases the pin.</summary>
+internal sealed record TakeSnapshot(KvPin Pin, LogBase Base, ValueCollection Collection) : INoSerializationVerificationNeeded;
 
 /// <summary>The snapshot is durable, has failed, or was not needed. Only a durable one has a size.</summary>
-internal sealed record SnapshotTaken(long Bytes, bool HasFailed = false) : INoSerializationVerificationNeeded;
+/// <param name="Bytes">The size of the file, or 0.</param>
+/// <param name="MustRepeat">Whether it has failed, or the value files need another collection.</param>
+internal sealed record SnapshotTaken(long Bytes, bool MustRepeat = false) : INoSerializationVerificationNeeded;
 
 /// <summary>The disk needs the room of the older snapshot and of its log.</summary>
 internal sealed record KeepOneSnapshot : INoSerializationVerificationNeeded
@@ -34,8 +37,8 @@ internal sealed record ReceiveSnapshotPiece(SnapshotPiece Piece) : INoSerializat
 /// <param name="StateBytes">The memory of the state that the pieces so far have built.</param>
 internal sealed record SnapshotPieceStored(long StateBytes) : INoSerializationVerificationNeeded;
 
-/// <summary>All pieces are stored; the snapshot is verified and durable.</summary>
-internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes)
+/// <summary>All pieces are stored; the snapshot is verified and durable. The learner closes its value files.</summary>
+internal sealed record SnapshotReceived(LogBase Base, KvStateMachine State, long Bytes, ValueAppender Values)
     : INoSerializationVerificationNeeded;
 
 /// <summary>The member needs no more pieces of the snapshot that it was receiving.</summary>
@@ -130,7 +133,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     {
         var requester = Sender;
         var view = m.Pin.View;
-        if (view.AppliedSlot == 0 || _manifests.Any(s => s.Slot == view.AppliedSlot))
+        var existing = _manifests.Find(s => s.Slot == view.AppliedSlot);
+        if (view.AppliedSlot == 0 || (existing is not null && _files.Values.Bytes == 0))
         {
             m.Pin.Dispose();
             RecordOutcome(error: null);
@@ -141,12 +145,12 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         MakeRoom(view.SnapshotBytes);
         _writingBytes = view.SnapshotBytes;
         var after = Task.WhenAll(_deleting, _context.History?.FlushAsync() ?? Task.CompletedTask);
-        WriteAsync(_files, m.Pin, m.Base, _disk, after, _stopping)
+        WriteAsync(m, existing, GetKeptValueFiles(), after)
             .PipeTo(
                 Self,
                 ActorRefs.NoSender,
-                manifest => new Written(requester, view.AppliedSlot, manifest, ""),
-                error => new Written(requester, view.AppliedSlot, null, error.GetBaseException().Message)
+                manifest => new Written(requester, m.Collection, view.AppliedSlot, manifest, Error: null),
+                error => new Written(requester, m.Collection, view.AppliedSlot, null, error.GetBaseException().Message)
             );
     }
 
@@ -159,57 +163,66 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     }
 
     private bool FitsBesideOthers(long snapshotBytes) =>
-        _disk.Measure().FitsBeside(snapshotBytes, _writingBytes + _manifests.Sum(manifest => manifest.Bytes));
+        _disk.Measure().FitsBeside(snapshotBytes, _writingBytes + _manifests.Sum(manifest => manifest.FileBytes));
 
-    /// <summary>Writes and verifies a snapshot of a pinned state, then releases the pin.</summary>
-    /// <param name="files">The snapshots.</param>
-    /// <param name="pin">The state.</param>
-    /// <param name="covers">The part of the log that the snapshot replaces.</param>
-    /// <param name="disk">The disk.</param>
-    /// <param name="after">Completes when the snapshot may begin.</param>
-    /// <param name="cancellation">Ends the snapshot.</param>
-    public static async Task<SnapshotManifest> WriteAsync(
-        SnapshotFiles files,
-        KvPin pin,
-        LogBase covers,
-        DiskSpace disk,
-        Task after,
-        CancellationToken cancellation
-    )
+    /// <summary>Returns the new snapshot, or null if one of that slot exists, and keeps no file needlessly.</summary>
+    private async Task<SnapshotManifest?> WriteAsync(TakeSnapshot m, SnapshotManifest? existing, IReadOnlySet<int> kept, Task after)
     {
-        using (pin)
+        using (m.Pin)
         {
             await after.ConfigureAwait(false);
-            return await OwnThread.RunAsync(Write, cancellation).ConfigureAwait(false);
+            return await OwnThread.RunAsync(Write, _stopping).ConfigureAwait(false);
         }
 
-        SnapshotManifest Write()
+        SnapshotManifest? Write()
         {
-            using var writer = files.Create(covers.Through.Number, pin.View.SnapshotBytes, disk);
-            using var digest = KvSnapshot.NewHash();
-            var dutyCycle = new DutyCycle();
-            foreach (var piece in KvSnapshot.Write(pin.View, SnapshotFiles.PieceBytes, digest))
-            {
-                writer.Add(piece.Span);
-                cancellation.ThrowIfCancellationRequested();
-                if (!disk.Budget.NeedsSnapshot)
-                {
-                    dutyCycle.Pause(cancellation);
-                }
-            }
-
-            return writer.Complete(covers, digest.GetHashAndReset(), pin.View);
+            Collect(m.Collection, kept);
+            var isAsGood = existing is not null && !_files.Values.HasRetired(existing.Places.Files);
+            return isAsGood ? null : _files.Write(m.Pin.View, m.Base, _disk, _stopping);
         }
     }
+
+    /// <summary>Frees what needs no room before it copies. The snapshot goes on even if this fails.</summary>
+    private void Collect(ValueCollection collection, IReadOnlySet<int> kept)
+    {
+        collection.Mark();
+        try
+        {
+            _files.Values.FindUnused(kept).ForEach(_files.Values.Delete);
+            collection.Clean(_disk.Measure().CleaningBytes, _stopping.ThrowIfCancellationRequested);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            LogCleaningFailure(e);
+        }
+    }
+
+    private void LogCleaningFailure(Exception error)
+    {
+        if (!_stopping.IsCancellationRequested && _failures.ShouldLog("cleaning"))
+        {
+            _log.CleaningFailed(error.Message);
+        }
+    }
+
+    private HashSet<int> GetKeptValueFiles() => [.. _manifests.SelectMany(manifest => manifest.Places.Files)];
 
     private void OnWritten(Written m)
     {
         _writingBytes = 0;
         if (m.Manifest is { } manifest)
         {
-            _log.SnapshotWritten(manifest.Slot, manifest.Bytes);
-            RecordOutcome(error: null);
+            _log.SnapshotWritten(manifest.Slot, manifest.FileBytes);
             Add(manifest);
+        }
+
+        if (m.Error is null)
+        {
+            RecordOutcome(error: null);
+            if (m.Collection.HasErased)
+            {
+                Keep(1);
+            }
         }
         else if (!_stopping.IsCancellationRequested)
         {
@@ -222,7 +235,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             RecordOutcome(m.Error);
         }
 
-        m.Requester.Tell(new SnapshotTaken(m.Manifest?.Bytes ?? 0, HasFailed: m.Manifest is null));
+        m.Requester.Tell(new SnapshotTaken(m.Manifest?.FileBytes ?? 0, m.Error is not null || m.Collection.IsUnfinished));
     }
 
     private void RecordOutcome(string? error)
@@ -237,6 +250,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         _manifests.Add(manifest);
         _manifests.Sort((a, b) => b.Slot.CompareTo(a.Slot));
         Keep(Generations);
+        SweepInBackground();
     }
 
     /// <summary>Deletes all but the newest snapshots, and truncates the log up to the oldest of those.</summary>
@@ -247,18 +261,43 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             return;
         }
 
-        foreach (var old in _manifests.Skip(count))
+        foreach (var old in _manifests[count..])
         {
-            DeleteInBackground(old.Slot);
+            _manifests.Remove(old);
+            RunInBackground(() => Delete(old.Slot));
+            SweepInBackground();
         }
 
-        _manifests.RemoveRange(count, _manifests.Count - count);
         _context.Routes.Send(new Outgoing(_context.Self, Role.Acceptor, new Truncate(_manifests[^1].Base)));
     }
 
-    private void DeleteInBackground(long slot) =>
+    /// <summary>
+    /// Deletes the value files that are retired by now, and that no snapshot needs. A later snapshot can't need them.
+    /// </summary>
+    private void SweepInBackground()
+    {
+        var unused = _files.Values.FindUnused(GetKeptValueFiles());
+        if (unused.Count > 0)
+        {
+            RunInBackground(() => Delete(unused));
+        }
+    }
+
+    private void Delete(List<ValueFile> files)
+    {
+        try
+        {
+            files.ForEach(_files.Values.Delete);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            LogCleaningFailure(e);
+        }
+    }
+
+    private void RunInBackground(Action deletion) =>
         _deleting = _deleting.ContinueWith(
-            _ => Delete(slot),
+            _ => deletion(),
             CancellationToken.None,
             TaskContinuationOptions.None,
             TaskScheduler.Default
@@ -289,7 +328,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             manifest is null
             || manifest.Slot <= request.Above.Number
             || request.Index < 0
-            || request.Index >= manifest.Pieces
+            || request.Index >= manifest.TransferPieces
         )
         {
             _context.Routes.Send(new Outgoing(m.To, Role.Learner, new SnapshotGone(request.Slot)));
@@ -303,12 +342,17 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             try
             {
                 var data = _files.ReadPiece(manifest, request.Index);
-                var piece = new SnapshotPiece(manifest.Base, manifest.Pieces, request.Index, manifest.Sha256, data);
+                var piece = new SnapshotPiece(manifest.Base, manifest.TransferPieces, request.Index, manifest.Sha256, data);
                 _context.Routes.Send(new Outgoing(m.To, Role.Learner, piece));
             }
             catch (SnapshotCorruptException e)
             {
                 self.Tell(new Damaged(m.To, manifest, e.Message), learner);
+            }
+            catch (KvException)
+            {
+                // The snapshot has been deleted, or a value is damaged. A new snapshot would have that value too.
+                _context.Routes.Send(new Outgoing(m.To, Role.Learner, new SnapshotGone(new Slot(manifest.Slot))));
             }
         });
     }
@@ -340,7 +384,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             }
 
             MakeRoom(bytes);
-            _receiver = new SnapshotReceiver(piece, _deleting, () =>
+            _receiver = new SnapshotReceiver(piece, _files.Values, _deleting, () =>
                 _files.Create(piece.Base.Through.Number, bytes, _disk)
             );
             _isReceiverObsolete = false;
@@ -388,7 +432,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             _receiver = null;
             RecordOutcome(error: null);
             Add(completed.Manifest);
-            m.Learner.Tell(new SnapshotReceived(m.Piece.Base, completed.State, completed.Manifest.Bytes));
+            m.Learner.Tell(new SnapshotReceived(m.Piece.Base, completed.State, completed.Manifest.FileBytes, completed.Values));
         }
         else
         {
@@ -417,7 +461,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     private sealed record Damaged(MemberId Peer, SnapshotManifest Manifest, string Error)
         : INoSerializationVerificationNeeded;
 
-    private sealed record Written(IActorRef Requester, long Slot, SnapshotManifest? Manifest, string Error)
+    private sealed record Written(IActorRef Requester, ValueCollection Collection, long Slot, SnapshotManifest? Manifest, string? Error)
         : INoSerializationVerificationNeeded;
 
     private sealed record PieceProcessed(
@@ -426,56 +470,4 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         CompletedSnapshot? Completed,
         string Error
     ) : INoSerializationVerificationNeeded;
-}
-
-/// <summary>A complete snapshot from a peer: its state, and its manifest on this member's disk.</summary>
-internal sealed record CompletedSnapshot(SnapshotManifest Manifest, KvStateMachine State);
-
-/// <summary>
-/// Receives the pieces of one snapshot. Each piece goes to the file and into the state that is being built.
-/// </summary>
-/// <param name="first">The first piece.</param>
-/// <param name="after">Completes when the file may be created.</param>
-/// <param name="create">Creates the file.</param>
-internal sealed class SnapshotReceiver(SnapshotPiece first, Task after, Func<SnapshotWriter> create) : IDisposable
-{
-    private readonly KvSnapshotReader _reader = new();
-    private SnapshotWriter? _writer;
-
-    /// <inheritdoc cref="KvSnapshotReader.StateBytes"/>
-    public long StateBytes => _reader.StateBytes;
-
-    /// <summary>Stores a piece on one thread, and decodes it on another.</summary>
-    /// <exception cref="FormatException">The pieces are not a snapshot.</exception>
-    /// <exception cref="IOException">The disk has no room, or has failed.</exception>
-    public async Task AddAsync(SnapshotPiece piece)
-    {
-        await after.ConfigureAwait(false);
-        var stored = Task.Run(() => (_writer ??= create()).Add(piece.Data.Span));
-        await Task.WhenAll(stored, Task.Run(() => _reader.Add(piece.Data.Span))).ConfigureAwait(false);
-    }
-
-    /// <summary>Verifies the snapshot after its last piece and makes it durable.</summary>
-    /// <exception cref="FormatException">The pieces are not the whole snapshot.</exception>
-    public CompletedSnapshot Complete()
-    {
-        using (this)
-        {
-            var state = _reader.Complete();
-            if (state.View.AppliedSlot != first.Base.Through.Number)
-            {
-                throw new FormatException(
-                    $"the snapshot is for slot {state.View.AppliedSlot}, not {first.Base.Through}"
-                );
-            }
-
-            return new CompletedSnapshot(_writer!.Complete(first.Base, first.Digest), state);
-        }
-    }
-
-    public void Dispose()
-    {
-        _reader.Dispose();
-        _writer?.Dispose();
-    }
 }

@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Actors;
@@ -18,6 +19,9 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     private long _maxStateBytes;
     private bool _isBeingFetched;
 
+    // The least garbage in the value files since an urgent collection began, or 0 after any other.
+    private long _toleratedGarbageBytes;
+
     /// <summary>Gets whether a snapshot is being written.</summary>
     public bool IsRunning { get; private set; }
 
@@ -27,6 +31,12 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     /// </summary>
     public static double GetHeadStart(Configuration members, MemberId member) =>
         Math.Max(0.0, members.Voters.IndexOf(member)) / members.Voters.Length;
+
+    /// <summary>
+    /// Returns the size of a state for <see cref="IsDue"/>. A snapshot copies no large value, but they count a little,
+    /// because a log of them is long and cheap to replay.
+    /// </summary>
+    public static long GetWeight(KvView view) => view.Held.MemoryBytes + (view.LargeBytes / 8);
 
     /// <summary>Records an applied entry. A unit of work counts like a byte of log, since replay repeats it.</summary>
     public void OnApplied(long valueBytes, long work = 0)
@@ -64,6 +74,17 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
 
     /// <summary>Returns whether the disk needs a snapshot before it is due.</summary>
     public bool IsUrgent(DiskBudget budget) => !IsRunning && budget.IsSnapshotUrgent(_logBytes, bytes);
+
+    /// <summary>Returns whether the disk needs a collection, and the value files have new garbage to free.</summary>
+    public bool IsCleaningUrgent(DiskBudget budget)
+    {
+        _toleratedGarbageBytes = Math.Min(_toleratedGarbageBytes, budget.GarbageBytes);
+        return !IsRunning && budget.NeedsCleaning && budget.GarbageBytes - _toleratedGarbageBytes >= budget.SegmentBytes;
+    }
+
+    /// <summary>Records that a snapshot has begun its collection.</summary>
+    public void OnCleaningStarted(DiskBudget budget) =>
+        _toleratedGarbageBytes = budget.NeedsCleaning ? budget.GarbageBytes : 0;
 
     /// <summary>Records a snapshot from a peer. One of the member's own may still be running.</summary>
     public void OnInstalled(long size) => bytes = size;

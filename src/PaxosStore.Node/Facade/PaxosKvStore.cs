@@ -100,7 +100,7 @@ internal sealed class PaxosKvStore : IKvStore
                 ChosenSlot: _progress.ChosenSlot,
                 AppliedSlot: view.AppliedSlot,
                 StorageBytes: own.StorageBytes,
-                StorageBytesInUse: view.ChargedBytes,
+                StorageBytesInUse: view.Charged.Bytes,
                 IsNonVoting: !isVoter,
                 LacksVote: isVoter && !_context.Status.MayVote,
                 Members: [.. configuration.Members.Select(m => Describe(m, view, own))]
@@ -110,6 +110,7 @@ internal sealed class PaxosKvStore : IKvStore
                 IsDatabaseDown = _context.Health.IsDatabaseDown,
                 RefusesData = _context.Health.QuorumDiskLevel >= DiskLevel.RefusesData,
                 IsCopyingHistory = _context.History?.IsCopying == true,
+                ValueError = _context.Values?.Error,
                 HistoryError = _context.History?.Error,
                 SnapshotError = _context.Status.SnapshotError,
                 MissingDiskBytes = _context.Status.MissingDiskBytes,

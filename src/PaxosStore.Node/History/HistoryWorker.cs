@@ -133,6 +133,15 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
     }
 
+    /// <summary>Returns the large values of the compactions that the files do not hold yet. Thread-safe.</summary>
+    public IEnumerable<LargeValue> GetQueuedValues()
+    {
+        foreach (var value in Volatile.Read(ref _queued).SelectMany(run => run.LargeValues))
+        {
+            yield return value;
+        }
+    }
+
     public IReadOnlyList<IHistoryRun> GetRuns(ulong historyId)
     {
         // A read of the files has a thread that may block, and loading takes far less than this on most disks.
@@ -405,7 +414,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         {
             if (_logThrottle.ShouldLog(nameof(LogFailed)))
             {
-                LogFailed(_log, e is IOException or UnauthorizedAccessException ? e.Message : e.ToString());
+                LogFailed(_log, e is IOException or UnauthorizedAccessException or KvException ? e.Message : e.ToString());
             }
 
             return e.Message;

@@ -36,7 +36,8 @@ internal sealed partial class Housekeeper(
     private static readonly TimeSpan EarlyCompactionLogInterval = TimeSpan.FromMinutes(10);
 
     private readonly CompactionSchedule _compaction = new();
-    private long _quotaBytes = FitQuota(context.Settings, store.Memory, log);
+    private long _quotaBytes = FitQuota(context.Settings, log);
+    private long _memoryBytes = store.Memory.MaxStateBytes;
     private bool _hasSeenData;
     private bool _wasNonVoting;
     private ClusterSettings _loggedSettings;
@@ -112,29 +113,18 @@ internal sealed partial class Housekeeper(
         _loggedRemedy = remedy;
     }
 
-    /// <summary>
-    /// Lowers any quota to what the memory can hold, and the default quota also to what the disk can hold.
-    /// </summary>
-    private static long FitQuota(MemberSettings settings, MemoryAccount memory, ILogger log)
+    /// <summary>Lowers the default quota, and an unlimited one, to what the disk can hold.</summary>
+    private static long FitQuota(MemberSettings settings, ILogger log)
     {
         // Some file systems report no size.
         var onDisk = DiskBudget.MaxQuota(new DriveInfo(settings.DataDirectory).TotalSize) is > 0 and var bytes
             ? bytes
-            : long.MaxValue;
-        var quotaBytes = Math.Min(GetRequestedQuota(settings), memory.MaxQuotaBytes);
-        if (settings.QuotaBytes == MemberSettings.DefaultQuotaBytes)
-        {
-            quotaBytes = Math.Min(quotaBytes, onDisk);
-        }
-
+            : long.MaxValue / 8;
+        var isDerived = settings.QuotaBytes is MemberSettings.DefaultQuotaBytes or <= 0;
+        var quotaBytes = isDerived ? Math.Min(GetRequestedQuota(settings), onDisk) : settings.QuotaBytes;
         if (settings.QuotaBytes > onDisk)
         {
             LogSmallDisk(log, onDisk, quotaBytes);
-        }
-
-        if (GetRequestedQuota(settings) > memory.MaxQuotaBytes)
-        {
-            LogLittleMemory(log, memory.LimitBytes, memory.MaxQuotaBytes, quotaBytes);
         }
 
         return quotaBytes;
@@ -144,26 +134,29 @@ internal sealed partial class Housekeeper(
         settings.QuotaBytes > 0 ? settings.QuotaBytes : long.MaxValue;
 
     /// <summary>
-    /// Adjusts a derived quota to the data that a voter finds at its start. Any other member reports what it can hold.
+    /// Adjusts the derived limits to the data that a voter finds at its start. Any other member reports what it can
+    /// hold.
     /// </summary>
     private void CoverStoredData(KvView view)
     {
-        if (_hasSeenData || _quotaBytes == context.Settings.QuotaBytes)
-        {
-            return;
-        }
-
+        var isDue = !_hasSeenData && context.Newest.IsVoter(context.Self);
         _hasSeenData = true;
-        if (!context.Newest.IsVoter(context.Self))
+        if (!isDue)
         {
             return;
         }
 
-        var covering = MemoryLimit.CoverStoredData(_quotaBytes, view.ChargedBytes, view.Cluster.Settings.QuotaBytes);
-        if (covering > _quotaBytes)
+        var (stored, cluster) = (view.Charged, view.Cluster.Settings);
+        var quotaBytes = Math.Min(
+            MemoryLimit.CoverStoredData(_quotaBytes, stored.Bytes, cluster.QuotaBytes),
+            GetRequestedQuota(context.Settings)
+        );
+        var memoryBytes = MemoryLimit.CoverStoredData(_memoryBytes, stored.MemoryBytes, cluster.MemoryBytes);
+        if (quotaBytes > _quotaBytes || memoryBytes > _memoryBytes)
         {
-            _quotaBytes = Math.Min(covering, GetRequestedQuota(context.Settings));
-            LogMoreDataThanRoom(log, view.ChargedBytes, _quotaBytes);
+            _quotaBytes = quotaBytes;
+            _memoryBytes = memoryBytes;
+            LogMoreDataThanRoom(log, stored.Bytes, _quotaBytes, _memoryBytes);
         }
     }
 
@@ -173,7 +166,7 @@ internal sealed partial class Housekeeper(
         var voters = Promotion.GetVoterIds(context.Newest);
         var common = Math.Min(view.Cluster.SupportedLevel(voters), settings.MaxFeatureLevel);
         var stored = Math.Max(common, directory.FeatureLevel);
-        return new PublishedSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention);
+        return new PublishedSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention) { MemoryBytes = _memoryBytes };
     }
 
     private KvCommand? GetNextCommand(KvView view)
@@ -231,9 +224,9 @@ internal sealed partial class Housekeeper(
     {
         // Every member keeps the schedule, so that a new leader continues where the last one stopped.
         var target = _compaction.Target(view.Cluster.Settings.Retention, context.Elapsed, view.Revision);
-        if (context.Health.QuorumDiskLevel >= DiskLevel.Short && view.UsedBytes - view.ChargedBytes > MinHistoryBytes)
+        if (context.Health.QuorumDiskLevel >= DiskLevel.Short && (view.Used - view.Charged).Bytes > MinHistoryBytes)
         {
-            // Snapshots hold this history. Halving it leaves the newest to the watchers.
+            // Snapshots and value files hold this history. Halving it leaves the newest to the watchers.
             target = Math.Max(target, view.Revision - ((view.Revision - view.CompactRevision) / 2));
         }
 
@@ -246,11 +239,11 @@ internal sealed partial class Housekeeper(
 
     private void LogChanges(KvView view)
     {
-        var settings = view.Cluster.Settings with { QuotaMember = 0 };
+        var settings = view.Cluster.Settings with { QuotaMember = 0, MemoryMember = 0 };
         if (settings != _loggedSettings)
         {
             _loggedSettings = settings;
-            LogSettings(log, settings.FeatureLevel, settings.QuotaBytes, settings.Retention);
+            LogSettings(log, settings.FeatureLevel, settings.QuotaBytes, settings.Retention, settings.MemoryBytes);
             if (settings.QuotaBytes != _quotaBytes || settings.Retention != context.Settings.Retention)
             {
                 LogSettingsDiffer(log, _quotaBytes, context.Settings.Retention);
@@ -258,9 +251,13 @@ internal sealed partial class Housekeeper(
         }
 
         var isFull = view.HasAlarm(AlarmKind.NoSpace);
-        if (isFull && !_hasLoggedFull)
+        if (isFull && !_hasLoggedFull && view.Cluster.LacksMemory)
         {
-            LogFull(log, view.ChargedBytes, settings.QuotaBytes);
+            LogMemoryFull(log, view.Charged.MemoryBytes, settings.MemoryBytes);
+        }
+        else if (isFull && !_hasLoggedFull)
+        {
+            LogFull(log, view.Charged.Bytes, settings.QuotaBytes);
         }
         else if (_hasLoggedFull && !isFull)
         {
@@ -272,7 +269,7 @@ internal sealed partial class Housekeeper(
         {
             _loggedEarlyCompaction = view.EarlyCompactRevision;
             _nextEarlyCompactionLog = context.Elapsed + EarlyCompactionLogInterval;
-            LogEarlyCompaction(log, view.EarlyCompactRevision, view.ChargedBytes, settings.QuotaBytes);
+            LogEarlyCompaction(log, view.EarlyCompactRevision, view.Charged.Bytes, settings.QuotaBytes, settings.MemoryBytes);
         }
     }
 
@@ -296,9 +293,9 @@ internal sealed partial class Housekeeper(
     [LoggerMessage(
         110,
         LogLevel.Information,
-        "cluster settings feature-level={Level} quota={QuotaBytes} retention={Retention}"
+        "cluster settings feature-level={Level} quota={QuotaBytes} retention={Retention} memory={MemoryBytes}"
     )]
-    private static partial void LogSettings(ILogger log, int level, long quotaBytes, Retention retention);
+    private static partial void LogSettings(ILogger log, int level, long quotaBytes, Retention retention, long memoryBytes);
 
     [LoggerMessage(
         111,
@@ -320,10 +317,10 @@ internal sealed partial class Housekeeper(
         118,
         LogLevel.Information,
         "the history gave way to newer data before its retention ended: compacted to revision={Revision} "
-            + "data={DataBytes} quota={QuotaBytes}; undo is not affected. To let watches reach further back, raise "
-            + "--quota-backend-bytes on all members"
+            + "data={DataBytes} quota={QuotaBytes} memory={MemoryBytes}; undo is not affected. To let watches reach "
+            + "further back, raise --quota-backend-bytes or the memory limit on all members"
     )]
-    private static partial void LogEarlyCompaction(ILogger log, long revision, long dataBytes, long quotaBytes);
+    private static partial void LogEarlyCompaction(ILogger log, long revision, long dataBytes, long quotaBytes, long memoryBytes);
 
     [LoggerMessage(
         115,
@@ -336,18 +333,18 @@ internal sealed partial class Housekeeper(
     [LoggerMessage(
         116,
         LogLevel.Warning,
-        "the heap limit of {HeapBytes} bytes has room for only {MaxBytes} bytes of data; using "
-            + "quota={QuotaBytes}. To store more, raise the memory limit"
+        "alarm NOSPACE: the memory holds no more keys used={UsedBytes} memory={MemoryBytes}; delete keys, or raise "
+            + "the memory limit of all members"
     )]
-    private static partial void LogLittleMemory(ILogger log, long heapBytes, long maxBytes, long quotaBytes);
+    private static partial void LogMemoryFull(ILogger log, long usedBytes, long memoryBytes);
 
     [LoggerMessage(
         117,
         LogLevel.Warning,
         "the store already holds {StoredBytes} bytes, more than this member's memory or disk is sure to hold; using "
-            + "quota={QuotaBytes}. Give the member more of both, or delete data"
+            + "quota={QuotaBytes} memory={MemoryBytes}. Give the member more of both, or delete data"
     )]
-    private static partial void LogMoreDataThanRoom(ILogger log, long storedBytes, long quotaBytes);
+    private static partial void LogMoreDataThanRoom(ILogger log, long storedBytes, long quotaBytes, long memoryBytes);
 
     [LoggerMessage(113, LogLevel.Information, "alarm NOSPACE ended: the store accepts new data")]
     private static partial void LogNoLongerFull(ILogger log);

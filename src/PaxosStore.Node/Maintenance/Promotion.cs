@@ -41,7 +41,7 @@ internal static class Promotion
 
         // A replacement may have the settings of its predecessor, unless the data has outgrown them since.
         var former =
-            members.Find(member)?.Replaces?.Value is { } id && view.ChargedBytes <= GetLimit(cluster.Combine([id]))
+            members.Find(member)?.Replaces?.Value is { } id && view.Charged.IsWithin(cluster.Combine([id]).Limit)
                 ? cluster.Combine(voters.Add(id))
                 : before;
         if (IsShorter(after.Retention, before.Retention) && IsShorter(after.Retention, former.Retention))
@@ -53,7 +53,7 @@ internal static class Promotion
         }
 
         var chargesHistory = before.Retention.IsAutomatic && !after.Retention.IsAutomatic;
-        if (chargesHistory && WithRoom(view.UsedBytes) > GetLimit(after))
+        if (chargesHistory && !view.Used.Select(WithRoom).IsWithin(after.Limit))
         {
             return new(
                 KvErrorCode.MemberDoesNotFit,
@@ -62,14 +62,23 @@ internal static class Promotion
             );
         }
 
-        // The history of a busy store fills the quota, and equal machines derive slightly different quotas.
-        var mostHistory = view.UsedBytes - (view.UsedBytes / 8);
-        var required = Math.Min(GetLimit(former), Math.Max(WithRoom(view.ChargedBytes), mostHistory));
-        return GetLimit(after) < required
-            ? new(
+        // The history of a busy store fills its limits, and equal machines derive slightly different ones.
+        var mostHistory = view.Used.Select(static bytes => bytes - (bytes / 8));
+        var required = Footprint.Max(view.Charged.Select(WithRoom), mostHistory);
+        if (after.Limit.Bytes < Math.Min(former.Limit.Bytes, required.Bytes))
+        {
+            return new(
                 KvErrorCode.MemberDoesNotFit,
                 $"its quota of {Units.Size(own.QuotaBytes)} is too small for the cluster's data and history: give it "
-                    + "the --quota-backend-bytes, the memory and the disk of a voter"
+                    + "the --quota-backend-bytes and the disk of a voter"
+            );
+        }
+
+        return after.Limit.MemoryBytes < Math.Min(former.Limit.MemoryBytes, required.MemoryBytes)
+            ? new(
+                KvErrorCode.MemberDoesNotFit,
+                $"its {Units.Size(after.Limit.MemoryBytes)} of memory for keys are too small for the cluster's data "
+                    + "and history: give it the memory of a voter"
             )
             : null;
     }
@@ -92,7 +101,4 @@ internal static class Promotion
         one.IsAutomatic && (!other.IsAutomatic || one.Age < other.Age);
 
     private static long WithRoom(long bytes) => bytes + Math.Max(bytes / 4, MinFreeBytes);
-
-    private static long GetLimit(ClusterSettings settings) =>
-        settings.QuotaBytes > 0 ? settings.QuotaBytes : long.MaxValue;
 }

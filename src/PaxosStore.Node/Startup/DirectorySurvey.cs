@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
+using Microsoft.Win32.SafeHandles;
 using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Formats.Etcd;
@@ -17,10 +18,13 @@ namespace PaxosStore.Node.Startup;
 /// <param name="Backup">The state in the backup to restore, if any.</param>
 internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots, KvStateMachine? Backup = null)
 {
+    /// <summary>The file that holds the large values of <see cref="Backup"/>. The user of that state closes it.</summary>
+    public SafeFileHandle? BackupFile { get; private init; }
+
     /// <summary>Reads the directory and the journal.</summary>
     public static DirectorySurvey Read(DataDirectory directory, MemberSettings settings, StartFlags flags, ILogger log)
     {
-        var files = new SnapshotFiles(directory.SnapshotPath, log);
+        var files = new SnapshotFiles(directory.SnapshotPath, directory.Values, log);
         var facts = new DiskFacts
         {
             WasUsed = directory.Has(DataDirectory.IdentityName) || directory.HasSetAside,
@@ -31,6 +35,8 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             FoundingRequested = directory.Has(DataDirectory.FoundName),
             RecoverRequested = directory.Has(DataDirectory.RecoverName),
         };
+        directory.Values.IsRescuing = facts.RecoverRequested;
+        directory.Values.Open();
         var snapshots = SnapshotSurvey.None;
         var reading = "the identity file";
         try
@@ -129,7 +135,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         return JournalReader.ReadAsync(system, identity.Owner).GetAwaiter().GetResult();
     }
 
-    private static (KvStateMachine State, BackupPosition Position) ReadBackup(DataDirectory directory)
+    private static (KvStateMachine State, BackupPosition Position) ReadBackup(DataDirectory directory, SafeFileHandle file)
     {
         using var request = JsonDocument.Parse(File.ReadAllBytes(directory.PathOf(DataDirectory.RestoreName)));
         var options = new RestoreOptions(request.RootElement.GetProperty("revisionBump").GetInt64());
@@ -138,9 +144,10 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             throw new FormatException("the revision bump is negative");
         }
 
-        using var stream = File.OpenRead(directory.PathOf(DataDirectory.BackupName));
-        KvBackupReader.CheckHash(ReadAt, stream.Length);
-        var reader = new KvBackupReader(ReadAt, stream.Length);
+        ReadAt read = (offset, into) => FileReads.ReadExactly(file, into, offset);
+        var length = RandomAccess.GetLength(file);
+        KvBackupReader.CheckHash(read, length);
+        var reader = new KvBackupReader(read, length);
         var state = reader.Restore(options);
         var view = state.View;
         var position = new BackupPosition(new Slot(view.AppliedSlot), view.LogTime, view.Revision, view.Term)
@@ -149,12 +156,6 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             PeerUrls = reader.PeerUrls,
         };
         return (state, position);
-
-        void ReadAt(long offset, Span<byte> into)
-        {
-            stream.Position = offset;
-            stream.ReadExactly(into);
-        }
     }
 
     private DirectorySurvey WithBackup(DataDirectory directory)
@@ -164,10 +165,12 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             return this;
         }
 
+        SafeFileHandle? file = null;
         try
         {
-            var (backup, position) = ReadBackup(directory);
-            return this with { Facts = Facts with { Backup = position }, Backup = backup };
+            file = File.OpenHandle(directory.PathOf(DataDirectory.BackupName));
+            var (backup, position) = ReadBackup(directory, file);
+            return this with { Facts = Facts with { Backup = position }, Backup = backup, BackupFile = file };
         }
         catch (Exception e)
             when (e
@@ -178,6 +181,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
                         or InvalidOperationException
             )
         {
+            file?.Dispose();
             return this with { Facts = Facts with { BackupError = e.Message } };
         }
     }

@@ -7,9 +7,11 @@ using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Actors;
+using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Storage;
+using PaxosStore.Node.Values;
 
 namespace PaxosStore.Node.Startup;
 
@@ -90,7 +92,7 @@ internal sealed class MemberStart
         _pending = (plan, survey);
         Identity = plan.Identity.Owner;
         Settings = Override(settings, flags, plan);
-        Files = new SnapshotFiles(directory.SnapshotPath, log) { DirectoryId = Identity.DirectoryId };
+        Files = new SnapshotFiles(directory.SnapshotPath, directory.Values, log) { DirectoryId = Identity.DirectoryId };
     }
 
     /// <summary>The member's identity. A joiner receives its cluster ID and member ID later.</summary>
@@ -162,6 +164,7 @@ internal sealed class MemberStart
     {
         var (plan, survey) = _pending ?? throw new InvalidOperationException("The member has started before.");
         _pending = null;
+        using var backupFile = survey.BackupFile;
         if (joined is JoinStep.Found founding)
         {
             joined = StartDecision.Found(plan, founding, MemberIdentity.CreateRandomId(), context.Now.WallClock);
@@ -184,7 +187,7 @@ internal sealed class MemberStart
         var source = survey.Facts.Journal is { Segments.Count: 0, Owners: [var owner] }
             ? JournalReader.Open(system, owner)
             : JournalContents.OpenFiles(DataDirectory.GetJournalPath(_directory.Path));
-        var newState = survey.Backup;
+        var newState = survey.Backup is { } backup ? CopyValues(backup, options: null) : null;
         if (plan.Action == StartAction.Recover)
         {
             newState = RecoverState(survey, plan.Identity.Start, source);
@@ -192,18 +195,13 @@ internal sealed class MemberStart
             plan = plan with { Identity = plan.Identity with { Start = recovered } };
         }
 
+        Files.Values.IsRescuing = false;
         Files.DeleteUnfinished();
         if (newState is not null)
         {
-            var manifest = await SnapshotActor
-                .WriteAsync(
-                    Files,
-                    newState.PinView(),
-                    plan.Identity.Start,
-                    _directory.Space,
-                    Task.CompletedTask,
-                    cancellation
-                )
+            backupFile?.Dispose();
+            var manifest = await OwnThread
+                .RunAsync(() => Files.Write(newState.View, plan.Identity.Start, _directory.Space, cancellation), cancellation)
                 .ConfigureAwait(false);
             snapshots = new SnapshotSurvey(newState, [manifest]);
             var what = plan.Backup is not null
@@ -243,7 +241,10 @@ internal sealed class MemberStart
 
         var startup = new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.Usable);
         context.History?.Start(cancellation);
-        return Replay(startup, source, context.History, cancellation);
+        context.Values?.BeginReplay(startup.Roles.Acceptor.Configurations[^1].Configuration);
+        startup = Replay(startup, source, context.History, cancellation);
+        context.Values?.Start(cancellation);
+        return startup;
     }
 
     /// <summary>Applies the part of the log that is too long for the memory. The learner applies the rest.</summary>
@@ -255,12 +256,15 @@ internal sealed class MemberStart
     )
     {
         var state = startup.State;
+        Files.Values.Appender.SetErasure(state?.View.Cluster.ErasedAtSlot ?? 0);
+        state?.Files = Files.Values.Appender;
+        state?.ResumeRestore();
         var bytes = 0L;
         var loggedAt = Stopwatch.GetTimestamp();
         foreach (var chosen in startup.Roles.Replay(source).SelectMany(output => output.ValuesToApply))
         {
             cancellation.ThrowIfCancellationRequested();
-            state ??= new KvStateMachine();
+            state ??= new KvStateMachine { Files = Files.Values.Appender };
             state.HistoryStore = history;
             ApplyFailedException.ApplyOrThrow(state, LearnerActor.ToBatch(chosen));
             bytes += chosen.Value.Size;
@@ -346,9 +350,11 @@ internal sealed class MemberStart
     /// Applies all values that the member voted for, chosen or not. The revision jumps ahead, because the lost members
     /// may have shown clients later ones.
     /// </summary>
-    private static KvStateMachine RecoverState(DirectorySurvey survey, LogBase start, JournalSource source)
+    private KvStateMachine RecoverState(DirectorySurvey survey, LogBase start, JournalSource source)
     {
         var state = survey.Snapshots.State ?? new KvStateMachine();
+        var replayed = Files.Values.CreateAppender(erasedAtSlot: 0);
+        state.Files = replayed;
         var log = new LogOutline(
             start with
             {
@@ -362,13 +368,38 @@ internal sealed class MemberStart
             ApplyFailedException.ApplyOrThrow(state, batch);
         }
 
-        using var reader = new KvSnapshotReader();
-        foreach (var chunk in KvSnapshot.Write(state.View))
+        if (OfflineLog.DropDamaged(state) is { } loss)
         {
-            reader.Add(chunk.Span);
+            _log.ValuesLost(loss);
         }
 
-        return reader.Complete(new RestoreOptions(Slot: start.Through.Number));
+        var recovered = CopyValues(state, new RestoreOptions(Slot: start.Through.Number));
+        replayed.Discard();
+        return recovered;
+    }
+
+    /// <summary>Returns a state whose large values are durable in new files, so that it needs no older ones.</summary>
+    /// <param name="state">The state to copy.</param>
+    /// <param name="options">Makes it the state of a new cluster; null if it is one already.</param>
+    private KvStateMachine CopyValues(KvStateMachine state, RestoreOptions? options)
+    {
+        var appender = Files.Values.CreateAppender(erasedAtSlot: 0);
+        try
+        {
+            using var reader = new KvSnapshotReader { Files = appender };
+            foreach (var chunk in KvSnapshot.Write(state.View))
+            {
+                reader.Add(chunk.Span);
+            }
+
+            appender.Flush();
+            appender.Close();
+            return options is null ? reader.Complete() : reader.Complete(options);
+        }
+        finally
+        {
+            appender.Discard();
+        }
     }
 
     private DirectorySurvey Survey(MemberSettings settings, StartFlags flags)
@@ -386,7 +417,7 @@ internal sealed class MemberStart
         }
     }
 
-    /// <summary>Moves unused journal and snapshot files to names that truncation and cleanup never delete.</summary>
+    /// <summary>Moves unused journal, snapshot and value files to names that truncation and cleanup never delete.</summary>
     private void SetAsideUnused(StartPlan plan, DiskFacts facts, SnapshotSurvey snapshots)
     {
         var beginsJournal = plan.Journal is null;
@@ -397,7 +428,17 @@ internal sealed class MemberStart
             _log.SetAside(aside);
         }
 
-        foreach (var file in Files.PathsExcept(snapshots.Usable))
+        var unusedSnapshots = Files.PathsExcept(snapshots.Usable);
+        var kept = snapshots.Usable.SelectMany(snapshot => snapshot.Places.Files).ToHashSet();
+        var unusedValues = Files.Values.All.Where(file => !kept.Contains(file.Number)).ToList();
+        if (unusedSnapshots.Count > 0 && unusedValues.Count > 0)
+        {
+            _log.SetAside(_directory.SetAside(unusedValues, isDamaged));
+        }
+
+        // Otherwise they hold the values after the last snapshot, which the replay writes again.
+        unusedValues.ForEach(Files.Values.Delete);
+        foreach (var file in unusedSnapshots)
         {
             var aside = _directory.SetAside(file, isDamaged);
             _log.SetAside(aside);

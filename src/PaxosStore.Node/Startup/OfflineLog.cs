@@ -1,17 +1,22 @@
+using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Storage;
+using PaxosStore.Node.Values;
 
 namespace PaxosStore.Node.Startup;
 
 /// <summary>The log of a stopped member, from a snapshot on. Damage matters only where it hides a slot.</summary>
 public sealed class OfflineLog
 {
+    private const int MaxNamedKeys = 100;
+
     private readonly KvStateMachine _state;
     private readonly Lineage _lineage;
 
@@ -39,6 +44,9 @@ public sealed class OfflineLog
 
     /// <summary>Describes damage to the journal; null if none was found.</summary>
     public string? Damage { get; private init; }
+
+    /// <summary>Describes what <see cref="Export"/> has left out for damaged values; null if nothing.</summary>
+    public string? Loss { get; private set; }
 
     /// <summary>Reads a data directory up to a slot. Modifies no file.</summary>
     /// <param name="path">The directory.</param>
@@ -76,7 +84,10 @@ public sealed class OfflineLog
             );
         }
 
-        var files = new SnapshotFiles(directory.SnapshotPath, NullLogger.Instance);
+        // The state reads these files for as long as it is used, so they stay open until the process ends.
+        var values = new ValueFiles(new ValueDirectory(DataDirectory.GetValuePath(path))) { IsRescuing = true };
+        values.Open();
+        var files = new SnapshotFiles(directory.SnapshotPath, values, NullLogger.Instance);
         var manifests = files.List().Where(manifest => manifest.Slot <= maxSnapshot);
         var snapshots = SnapshotSurvey.Read(files, manifests, member.DirectoryId, NullLogger.Instance);
         var start = identity?.Start ?? LogBase.Initial(new Configuration([member.Self]));
@@ -116,7 +127,22 @@ public sealed class OfflineLog
     /// Applies the entries and returns a backup of the state at <see cref="LastSlot"/>. Call it once.
     /// </summary>
     /// <exception cref="MemberStartupException">An entry can't be applied. The message names its slot.</exception>
-    public KvBackup Export(CancellationToken cancellation) => new(Replay(cancellation).PinView(), _lineage);
+    public KvBackup Export(CancellationToken cancellation)
+    {
+        var state = Replay(cancellation);
+        Loss = DropDamaged(state);
+        return new KvBackup(state.PinView(), _lineage);
+    }
+
+    /// <summary>Removes the damaged values from a state. Returns a description of the loss, or null.</summary>
+    internal static string? DropDamaged(KvStateMachine state)
+    {
+        var (keys, hasLostHistory) = state.DropDamaged();
+        var names = string.Join(", ", keys.Take(MaxNamedKeys).Select(key => Encoding.UTF8.GetString(key.Span)));
+        return keys.Count > 0 ? $"damaged values cost the history, and the keys {names} ({keys.Count} in all)"
+            : hasLostHistory ? "damaged values cost the history, but no present key"
+            : null;
+    }
 
     /// <summary>Applies the entries and returns the state at <see cref="LastSlot"/>. Call it once.</summary>
     internal KvStateMachine Replay(CancellationToken cancellation)

@@ -76,7 +76,7 @@ internal static class StartDecision
 
         if (disk.Joining is { IsOutdated: true } joining && joining.DirectoryId != identity.Owner.DirectoryId)
         {
-            damage ??= "it is older than another member remembers";
+            damage ??= "it is older than another member remembers, or has a damaged value";
         }
 
         if (damage is not null)

@@ -17,14 +17,17 @@ internal enum DiskLevel
 }
 
 /// <summary>
-/// Divides a member's disk between the journal and the snapshots. Only a snapshot frees the journal, so the journal
-/// never gets the room of the next snapshot. See <c>docs/reference/storage.md</c>.
+/// Divides a member's disk between the journal, the snapshots and the value files. Only a snapshot frees the journal
+/// and the value files, so neither gets the room of the next snapshot. See <c>docs/reference/storage.md</c>.
 /// </summary>
 /// <param name="TotalBytes">The size of the disk; 0 if it is unknown.</param>
 /// <param name="FreeBytes">The free space of the disk.</param>
 internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
 {
-    /// <summary>The size of the member's journal, snapshots and history files on this disk.</summary>
+    /// <summary>
+    /// The size of the member's journal, snapshots and history files on this disk. The value files do not count, since
+    /// it takes room to free their garbage.
+    /// </summary>
     public long OwnBytes { get; init; }
 
     /// <inheritdoc cref="Consensus.Roles.JournalBytes"/>
@@ -39,6 +42,12 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     /// <summary>The size that a snapshot of the present state may have.</summary>
     public long StateBytes { get; init; }
 
+    /// <summary>The approximate size of the large values in the present state.</summary>
+    public long LargeBytes { get; init; }
+
+    /// <summary>The size of the value files, with their garbage.</summary>
+    public long ValueBytes { get; init; }
+
     /// <summary>The cluster's quota; 0 for none.</summary>
     public long QuotaBytes { get; init; }
 
@@ -48,7 +57,7 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     /// <summary>The size of one file of the journal. All margins are multiples of it.</summary>
     public long SegmentBytes { get; init; } = 8 << 20;
 
-    /// <summary>The size that the journal and the snapshots never exceed.</summary>
+    /// <summary>The size that the journal, the snapshots and the value files never exceed.</summary>
     public long MaxBytes => (6 * SizingBytes) + (8 * SegmentBytes);
 
     /// <summary>The part of <see cref="MaxBytes"/> that two of the largest snapshots leave to the journal.</summary>
@@ -68,7 +77,16 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     public bool NeedsSnapshot => IsJournalLong || Room < StateBytes + (4 * SegmentBytes);
 
     /// <summary>Whether the member gives up its older snapshot, and the log that only this one needs.</summary>
-    public bool KeepsOneSnapshot => IsJournalLong || Room < StateBytes + LogMargin;
+    public bool KeepsOneSnapshot => IsJournalLong || Room < StateBytes + LogMargin || NeedsCleaning;
+
+    /// <summary>The approximate part of <see cref="ValueBytes"/> that the present state does not need.</summary>
+    public long GarbageBytes => Math.Max(0, ValueBytes - LargeBytes);
+
+    /// <summary>Whether the value files must give up all the garbage that they can.</summary>
+    public bool NeedsCleaning => ValueBytes > 0 && (ExcessValueBytes > 0 || ShortBytes > 0);
+
+    /// <summary>The bytes that one collection of the value files may copy. It leaves room for its snapshot.</summary>
+    public long CleaningBytes => Math.Min((Room - StateBytes) / 2, SizingBytes / 4);
 
     /// <summary>The bytes that the disk lacks for <see cref="DiskLevel.Ample"/>; or less than 1.</summary>
     public long ShortBytes => (2 * StateBytes) + LogMargin + (3 * SegmentBytes) - (Room + OwnBytes);
@@ -85,10 +103,17 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
 
     // A store can be 2.25 times as large as its quota, during a restore or after a delete of all keys.
     private long SizingBytes =>
-        Math.Max(QuotaBytes > 0 ? Math.Max(QuotaBytes, StateBytes / 9 * 4) : StateBytes, 8 * SegmentBytes);
+        Math.Max(
+            QuotaBytes > 0 ? Math.Max(QuotaBytes, StateBytes / 9 * 4) : StateBytes + LargeBytes,
+            8 * SegmentBytes
+        );
+
+    // Value files beyond their share take that of the journal, and so stop growing with it. Half a quota remains for
+    // the copies of a collection, and for the values that the journal has ahead of them.
+    private long ExcessValueBytes => Math.Clamp(ValueBytes + (2 * StateBytes) - (4 * SizingBytes), 0, ValueBytes);
 
     // The log that may arrive while a snapshot is written.
-    private long LogMargin => Math.Max(4 * SegmentBytes, StateBytes / 2);
+    private long LogMargin => Math.Max(4 * SegmentBytes, (StateBytes / 2) + (LargeBytes / 16));
 
     // The reserve takes the next file of the journal, and then still has room for a truncation.
     private long Room => FreeBytes - (SegmentBytes / 2 * 5);
@@ -96,12 +121,12 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     private long TruncationRoom => FreeBytes - (SegmentBytes / 8 * 9);
 
     // A member that catches up must write on until its newest votes are chosen. No snapshot frees its journal before.
-    private long JournalLimit => Math.Max(MaxJournalBytes - WastedBytes, PinnedBytes + (MaxJournalBytes / 8));
+    private long JournalLimit => Math.Max(MaxJournalBytes - WastedBytes - ExcessValueBytes, PinnedBytes + (MaxJournalBytes / 8));
 
     private long JournalRoom => Math.Min(Room, JournalLimit - JournalBytes);
 
     private bool IsJournalLong =>
-        JournalBytes + WastedBytes > MaxJournalBytes / 4 * 3 && JournalBytes - PinnedBytes > MaxJournalBytes / 16;
+        JournalBytes + WastedBytes + ExcessValueBytes > MaxJournalBytes / 4 * 3 && JournalBytes - PinnedBytes > MaxJournalBytes / 16;
 
     /// <summary>Returns the largest quota whose <see cref="MaxBytes"/> a disk can hold.</summary>
     public static long MaxQuota(long diskBytes) => Math.Max((diskBytes - (64 << 20)) / 6, diskBytes / 16);
@@ -126,5 +151,5 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     /// <summary>Returns whether a new snapshot fits beside the snapshots that the member keeps.</summary>
     public bool FitsBeside(long snapshotBytes, long keptBytes) =>
         snapshotBytes + LogMargin <= Room
-        && snapshotBytes + keptBytes + MaxJournalBytes + (4 * SegmentBytes) <= MaxBytes;
+        && snapshotBytes + keptBytes + ValueBytes + MaxJournalBytes + (4 * SegmentBytes) <= MaxBytes;
 }

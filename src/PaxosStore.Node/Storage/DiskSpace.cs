@@ -75,12 +75,12 @@ internal sealed class DiskSpace(
         }
     }
 
-    /// <summary>Records the size and the quota of the state, and returns the budget.</summary>
-    public DiskBudget RecordState(long bytes, long quotaBytes)
+    /// <summary>Records the sizes of the state and of the value files, and the quota. Returns the budget.</summary>
+    public DiskBudget RecordState(long bytes, long quotaBytes, long largeBytes = 0, long valueBytes = 0)
     {
         lock (_gate)
         {
-            _budget = _budget with { StateBytes = bytes, QuotaBytes = quotaBytes };
+            _budget = _budget with { StateBytes = bytes, QuotaBytes = quotaBytes, LargeBytes = largeBytes, ValueBytes = valueBytes };
 
             // The state may have outgrown a measurement that left out the member's own files.
             _measuredAt = _hasSkippedOwn && _budget.ShortBytes > 0 ? null : _measuredAt;

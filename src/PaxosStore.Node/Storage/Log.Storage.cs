@@ -44,6 +44,12 @@ internal static partial class Log
     )]
     public static partial void RecoveringDespiteDamage(this ILogger log, string reason);
 
+    [LoggerMessage(165, LogLevel.Warning, "the recovery loses data: {Loss}")]
+    public static partial void ValuesLost(this ILogger log, string loss);
+
+    [LoggerMessage(166, LogLevel.Warning, "the value files can't be cleaned, and keep their garbage for now: {Reason}")]
+    public static partial void CleaningFailed(this ILogger log, string reason);
+
     [LoggerMessage(80, LogLevel.Warning, "the flags differ from the data directory: {What}")]
     public static partial void FlagsDiffer(this ILogger log, string what);
 

@@ -8,15 +8,17 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Values;
 
 namespace PaxosStore.Node.Storage;
 
 /// <summary>
-/// Stores each snapshot in a file named after its slot. A file holds the content, the <see cref="SnapshotManifest"/>,
-/// and the manifest's length and checksum. A file gets its final name after all of it is durable and has been read
-/// back, so a snapshot exists as a whole or not at all. The methods block while they use the disk.
+/// Stores each snapshot in a file named after its slot. A file holds the content, the <see cref="PlaceTable"/>, the
+/// <see cref="SnapshotManifest"/>, and the manifest's length and checksum. A file gets its final name after all of it
+/// is durable and has been read back, so a snapshot exists as a whole or not at all. The methods block while they use
+/// the disk.
 /// </summary>
-internal sealed class SnapshotFiles(string directory, ILogger log)
+internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger log)
 {
     /// <summary>The size of one piece, small enough not to delay heartbeats on the same connection.</summary>
     public const int PieceBytes = 512 << 10;
@@ -27,6 +29,9 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
 
     /// <summary>The <see cref="SnapshotManifest.DirectoryId"/> of new snapshots.</summary>
     public ulong DirectoryId { get; init; }
+
+    /// <summary>The files that hold the large values of the snapshots.</summary>
+    public ValueFiles Values => values;
 
     /// <summary>Returns the snapshots with a valid manifest, newest first. Modifies no file.</summary>
     /// <exception cref="FormatException">
@@ -65,9 +70,43 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         return writer;
     }
 
-    /// <exception cref="SnapshotCorruptException">The piece is missing or damaged.</exception>
-    public byte[] ReadPiece(SnapshotManifest manifest, int index)
+    /// <summary>Flushes the large values, then writes and verifies a snapshot.</summary>
+    /// <param name="view">The state, which no compaction may overtake.</param>
+    /// <param name="covers">The part of the log that the snapshot replaces.</param>
+    /// <param name="disk">The disk.</param>
+    /// <param name="cancellation">Ends the snapshot.</param>
+    public SnapshotManifest Write(KvView view, LogBase covers, DiskSpace disk, CancellationToken cancellation)
     {
+        values.Appender.Flush();
+        using var writer = Create(covers.Through.Number, view.SnapshotBytes, disk);
+        using var digest = KvSnapshot.NewHash();
+        var dutyCycle = new DutyCycle();
+        var detached = new List<LargeValue>();
+        foreach (var piece in KvSnapshot.WriteDetached(view, PieceBytes, digest, detached))
+        {
+            writer.Add(piece.Span);
+            cancellation.ThrowIfCancellationRequested();
+            if (!disk.Budget.NeedsSnapshot)
+            {
+                dutyCycle.Pause(cancellation);
+            }
+        }
+
+        return writer.Complete(covers, digest.GetHashAndReset(), detached, view);
+    }
+
+    /// <summary>Reads one of the <see cref="SnapshotManifest.TransferPieces"/>.</summary>
+    /// <exception cref="SnapshotCorruptException">The piece is missing or damaged.</exception>
+    /// <exception cref="KvException">A large value is damaged, or has been deleted with the snapshot.</exception>
+    public ReadOnlyMemory<byte> ReadPiece(SnapshotManifest manifest, int index)
+    {
+        if (index >= manifest.Pieces)
+        {
+            var bytes = ReadOnlyMemory<byte>.Empty;
+            ReadPlaces(GetFileName(manifest.Slot), manifest, table => bytes = manifest.Places.ReadPiece(table, index - manifest.Pieces, PieceBytes, values));
+            return bytes;
+        }
+
         var length = (int)Math.Min(PieceBytes, manifest.Bytes - ((long)index * PieceBytes));
         var piece = GC.AllocateUninitializedArray<byte>(length);
         ReadPiece(GetFileName(manifest.Slot), manifest, index, piece);
@@ -83,7 +122,7 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         var unhashedBytes = Math.Max(0, manifest.Bytes - KvSnapshot.EndRecordBytes);
         using var hash = KvSnapshot.NewHash();
         var next = Task.Run(() => Read(0));
-        using var reader = new KvSnapshotReader { GetDigest = GetDigest };
+        using var reader = new KvSnapshotReader { GetDigest = GetDigest, Detached = [] };
         try
         {
             for (var index = 1; index <= manifest.Pieces; index++)
@@ -100,7 +139,9 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
             Task.WaitAny(next);
         }
 
-        return reader.Complete();
+        var state = reader.Complete();
+        ReadPlaces(GetFileName(manifest.Slot), manifest, table => manifest.Places.Attach(table, reader.Detached, values.TryAttach));
+        return state;
 
         ReadOnlyMemory<byte> Read(int index)
         {
@@ -127,14 +168,7 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         var piece = into.AsSpan(0, (int)Math.Min(PieceBytes, manifest.Bytes - offset));
         try
         {
-            using var stream = new FileStream(
-                file,
-                FileMode.Open,
-                FileAccess.Read,
-                FileShare.ReadWrite | FileShare.Delete,
-                bufferSize: 0
-            );
-            stream.Position = offset;
+            using var stream = OpenAt(file, offset);
             stream.ReadExactly(piece);
         }
         catch (IOException e)
@@ -150,6 +184,19 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         return into.AsMemory(0, piece.Length);
     }
 
+    internal static void ReadPlaces(string file, SnapshotManifest manifest, Action<Stream> read)
+    {
+        try
+        {
+            using var stream = OpenAt(file, manifest.Bytes);
+            read(stream);
+        }
+        catch (IOException e)
+        {
+            throw new SnapshotCorruptException($"the places in {file} can't be read: {e.Message}");
+        }
+    }
+
     internal static byte[] Footer(ReadOnlySpan<byte> manifest)
     {
         var footer = new byte[FooterBytes];
@@ -157,6 +204,12 @@ internal sealed class SnapshotFiles(string directory, ILogger log)
         BinaryPrimitives.WriteUInt32LittleEndian(footer.AsSpan(4), Crc32C.Compute(manifest));
         return footer;
     }
+
+    private static FileStream OpenAt(string file, long offset) =>
+        new(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0)
+        {
+            Position = offset,
+        };
 
     private string[] GetPaths(string suffix) =>
         Directory.Exists(directory) ? Directory.GetFiles(directory, "*" + suffix) : [];
@@ -269,25 +322,29 @@ internal sealed class SnapshotWriter : IDisposable
         }
     }
 
+    /// <summary>Ends the content, and frees the room that was taken beyond the table of so many values.</summary>
+    public void ReleaseRoom(int values) => _file.SetLength(Math.Min(_file.Length, Bytes + ((long)values * PlaceTable.EntryBytes)));
+
     /// <summary>
     /// Makes the snapshot durable and reads it back. The log may be truncated as soon as this returns, so the snapshot
     /// must be proven readable.
     /// </summary>
     /// <param name="covers">The part of the log that the snapshot replaces.</param>
     /// <param name="sha256">Digest of the content.</param>
+    /// <param name="values">The detached values of the content, which must be durable at their places.</param>
     /// <param name="source">
     /// The view that was written, to decode the file against; null if the caller has decoded the content.
     /// </param>
     /// <exception cref="FormatException">The content would not load.</exception>
     /// <exception cref="SnapshotCorruptException">The file differs from the data written.</exception>
-    public SnapshotManifest Complete(LogBase covers, ReadOnlyMemory<byte> sha256, KvView? source = null)
+    public SnapshotManifest Complete(LogBase covers, ReadOnlyMemory<byte> sha256, IReadOnlyList<LargeValue> values, KvView? source = null)
     {
         if (_inPiece > 0)
         {
             EndPiece();
         }
 
-        var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums]) { DirectoryId = DirectoryId };
+        var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums]) { DirectoryId = DirectoryId, Places = PlaceTable.Write(_file, values, SnapshotFiles.PieceBytes) };
         var encoded = manifest.Encode();
         _file.Write(encoded);
         _file.Write(SnapshotFiles.Footer(encoded));
@@ -309,6 +366,7 @@ internal sealed class SnapshotWriter : IDisposable
             KvSnapshotReader.Verify(source, Enumerable.Range(0, manifest.Pieces).Select(ReadBack));
         }
 
+        SnapshotFiles.ReadPlaces(_part, manifest, table => manifest.Places.Attach(table, values, static (value, place) => value.Place == place));
         Durable.Rename(_part, _name);
         _isComplete = true;
         return manifest;

@@ -26,8 +26,17 @@ internal sealed record SnapshotManifest(
     /// <summary>The ID of the directory that the file was written in.</summary>
     public ulong DirectoryId { get; init; }
 
-    /// <summary>Number of pieces.</summary>
+    /// <summary>The table that follows the content.</summary>
+    public PlaceTable Places { get; init; } = PlaceTable.Empty;
+
+    /// <summary>The number of pieces of the content.</summary>
     public int Pieces => Checksums.Length;
+
+    /// <summary>The number of pieces that a peer gets: those of the content, then those of the large values.</summary>
+    public int TransferPieces => Pieces + Places.Pieces.Length;
+
+    /// <summary>The size of the content and the table.</summary>
+    public long FileBytes => Bytes + Places.Bytes;
 
     public byte[] Encode()
     {
@@ -37,6 +46,10 @@ internal sealed record SnapshotManifest(
             Bytes = Bytes,
             Sha256 = UnsafeByteOperations.UnsafeWrap(Sha256),
             Owner = DirectoryId,
+            Places = Places.Count,
+            ValueFiles = { Places.Files },
+            PieceEntries = { Places.Pieces.Select(piece => piece.Entry) },
+            PieceOffsets = { Places.Pieces.Select(piece => piece.Offset) },
         };
         wire.Checksums.AddRange(Checksums);
         return wire.ToByteArray();
@@ -54,6 +67,11 @@ internal sealed record SnapshotManifest(
         )
         {
             DirectoryId = wire.Owner,
+            Places = new PlaceTable(
+                wire.Places,
+                [.. wire.ValueFiles],
+                [.. wire.PieceEntries.Zip(wire.PieceOffsets, (entry, offset) => new ValuePiece(entry, offset))]
+            ),
         };
     }
 }

@@ -88,13 +88,13 @@ public class AuthorTests
             anonymous.Put("k", "v");
         }
 
-        Assert.Equal(Alice.Bytes + Bob.Bytes, _machine.View.UsedBytes - anonymous.View.UsedBytes);
+        Assert.Equal(Alice.Bytes + Bob.Bytes, _machine.View.Used.Bytes - anonymous.View.Used.Bytes);
         foreach (var (revision, left) in new[] { (2, Alice.Bytes + Bob.Bytes), (4, Alice.Bytes), (5, 0) })
         {
             _machine.Run(new CompactCommand(revision));
             anonymous.Run(new CompactCommand(revision));
-            Assert.Equal(left, _machine.View.UsedBytes - anonymous.View.UsedBytes);
-            Assert.Equal(_machine.View.UsedBytes, Bytes.Restore(Bytes.Snapshot(_machine.View)).View.UsedBytes);
+            Assert.Equal(left, _machine.View.Used.Bytes - anonymous.View.Used.Bytes);
+            Assert.Equal(_machine.View.Used.Bytes, Bytes.Restore(Bytes.Snapshot(_machine.View)).View.Used.Bytes);
         }
 
         Assert.Empty(_machine.View.Authors);
@@ -144,7 +144,7 @@ public class AuthorTests
             CommandCodec.Encode(1, 1, 1, Write("k", Alice.As(""))).Length
             - CommandCodec.Encode(1, 1, 1, Write("k", null)).Length;
         Assert.InRange(logBytes, 1, 32);
-        Assert.InRange(_machine.View.UsedBytes - anonymous.View.UsedBytes, 1, Revisions);
+        Assert.InRange(_machine.View.Used.Bytes - anonymous.View.Used.Bytes, 1, Revisions);
         Assert.InRange(Bytes.Snapshot(_machine.View).Length - Bytes.Snapshot(anonymous.View).Length, 1, 32 * Revisions);
     }
 

@@ -188,8 +188,8 @@ public sealed class WriteLimitTests
 
         var after = _machine.View;
         Assert.Equal(
-            (before.Checksum, before.UsedBytes, before.HistoryBytes, before.History.End, before.NextLeaseDeadline),
-            (after.Checksum, after.UsedBytes, after.HistoryBytes, after.History.End, after.NextLeaseDeadline)
+            (before.Checksum, before.Used.Bytes, before.Held, before.History.End, before.NextLeaseDeadline),
+            (after.Checksum, after.Used.Bytes, after.Held, after.History.End, after.NextLeaseDeadline)
         );
         Assert.Equal(before.HashKv(0), after.HashKv(0));
     }

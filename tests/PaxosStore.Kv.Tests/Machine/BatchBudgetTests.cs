@@ -19,12 +19,12 @@ public class BatchBudgetTests
     public void Small_commands_that_copy_large_records_write_one_share_per_batch()
     {
         var setAcl = CreateLargeZnode();
-        var before = _machine.View.HistoryBytes;
+        var before = _machine.View.Held.Bytes;
 
         var applied = _machine.RunBatch([.. Enumerable.Repeat(setAcl, 100)]);
 
         Assert.Equal(Enumerable.Range(0, 100).Select(i => i >= 4), applied.Select(command => command.IsDeferred));
-        Assert.InRange(_machine.View.HistoryBytes - before, 4 * MiB, 5 * MiB);
+        Assert.InRange(_machine.View.Held.Bytes - before, 4 * MiB, 5 * MiB);
     }
 
     [Fact]

@@ -107,7 +107,7 @@ public class ChecksumTests
     public void HistoryBytes_counts_the_retained_versions()
     {
         var machine = new StateMachineHarness();
-        Assert.Equal(0, machine.View.HistoryBytes);
+        Assert.Equal(0, machine.View.Held.Bytes);
         for (var i = 0; i < 2_000; i++)
         {
             machine.Put("hot", "12345");
@@ -117,7 +117,7 @@ public class ChecksumTests
 
         var versions =
             2_000 * (200L + 8) + 4_000 * 200L + Enumerable.Range(0, 2_000).Sum(i => 2L * ("dead" + (i % 100)).Length);
-        Assert.Equal(versions, machine.View.HistoryBytes);
+        Assert.Equal(versions, machine.View.Held.Bytes);
         machine.Put("hot", "54321");
         machine.Run(new CompactCommand(machine.View.Revision));
         for (var i = 0; i < 40; i++)
@@ -125,9 +125,9 @@ public class ChecksumTests
             machine.Tick(0);
         }
 
-        Assert.Equal(208, machine.View.HistoryBytes);
-        Assert.Equal(machine.View.DataBytes, machine.View.HistoryBytes);
-        Assert.Equal(208, Bytes.Restore(Bytes.Snapshot(machine.View)).View.HistoryBytes);
+        Assert.Equal(208, machine.View.Held.Bytes);
+        Assert.Equal(machine.View.DataBytes, machine.View.Held.Bytes);
+        Assert.Equal(208, Bytes.Restore(Bytes.Snapshot(machine.View)).View.Held.Bytes);
     }
 
     [Fact]
@@ -151,7 +151,7 @@ public class ChecksumTests
             }
         }
 
-        Assert.True(other.View.HistoryBytes > one.View.HistoryBytes, "the pin did not delay trimming");
+        Assert.True(other.View.Held.Bytes > one.View.Held.Bytes, "the pin did not delay trimming");
         var seen = new HashSet<uint>();
         for (var revision = 10L; revision <= 32; revision++)
         {

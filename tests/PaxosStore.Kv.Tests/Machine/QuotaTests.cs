@@ -25,13 +25,13 @@ public sealed class QuotaTests
         for (var i = 0; i < 2_000; i++)
         {
             _machine.Put("key", Large);
-            Assert.InRange(_machine.View.UsedBytes, 0, QuotaBytes + _machine.View.DataBytes);
+            Assert.InRange(_machine.View.Used.Bytes, 0, QuotaBytes + _machine.View.DataBytes);
         }
 
         Assert.InRange(_machine.View.Revision - _machine.View.CompactRevision, 10, 20);
         _machine.Tick(1);
         _machine.Tick(1);
-        Assert.InRange(_machine.View.HistoryBytes, 0, QuotaBytes);
+        Assert.InRange(_machine.View.Held.Bytes, 0, QuotaBytes);
     }
 
     [Fact]
@@ -133,7 +133,7 @@ public sealed class QuotaTests
 
         Assert.InRange(grants, 1, 20);
         Assert.Equal(KvErrorCode.NoSpace, Assert.IsType<RefusedResult>(Grant(grants)).Code);
-        Assert.Equal(_machine.View.UsedBytes, Bytes.Restore(Bytes.Snapshot(_machine.View)).View.UsedBytes);
+        Assert.Equal(_machine.View.Used.Bytes, Bytes.Restore(Bytes.Snapshot(_machine.View)).View.Used.Bytes);
         Assert.False(TryPut("k", Large));
         Assert.IsType<DoneResult>(_machine.Run(new RoleDeleteCommand("r")));
         Assert.True(TryPut("k", Large));
@@ -161,7 +161,7 @@ public sealed class QuotaTests
 
         Assert.InRange(_machine.View.CompactRevision, 11, 13);
         Assert.Equal(_machine.View.CompactRevision, _machine.View.EarlyCompactRevision);
-        Assert.InRange(_machine.View.UsedBytes, QuotaBytes * 9 / 10, QuotaBytes);
+        Assert.InRange(_machine.View.Used.Bytes, QuotaBytes * 9 / 10, QuotaBytes);
     }
 
     [Fact]
@@ -170,7 +170,7 @@ public sealed class QuotaTests
         Configure(Retention.Default);
         Fill(i => i + Large);
         _machine.Run(new CompactCommand(_machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.AllKeys))).Revision));
-        Assert.Equal(_machine.View.UsedBytes, Bytes.Restore(Bytes.Snapshot(_machine.View)).View.UsedBytes);
+        Assert.Equal(_machine.View.Used.Bytes, Bytes.Restore(Bytes.Snapshot(_machine.View)).View.Used.Bytes);
 
         Fill(i => $"{i}");
 
@@ -183,7 +183,7 @@ public sealed class QuotaTests
     public void A_delete_of_everything_stays_in_the_history(int valueBytes, int percentFull)
     {
         Configure(Retention.Default);
-        while (_machine.View.ChargedBytes < QuotaBytes * percentFull / 100)
+        while (_machine.View.Charged.Bytes < QuotaBytes * percentFull / 100)
         {
             _machine.Put($"{_machine.View.Revision}", new string('v', valueBytes));
         }

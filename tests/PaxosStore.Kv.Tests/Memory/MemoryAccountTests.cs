@@ -115,7 +115,7 @@ public sealed class MemoryAccountTests
         var small = Enumerable.Range(0, 20_000).Select(i => new PutOp(Bytes.Of($"{i}"), default));
         _machine.Run(new WriteCommand(new TxnOp([], [.. small], [])));
         _machine.Put("next", "");
-        var before = _machine.View.HistoryBytes;
+        var before = _machine.View.Held.Bytes;
 
         for (var i = 0; i < 15; i++)
         {
@@ -123,7 +123,7 @@ public sealed class MemoryAccountTests
             _machine.Run(new CompactCommand(put.Revision));
         }
 
-        Assert.InRange(_machine.View.HistoryBytes - before, 0, 4 * MiB);
+        Assert.InRange(_machine.View.Held.Bytes - before, 0, 4 * MiB);
     }
 
     private Holder Open(long bytes, string owner = "", string address = "")

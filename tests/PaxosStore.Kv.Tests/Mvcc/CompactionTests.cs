@@ -145,7 +145,7 @@ public class CompactionTests
         var writer = new ByteWriter(1024);
         foreach (var head in KeyTree.Heads(view.Root))
         {
-            StateDigest.AppendKey(head, view.CompactRevision, writer);
+            StateDigest.AppendKey(head, view.CompactRevision, writer, flush: () => { });
         }
 
         return Convert.ToHexString(writer.Written);

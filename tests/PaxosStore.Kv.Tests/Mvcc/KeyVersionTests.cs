@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -18,7 +19,7 @@ public sealed class KeyVersionTests
         var bytes = new byte[command];
         new Random(command).NextBytes(bytes);
         var part = bytes.AsMemory(command - length, length);
-        var own = KeyVersion.Own(part);
+        var own = KeyVersion.Own([(byte)KeySpace.User], new StoredValue(part), files: null).Read();
         Assert.Equal(part, own, (a, b) => a.Span.SequenceEqual(b.Span));
         Assert.True(MemoryMarshal.TryGetArray(own, out var within));
         Assert.True(within.Array!.Length <= length * 17 / 16, $"{within.Array.Length} bytes are held for {length}");

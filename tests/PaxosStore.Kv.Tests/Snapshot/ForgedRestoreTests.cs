@@ -153,14 +153,14 @@ public class ForgedRestoreTests
         }
 
         var (record, other) = (random.GetItems(records, 1)[0], random.GetItems(records, 1)[0]);
-        var (key, value, lease) = (record.Key.ToArray(), record.Value.ToArray(), record.Lease);
+        var (key, value, lease) = (record.Key.ToArray(), record.Value.Read().ToArray(), record.Lease);
         switch (random.Next(6))
         {
             case 0:
                 store.Delete(record);
                 return;
             case 1:
-                value = other.Value.ToArray();
+                value = other.Value.Read().ToArray();
                 break;
             case 2:
                 lease = random.GetItems([0, .. store.Leases.Table.Keys], 1)[0];

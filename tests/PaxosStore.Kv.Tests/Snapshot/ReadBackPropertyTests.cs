@@ -145,7 +145,7 @@ public class ReadBackPropertyTests
         {
             yield return $"key {key.ModRevision} {key.CreateRevision} {key.Version} {key.IsTombstone} {key.Lease} "
                 + $"{view.AuthorOf(key)} {key.Attributes} {key.Key.Length} "
-                + $"{Bytes.Text(key.Key)} {Bytes.Text(key.Value)}";
+                + $"{Bytes.Text(key.Key)} {Bytes.Text(key.Value.Read())}";
         }
 
         foreach (var lease in view.Leases.Values)

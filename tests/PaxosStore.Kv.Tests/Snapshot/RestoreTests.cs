@@ -42,7 +42,7 @@ public class RestoreTests
         Assert.Empty(_store.View.LeaseIds());
         Assert.Equal("n1", _store.View.Members[3].Name);
         Assert.NotEqual(before.Cluster.Incarnation, _store.View.Cluster.Incarnation);
-        Assert.Equal(_store.View.DataBytes, _store.View.UsedBytes);
+        Assert.Equal(_store.View.DataBytes, _store.View.Used.Bytes);
     }
 
     [Fact]
@@ -107,7 +107,7 @@ public class RestoreTests
     public void An_interrupted_restore_cannot_be_committed(string interruption)
     {
         _store.Put("old", "1");
-        var usedBytes = _store.View.UsedBytes;
+        var usedBytes = _store.View.Used.Bytes;
         Upload(ImageOf(_source));
 
         switch (interruption)
@@ -125,7 +125,7 @@ public class RestoreTests
 
         Assert.Equal(KvErrorCode.RestoreNotFound, Refusal(new RestoreCommitCommand(Id)));
         Assert.Equal(["old"], Keys(_store));
-        Assert.Equal(usedBytes, _store.View.UsedBytes);
+        Assert.Equal(usedBytes, _store.View.Used.Bytes);
     }
 
     [Fact]
@@ -167,13 +167,13 @@ public class RestoreTests
     public void A_restore_that_exceeds_the_quota_is_refused_beforehand_and_raises_no_alarm()
     {
         SetQuota(64 << 20);
-        var offer = new RestoreOffer(Id, Length: 1, _store.View.MaxRestoreBytes + 1, IsMove: false);
+        var offer = new RestoreOffer(Id, Length: 1, _store.View.MaxRestore.Bytes + 1, IsMove: false);
 
-        Assert.Equal(72 << 20, _store.View.MaxRestoreBytes);
+        Assert.Equal(72 << 20, _store.View.MaxRestore.Bytes);
         Assert.Equal(KvErrorCode.NoSpace, Refusal(new RestoreBeginCommand(offer)));
         Assert.Equal(
             KvErrorCode.NoSpace,
-            Refusal(new RestoreBeginCommand(offer with { Length = offer.Bytes, StateBytes = 0 }))
+            Refusal(new RestoreBeginCommand(offer with { Length = offer.Size.Bytes, StateBytes = 0 }))
         );
         Assert.Empty(_store.View.Alarms);
     }

@@ -305,10 +305,10 @@ public class SnapshotRefusalTests
         };
         var writer = new ByteWriter(16);
         var value = SnapshotRecord.WriteVersion(writer, version);
-        var reader = new ByteReader((byte[])[.. writer.Written, .. value.Span]);
-        var read = SnapshotRecord.ReadVersion(ref reader, isTombstone: false, withSpace: false);
+        var reader = new ByteReader((byte[])[.. writer.Written, .. value.Read().Span]);
+        var read = SnapshotRecord.ReadVersion(ref reader, isTombstone: false, withSpace: false, isDetached: false);
         Assert.Equal(version.Attributes, read.Attributes);
-        Assert.Equal("v", Bytes.Text(read.Value));
+        Assert.Equal("v", Bytes.Text(read.Value.Read()));
     }
 
     [Theory]
@@ -377,7 +377,7 @@ public class SnapshotRefusalTests
             CreatedAtUnixMs = WrittenAtUnixMs,
             ModifiedAtUnixMs = WrittenAtUnixMs,
         };
-        return [.. Record(tag, w => SnapshotRecord.WriteVersion(w, made)), .. made.Value.Span];
+        return [.. Record(tag, w => SnapshotRecord.WriteVersion(w, made)), .. made.Value.Read().Span];
     }
 
     private static byte[] Member(ulong id) =>

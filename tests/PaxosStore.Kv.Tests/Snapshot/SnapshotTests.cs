@@ -157,7 +157,7 @@ public class SnapshotTests
         for (var size = 1; size <= whole.Length + 1; size++)
         {
             using var hash = KvSnapshot.NewHash();
-            byte[] written = [.. KvSnapshot.Write(machine.View, size, hash).SelectMany(c => c.ToArray())];
+            byte[] written = [.. KvSnapshot.WriteDetached(machine.View, size, hash, []).SelectMany(c => c.ToArray())];
             Assert.Equal(whole, written);
             Assert.Equal(SHA256.HashData(whole), hash.GetHashAndReset());
         }

@@ -82,7 +82,7 @@ public class PinTests
             busy.Tick(0);
         }
 
-        Assert.Equal(busy.View.DataBytes, busy.View.HistoryBytes);
+        Assert.Equal(busy.View.DataBytes, busy.View.Held.Bytes);
     }
 
     [Fact]
@@ -101,7 +101,7 @@ public class PinTests
             machine.Run(new CompactCommand(machine.View.Revision));
         }
 
-        Assert.InRange(machine.View.HistoryBytes, 0, 4 * value.Length);
+        Assert.InRange(machine.View.Held.Bytes, 0, 4 * value.Length);
         Assert.Equal(expected, Bytes.Snapshot(pin.View));
     }
 
@@ -117,7 +117,7 @@ public class PinTests
 
         machine.Delete("k7");
         machine.Run(new CompactCommand(machine.View.Revision));
-        Assert.True(machine.View.HistoryBytes > machine.View.DataBytes);
+        Assert.True(machine.View.Held.Bytes > machine.View.DataBytes);
         var digest = machine.View.ComputeDigest();
         var slot = machine.View.AppliedSlot;
         var pin = machine.State.PinView();
@@ -127,7 +127,7 @@ public class PinTests
             Assert.Equal(slot, machine.View.AppliedSlot);
         }
 
-        Assert.Equal(machine.View.DataBytes, machine.View.HistoryBytes);
+        Assert.Equal(machine.View.DataBytes, machine.View.Held.Bytes);
         Assert.Equal(digest, machine.View.ComputeDigest());
         pin.Dispose();
         machine.Put("after", "1");
@@ -153,7 +153,7 @@ public class PinTests
         pin.Dispose();
         while (machine.State.TrimHistory())
         {
-            Assert.True(machine.View.HistoryBytes > 0);
+            Assert.True(machine.View.Held.Bytes > 0);
         }
 
         Assert.False(machine.View.HoldsCompacted);

@@ -201,10 +201,10 @@ public class ZnodeTests
         AssertWrite(Create("/q"), Create(Quota), Create(Limits));
         AssertWrite([.. Enumerable.Repeat(Create("/q/e", mode: CreateMode.EphemeralSequential), 100)]);
         AssertWrite(Create(Stats) with { Acl = LargeAcl });
-        var before = _machine.View.HistoryBytes;
+        var before = _machine.View.Held.Bytes;
         _machine.Tick(10);
         Assert.Equal("count=1,bytes=0", Data(Stats));
-        Assert.InRange(_machine.View.HistoryBytes - before, 0, 100_000);
+        Assert.InRange(_machine.View.Held.Bytes - before, 0, 100_000);
     }
 
     [Fact]
@@ -262,7 +262,7 @@ public class ZnodeTests
             Assert.All(reads, read => Assert.Equal(KvErrorCode.Compacted, Assert.Throws<KvException>(read).Code));
         }
 
-        Assert.Equal(_machine.View.DataBytes, _machine.View.HistoryBytes);
+        Assert.Equal(_machine.View.DataBytes, _machine.View.Held.Bytes);
     }
 
     [Fact]

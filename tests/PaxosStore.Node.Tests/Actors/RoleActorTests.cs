@@ -69,7 +69,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     public void An_obsolete_snapshot_transfer_is_dropped()
     {
         var folder = Directory.CreateTempSubdirectory("paxosstore-transfer-");
-        var files = new SnapshotFiles(folder.FullName, NullLogger.Instance);
+        var files = new SnapshotFiles(folder.FullName, _directory.Values, NullLogger.Instance);
         var snapshots = Sys.ActorOf(
             Props.Create(() =>
                 new SnapshotActor(
@@ -230,13 +230,13 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var node = _node;
         var startup = new StartupState(Roles(_node, journal), null, []);
-        var disk = new DiskSpace(TimeProvider.System, () => (0, 1L << 40), () => 0);
+        var directory = _directory;
         var state = _state;
         var progress = _progress;
         var unused = CreateTestProbe().Ref;
         return Sys.ActorOf(
             Props.Create(() =>
-                new LearnerActor(node, startup, disk, state, progress, facade, unused, unused, NullLogger.Instance)
+                new LearnerActor(node, startup, directory, state, progress, facade, unused, unused, NullLogger.Instance)
             )
         );
     }

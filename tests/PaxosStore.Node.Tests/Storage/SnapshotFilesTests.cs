@@ -5,6 +5,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Storage;
+using PaxosStore.Node.Values;
 
 namespace PaxosStore.Node.Tests.Storage;
 
@@ -30,7 +31,7 @@ public sealed class SnapshotFilesTests : IDisposable
         Assert.Equal([1, 2, 2], found.Select(m => m.Pieces));
         foreach (var manifest in found)
         {
-            byte[] content = [.. Enumerable.Range(0, manifest.Pieces).SelectMany(i => Files().ReadPiece(manifest, i))];
+            byte[] content = [.. Enumerable.Range(0, manifest.Pieces).SelectMany(i => Files().ReadPiece(manifest, i).ToArray())];
             Assert.Equal(Content(manifest.Slot, (int)manifest.Bytes), content);
             Assert.Equal(SHA256.HashData(content), manifest.Sha256.ToArray());
             Assert.Equal(manifest.Slot, manifest.Base.Through.Number);
@@ -62,7 +63,7 @@ public sealed class SnapshotFilesTests : IDisposable
         {
             using var writer = Files().Create(9);
             writer.Add(content);
-            Assert.Throws<FormatException>(() => writer.Complete(covers, SHA256.HashData(content), state));
+            Assert.Throws<FormatException>(() => writer.Complete(covers, SHA256.HashData(content), [], state));
         }
 
         Assert.Single(Directory.GetFiles(_path));
@@ -128,7 +129,7 @@ public sealed class SnapshotFilesTests : IDisposable
         Assert.Throws<SnapshotCorruptException>(() => Files().ReadPiece(manifest, 0));
     }
 
-    private SnapshotFiles Files() => new(_path, _log);
+    private SnapshotFiles Files() => new(_path, new ValueFiles(new ValueDirectory(_path + "-values")), _log);
 
     private string Name(long slot) => Path.Combine(_path, $"{slot}.snapshot");
 
@@ -149,7 +150,7 @@ public sealed class SnapshotFilesTests : IDisposable
             {
                 Through = new Slot(slot),
             },
-            SHA256.HashData(content)
+            SHA256.HashData(content), []
         );
     }
 

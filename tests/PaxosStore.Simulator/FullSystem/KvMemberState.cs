@@ -85,7 +85,7 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
         WriteNextChunk();
     }
 
-    public bool WantsSnapshot(int slots) => Applied % DigestEvery == 0 && _trigger.IsDue(Machine.View.HistoryBytes);
+    public bool WantsSnapshot(int slots) => Applied % DigestEvery == 0 && _trigger.IsDue(Machine.View.Held.Bytes);
 
     public void Serving(SnapshotRequest request) => _trigger.OnPieceRequested(request);
 

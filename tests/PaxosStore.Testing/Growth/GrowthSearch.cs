@@ -78,15 +78,15 @@ internal static class GrowthSearch
         for (var run = 0; run < 2; run++)
         {
             var batch = store.Encode([builder.BuildAttack(Scale.Small)]);
-            var (allocated, stored) = (GC.GetAllocatedBytesForCurrentThread(), store.View.UsedBytes);
+            var (allocated, stored) = (GC.GetAllocatedBytesForCurrentThread(), store.View.Used.Bytes);
             store.Apply(batch);
             cost += goal switch
             {
-                GrowthGoal.Amplification => store.View.UsedBytes
+                GrowthGoal.Amplification => store.View.Used.Bytes
                     - stored
                     - (4L * Math.Max(0, batch[0].Length - SmallRequestBytes)),
                 GrowthGoal.Work => GC.GetAllocatedBytesForCurrentThread() - allocated - (16L * batch[0].Length),
-                _ => store.View.UsedBytes - stored,
+                _ => store.View.Used.Bytes - stored,
             };
         }
 

@@ -135,6 +135,7 @@ internal sealed class CallerStore(
                 var result = await store.ExecuteAsync(command with { Caller = caller, Origin = Origin }, cancellation);
                 Monitor.Audit.RecordCommand(this, command, before, result);
 
+                result = await RequestAccount.LoadAsync(result, cancellation);
                 RequestAccount.Current?.Charge((long)result.RecordCount * IReadBudget.RecordBytes, scannedBytes: 0);
 
                 // A renewal without a caller succeeds only while authentication is disabled.

@@ -98,6 +98,7 @@ internal sealed class SelfObserver : IDisposable
             SnapshotError = status.SnapshotError ?? "",
             MissingDiskBytes = status.MissingDiskBytes,
             IsCopyingHistory = status.IsCopyingHistory,
+            ValueError = status.ValueError ?? "",
             HistoryError = status.HistoryError ?? "",
             RefusesData = status.RefusesData,
             Flushes = DescribeFlushes(),

@@ -52,7 +52,7 @@ internal static class StorageChecks
         }
 
         var usage =
-            $"the data takes {Units.Size(view.ChargedBytes)}"
+            $"the data takes {Units.Size(view.Charged.Bytes)}"
             + (
                 view.Cluster.Settings.QuotaBytes is > 0 and var quota
                     ? $" of a quota of {Units.Size(quota)}"
@@ -61,6 +61,12 @@ internal static class StorageChecks
         if (IsAlmostFull(view))
         {
             findings = findings.Prepend(cluster.NeedsQuorum(AdviseOnSpace(cluster, view, usage)));
+        }
+        else if (IsShortOfMemory(view))
+        {
+            var keys = $"the keys take {Units.Size(view.Charged.MemoryBytes)} of the "
+                + $"{Units.Size(view.Cluster.Settings.MemoryBytes)} of memory that the smallest voter has for them";
+            findings = findings.Prepend(cluster.NeedsQuorum(AdviseOnSpace(cluster, view, keys)));
         }
 
         var leastFree = disks.Min(member => (long?)member.Self.FreeBytes) ?? 0;
@@ -125,6 +131,16 @@ internal static class StorageChecks
             );
         }
 
+        if (member.Self.ValueError.Length > 0)
+        {
+            yield return Problem(
+                $"member {member.Name} has a fault in its value files: {member.Self.ValueError}",
+                "Check its disk. For a damaged value it replaces itself once the other voters are a quorum. With fewer "
+                    + "than three members, write that key again or restore a backup.",
+                member
+            );
+        }
+
         if (member.Self.SnapshotError.Length > 0)
         {
             yield return Problem(
@@ -136,16 +152,20 @@ internal static class StorageChecks
     }
 
     private static bool IsAlmostFull(KvView view) =>
-        view.Cluster.Settings.QuotaBytes is > 0 and var quota && view.ChargedBytes > quota * AlmostFull;
+        view.Cluster.Settings.QuotaBytes is > 0 and var quota && view.Charged.Bytes > quota * AlmostFull;
+
+    private static bool IsShortOfMemory(KvView view) =>
+        view.Cluster.Settings.MemoryBytes is > 0 and var memory && view.Charged.MemoryBytes > memory * AlmostFull;
 
     /// <summary>A compaction ends the watches that lag, so only a store that it would help gets that advice.</summary>
     private static Finding AdviseOnSpace(Diagnosis cluster, KvView view, string message)
     {
-        var historyBytes = view.Cluster.Settings.Retention.IsAutomatic ? 0 : view.UsedBytes - view.DataBytes;
-        if (historyBytes > view.ChargedBytes * (1 - AlmostFull))
+        var raise = IsAlmostFull(view) ? "--quota-backend-bytes" : "the memory limit";
+        var historyBytes = view.Cluster.Settings.Retention.IsAutomatic ? 0 : view.Used.Bytes - view.DataBytes;
+        if (historyBytes > view.Charged.Bytes * (1 - AlmostFull))
         {
             var advice =
-                $"The history takes {Units.Size(historyBytes)}. Raise --quota-backend-bytes on every member, or "
+                $"The history takes {Units.Size(historyBytes)}. Raise {raise} on every member, or "
                 + "compact it.";
             return new Finding(Problem(message, advice)) { Command = $"paxosctl compact {view.Revision}" };
         }
@@ -157,13 +177,13 @@ internal static class StorageChecks
         var where = largest is [_, ..]
             ? $"The largest parts are {string.Join(", ", largest)}."
             : "The user root sees the largest prefixes here.";
-        return Problem(message, $"Delete keys, or raise --quota-backend-bytes on every member. {where}");
+        return Problem(message, $"Delete keys, or raise {raise} on every member. {where}");
     }
 
     private static Finding Explain(AlarmInfo alarm, Diagnosis cluster, KvView view)
     {
         const string NoSpace = "alarm NOSPACE: the store refuses new data";
-        if (alarm.Kind == AlarmKind.NoSpace && IsAlmostFull(view))
+        if (alarm.Kind == AlarmKind.NoSpace && (IsAlmostFull(view) || IsShortOfMemory(view)))
         {
             return AdviseOnSpace(cluster, view, NoSpace);
         }

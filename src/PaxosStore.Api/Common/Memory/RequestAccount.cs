@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
@@ -102,6 +103,11 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         CancellationToken disconnected
     ) => Scheduler.ReadAsync(this, state, read, disconnected);
 
+    /// <summary>Reads the large values of a write's result, and charges them to the current request.</summary>
+    /// <exception cref="KvException">They can't be read. The write has happened, so its outcome is not a failure.</exception>
+    public static ValueTask<KvResult> LoadAsync(KvResult result, CancellationToken disconnected) =>
+        result.NeedsLoading() && Current is { } account ? account.LoadLargeAsync(result, disconnected) : new(result);
+
     /// <summary>Returns the view with this budget, unless the request is a stream that meters its own reads.</summary>
     public KvView Meter(KvView view) => Scheduler.IsReading ? view.WithBudget(this) : view;
 
@@ -192,6 +198,19 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         EndReply();
         connection.Release(Interlocked.Exchange(ref _chargedBytes, 0));
         connection.OnRequestClosed();
+    }
+
+    private async ValueTask<KvResult> LoadLargeAsync(KvResult result, CancellationToken disconnected)
+    {
+        try
+        {
+            return await ReadAsync(result, static (result, budget) => result.Load(budget), disconnected);
+        }
+        catch (KvException e)
+        {
+            var code = e.Code == KvErrorCode.ValueDamaged ? e.Code : KvErrorCode.Overloaded;
+            throw new KvException(code, KvOutcome.Unknown);
+        }
     }
 
     // The connection, its input and the other clients always take a part.

@@ -327,7 +327,7 @@ public sealed class AuthContractTests : IAsyncLifetime
             new PutRequest { Key = Bytes("k/1") },
             await _fixture.CredentialsForAsync("writer")
         );
-        _fixture.Api.Store.QuotaBytes = _fixture.Api.Store.View.UsedBytes;
+        _fixture.Api.Store.QuotaBytes = _fixture.Api.Store.View.Used.Bytes;
         await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             "etcdserver: user name is empty",

@@ -1,0 +1,34 @@
+namespace PaxosStore.Kv.Primitives;
+
+/// <summary>A size by both limits of the store. Equal states have equal sizes, wherever their values lie.</summary>
+/// <param name="Bytes">All keys and values, and the overhead of each record. The quota bounds it.</param>
+/// <param name="MemoryBytes">The same without the large values. The memory of the voters bounds it.</param>
+public readonly record struct Footprint(long Bytes, long MemoryBytes)
+{
+    /// <summary>Gets the approximate size of the large values.</summary>
+    public long LargeBytes => Bytes - MemoryBytes;
+
+    /// <summary>Adds two sizes.</summary>
+    public static Footprint operator +(Footprint x, Footprint y) =>
+        new(x.Bytes + y.Bytes, x.MemoryBytes + y.MemoryBytes);
+
+    /// <summary>Subtracts two sizes.</summary>
+    public static Footprint operator -(Footprint x, Footprint y) =>
+        new(x.Bytes - y.Bytes, x.MemoryBytes - y.MemoryBytes);
+
+    /// <summary>Returns the size of something that is all in memory.</summary>
+    public static Footprint InMemory(long bytes) => new(bytes, bytes);
+
+    /// <summary>Returns whether neither part exceeds that of a limit.</summary>
+    public bool IsWithin(Footprint limit) => Bytes <= limit.Bytes && MemoryBytes <= limit.MemoryBytes;
+
+    /// <summary>Applies a function to both parts.</summary>
+    public Footprint Select(Func<long, long> map) => new(map(Bytes), map(MemoryBytes));
+
+    /// <summary>Returns the larger of two sizes in each part.</summary>
+    public static Footprint Max(Footprint x, Footprint y) =>
+        new(Math.Max(x.Bytes, y.Bytes), Math.Max(x.MemoryBytes, y.MemoryBytes));
+
+    internal static Footprint Sum(IEnumerable<Footprint> sizes) =>
+        sizes.Aggregate(default(Footprint), static (sum, size) => sum + size);
+}

@@ -1,0 +1,96 @@
+using PaxosStore.Kv.Memory;
+
+namespace PaxosStore.Kv.Primitives;
+
+/// <summary>Takes large values out of memory. One thread at a time uses it.</summary>
+public interface IValueWriter
+{
+    /// <summary>Stores a copy of the bytes, which is readable at once.</summary>
+    LargeValue Add(ReadOnlySpan<byte> bytes);
+}
+
+/// <summary>Holds the bytes of large values, in a member's files or in a backup. It is thread-safe.</summary>
+public interface IValueSource
+{
+    /// <summary>Reads the bytes at a place. Returns false if that place has been freed.</summary>
+    /// <param name="place">The <see cref="LargeValue.Place"/>.</param>
+    /// <param name="into">Receives the bytes.</param>
+    /// <param name="budget">Gets <see cref="IReadBudget.DiskAccessBytes"/> before a wait for the disk; or null.</param>
+    bool TryRead(long place, Span<byte> into, IReadBudget? budget);
+
+    /// <summary>Learns that the bytes at a place fail their hash, and returns the error for the reader.</summary>
+    Exception OnDamaged(long place);
+}
+
+/// <summary>
+/// Refers to a value outside memory, as in WiscKey (Lu et al., FAST 2016). Its length and hash are replicated state.
+/// Its place is local, and may change. See <c>docs/reference/storage.md</c>.
+/// </summary>
+/// <param name="length">The length in bytes.</param>
+/// <param name="hash">The <see cref="ComputeHash"/> of the bytes.</param>
+public sealed class LargeValue(int length, ulong hash)
+{
+    /// <summary>
+    /// The length from which the value of a user key is large. It is part of the format, because the limit of memory
+    /// counts by it. A smaller value takes about as much memory as the rest of its version.
+    /// </summary>
+    public const int MinBytes = 257;
+
+    /// <summary>The memory of this object beyond that of an empty array.</summary>
+    internal const int Overhead = 24;
+
+    private IValueSource? _source;
+    private long _place;
+
+    /// <summary>Gets the length in bytes.</summary>
+    public int Length => length;
+
+    /// <summary>Gets the hash of the bytes.</summary>
+    public ulong Hash => hash;
+
+    /// <summary>Gets the position of the bytes, in the terms of their source.</summary>
+    public long Place => Volatile.Read(ref _place);
+
+    /// <summary>Hashes a value with XXH3. Snapshots store the result, so it must never change.</summary>
+#pragma warning disable RS0030 // The namespace is banned for its I/O, but this function is pure.
+    public static ulong ComputeHash(ReadOnlySpan<byte> bytes) => System.IO.Hashing.XxHash3.HashToUInt64(bytes);
+#pragma warning restore RS0030
+
+    /// <summary>Refers to bytes that a source holds at a place.</summary>
+    public static LargeValue Of(ReadOnlySpan<byte> bytes, IValueSource source, long place) =>
+        new(bytes.Length, ComputeHash(bytes)) { _source = source, _place = place };
+
+    /// <summary>Sets the place. Once other threads can read the value, the source must stay the same.</summary>
+    public void MoveTo(IValueSource source, long place)
+    {
+        _source = source;
+        Volatile.Write(ref _place, place);
+    }
+
+    /// <summary>Fills a span of <see cref="Length"/> bytes, and checks them.</summary>
+    /// <exception cref="KvException">
+    /// <see cref="KvErrorCode.ValueDamaged"/>; or <see cref="KvErrorCode.Compacted"/> if the value belongs to an old
+    /// view, and has been compacted and deleted since.
+    /// </exception>
+    public void CopyTo(Span<byte> into, IReadBudget? budget = null)
+    {
+        var source = _source ?? throw new InvalidOperationException("The value has no place yet.");
+        var place = Place;
+        while (!source.TryRead(place, into, budget))
+        {
+            place = place != Place ? Place : throw new KvException(KvErrorCode.Compacted);
+        }
+
+        if (ComputeHash(into) != hash)
+        {
+            throw source.OnDamaged(place);
+        }
+    }
+
+    internal byte[] ToArray(IReadBudget? budget)
+    {
+        var bytes = GC.AllocateUninitializedArray<byte>(length);
+        CopyTo(bytes, budget);
+        return bytes;
+    }
+}

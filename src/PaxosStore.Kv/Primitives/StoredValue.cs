@@ -1,0 +1,105 @@
+using System.Runtime.InteropServices;
+using PaxosStore.Kv.Memory;
+
+namespace PaxosStore.Kv.Primitives;
+
+/// <summary>
+/// The value of a key: its bytes, or a <see cref="LargeValue"/> that refers to them. Where the bytes lie changes no
+/// result. Each read of a large value may throw as <see cref="LargeValue.CopyTo"/> does.
+/// </summary>
+public readonly record struct StoredValue
+{
+    // A byte array or a LargeValue. One field keeps every version as small as it can be.
+    private readonly object? _owner;
+    private readonly int _offset;
+
+    /// <summary>Wraps bytes without a copy, if an array holds them.</summary>
+    public StoredValue(ReadOnlyMemory<byte> bytes)
+    {
+        var segment = MemoryMarshal.TryGetArray(bytes, out var within) ? within : bytes.ToArray();
+        _owner = segment.Count == 0 ? null : segment.Array;
+        _offset = segment.Count == 0 ? 0 : segment.Offset;
+        Length = segment.Count;
+    }
+
+    /// <summary>Refers to a value outside memory.</summary>
+    public StoredValue(LargeValue large)
+    {
+        _owner = large;
+        Length = large.Length;
+    }
+
+    /// <summary>Gets the length in bytes.</summary>
+    public int Length { get; }
+
+    /// <summary>Gets the reference to the bytes, or null if they are in memory.</summary>
+    public LargeValue? Large => _owner as LargeValue;
+
+    /// <summary>Gets the <see cref="LargeValue.ComputeHash"/> of the bytes. It needs no disk.</summary>
+    internal ulong Hash => Large?.Hash ?? LargeValue.ComputeHash(InMemory.Span);
+
+    private ReadOnlyMemory<byte> InMemory => new((byte[]?)_owner, _offset, Length);
+
+    /// <inheritdoc cref="StoredValue(ReadOnlyMemory{byte})"/>
+    public static implicit operator StoredValue(ReadOnlyMemory<byte> bytes) => new(bytes);
+
+    /// <inheritdoc cref="StoredValue(ReadOnlyMemory{byte})"/>
+    public static implicit operator StoredValue(byte[] bytes) => new(bytes);
+
+    /// <summary>Returns the bytes. A large value is read again at each call, and charged to the budget.</summary>
+    public ReadOnlyMemory<byte> Read(IReadBudget? budget = null)
+    {
+        if (Large is not { } large)
+        {
+            return InMemory;
+        }
+
+        budget?.Charge(Length, 0);
+        return large.ToArray(budget);
+    }
+
+    /// <summary>
+    /// Reads a large value now, for a request that has a budget. Without one, the value stays where it is until it is
+    /// used, so a command or an offline scan never holds many values in memory.
+    /// </summary>
+    internal StoredValue Load(IReadBudget? budget) => budget is null || Large is null ? this : Read(budget);
+
+    /// <summary>Fills a span of <see cref="Length"/> bytes.</summary>
+    internal void CopyTo(Span<byte> into, IReadBudget? budget = null)
+    {
+        if (Large is { } large)
+        {
+            large.CopyTo(into, budget);
+        }
+        else
+        {
+            InMemory.Span.CopyTo(into);
+        }
+    }
+
+    /// <summary>Compares the bytes. A large value is read only if its hash matches.</summary>
+    internal bool SequenceEqual(StoredValue other, IReadBudget? budget = null) =>
+        Length == other.Length
+        && ((Large ?? other.Large) is null || Hash == other.Hash)
+        && (this == other || SequenceCompareTo(other, budget) == 0);
+
+    /// <summary>Orders two values by their bytes, and keeps none of them in memory.</summary>
+    internal int SequenceCompareTo(StoredValue other, IReadBudget? budget = null)
+    {
+        budget?.Charge(0, Length);
+        return (Large?.ToArray(budget) ?? InMemory).Span.SequenceCompareTo(other.Read().Span);
+    }
+
+    /// <summary>
+    /// Returns a value that is safe to retain. Bytes are copied unless they fill nearly all of their buffer, because
+    /// nobody is charged for the rest.
+    /// </summary>
+    /// <param name="files">Takes a large value out of memory; or null.</param>
+    internal StoredValue Own(IValueWriter? files = null) =>
+        _owner switch
+        {
+            byte[] when files is not null && Length >= LargeValue.MinBytes => new(files.Add(InMemory.Span)),
+            byte[] buffer when buffer.Length - Length > Length / 16 => InMemory.ToArray(),
+            _ => this,
+        };
+}

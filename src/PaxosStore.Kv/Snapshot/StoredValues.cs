@@ -1,0 +1,122 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Snapshot;
+
+/// <summary>Finds the large values of a state, for the member that stores them.</summary>
+public static class StoredValues
+{
+    /// <summary>
+    /// Enumerates every large value that a read of a pinned view, or a later command, can need. A value may repeat.
+    /// </summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.Compacted"/>: the pin has ended.</exception>
+    public static IEnumerable<LargeValue> Of(KvView view)
+    {
+        var results = view.Sessions.Values.SelectMany(session => session.Results());
+        return SnapshotVersions
+            .All(view)
+            .Select(version => version.Value)
+            .Concat(view.Restore?.Pieces ?? [])
+            .Select(value => value.Large)
+            .OfType<LargeValue>()
+            .Concat(view.Restore?.Loaded ?? [])
+            .Concat(results.SelectMany(cached => cached.Result.FindLargeValues()));
+    }
+
+    /// <summary>Returns the large values of the next live keys.</summary>
+    /// <param name="view">The state.</param>
+    /// <param name="from">The <c>Next</c> of the last page, or nothing for the first one.</param>
+    /// <param name="maxBytes">The size of the versions after which the page ends.</param>
+    /// <returns>The page, and the start of the next one, which is empty after the last key.</returns>
+    public static (List<LargeValue> Values, ReadOnlyMemory<byte> Next) GetPage(
+        KvView view,
+        ReadOnlyMemory<byte> from,
+        long maxBytes
+    )
+    {
+        var page = new PageCollector(maxBytes);
+        var rest = new KeyRange(from, ReadOnlyMemory<byte>.Empty).ToInternal();
+        KeyTree.Walk(view.Root, rest, MvccReader.LatestRevision, ref page);
+        return (page.Values, page.Next);
+    }
+
+    /// <summary>
+    /// Reads the pieces of an unfinished restore again, which can take long. Call it after a snapshot was loaded, once
+    /// its values have their places. Otherwise the restore's next command does it.
+    /// </summary>
+    /// <exception cref="FormatException">The pieces are damaged.</exception>
+    public static void ResumeRestore(this KvStateMachine machine) =>
+        machine.Rebuild(static state =>
+        {
+            if (state.Restore is not null)
+            {
+                RestoreLoader.Resume(state);
+            }
+        });
+
+    /// <summary>
+    /// Prepares the state of a stopped member for a rescue. If a value is damaged, it deletes the key that has it now,
+    /// and compacts the history. Returns the deleted keys, and whether the history is gone.
+    /// </summary>
+    public static (List<ReadOnlyMemory<byte>> Keys, bool HasLostHistory) DropDamaged(this KvStateMachine machine)
+    {
+        var view = machine.View;
+        var damaged = SnapshotVersions.All(view).Where(version => IsDamaged(version.Value)).ToList();
+        var live = damaged.FindAll(version => view.Find(version.Key) == version);
+        machine.Rebuild(state =>
+        {
+            var store = state.Store;
+            store.BeginBatch(store.WallClockUnixMs);
+            state.DropRestore();
+            state.Sessions.ForgetRecords(store.Edit, state.Budget);
+            if (damaged.Count > 0)
+            {
+                store.Begin();
+                live.ForEach(store.Delete);
+                store.Commit();
+                store.CompactAll(revisionBump: 1);
+            }
+        });
+        return (live.ConvertAll(version => version.Name), damaged.Count > 0);
+    }
+
+    private static bool IsDamaged(StoredValue value)
+    {
+        try
+        {
+            value.Read();
+            return false;
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged)
+        {
+            return true;
+        }
+    }
+
+    private struct PageCollector(long maxBytes) : IKeyVisitor
+    {
+        private long _bytes;
+
+        public List<LargeValue> Values { get; } = [];
+
+        public ReadOnlyMemory<byte> Next { get; private set; }
+
+        public bool Visit(KeyVersion version)
+        {
+            if (_bytes >= maxBytes)
+            {
+                Next = version.Name;
+                return false;
+            }
+
+            _bytes += version.Size.Bytes;
+            if (version.Value.Large is { } large)
+            {
+                Values.Add(large);
+            }
+
+            return true;
+        }
+    }
+}

@@ -1,0 +1,156 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Values;
+
+namespace PaxosStore.Node.Storage;
+
+/// <summary>Where a piece of a snapshot's values begins.</summary>
+/// <param name="Entry">The index of its first value in the <see cref="PlaceTable"/>.</param>
+/// <param name="Offset">The bytes of that value which the earlier pieces hold.</param>
+internal readonly record struct ValuePiece(int Entry, int Offset);
+
+/// <summary>
+/// Tells where the large values of a snapshot lie. It has an entry for each, in the order of the content: the place,
+/// the hash, the length, and a checksum of these. The content itself is equal on all members.
+/// </summary>
+/// <param name="Count">The number of entries.</param>
+/// <param name="Files">The numbers of the files that hold the values.</param>
+/// <param name="Pieces">The pieces in which a peer gets the values, one after the other.</param>
+internal sealed record PlaceTable(int Count, ImmutableArray<int> Files, ImmutableArray<ValuePiece> Pieces)
+{
+    public const int EntryBytes = 24;
+
+    private const int CheckedBytes = EntryBytes - sizeof(uint);
+    private const int EntriesPerBuffer = 2_048;
+
+    public static PlaceTable Empty { get; } = new(0, [], []);
+
+    public long Bytes => (long)Count * EntryBytes;
+
+    /// <summary>Writes the table of values that have their places.</summary>
+    public static PlaceTable Write(Stream output, IReadOnlyList<LargeValue> values, int pieceBytes)
+    {
+        var files = new SortedSet<int>();
+        var pieces = ImmutableArray.CreateBuilder<ValuePiece>();
+        var buffer = new byte[Math.Min(values.Count, EntriesPerBuffer) * EntryBytes];
+        var end = 0L;
+        for (var index = 0; index < values.Count; index++)
+        {
+            var value = values[index];
+            var start = end;
+            for (end += value.Length; (long)pieces.Count * pieceBytes < end; )
+            {
+                pieces.Add(new ValuePiece(index, (int)(((long)pieces.Count * pieceBytes) - start)));
+            }
+
+            var place = value.Place;
+            files.Add(ValueFile.NumberOf(place));
+            var filled = ((index % EntriesPerBuffer) + 1) * EntryBytes;
+            Encode(buffer.AsSpan(filled - EntryBytes, EntryBytes), value, place);
+            if (filled == buffer.Length || index + 1 == values.Count)
+            {
+                output.Write(buffer, 0, filled);
+            }
+        }
+
+        return new PlaceTable(values.Count, [.. files], pieces.ToImmutable());
+    }
+
+    /// <summary>Gives the values of a snapshot's content their places.</summary>
+    /// <param name="input">The stream, at the start of the table.</param>
+    /// <param name="values">The detached values of the content.</param>
+    /// <param name="attach">Takes a value and its place, and returns whether a file has that.</param>
+    /// <exception cref="SnapshotCorruptException">The table is damaged, or a file is missing or too short.</exception>
+    public void Attach(Stream input, IReadOnlyList<LargeValue> values, Func<LargeValue, long, bool> attach)
+    {
+        if (values.Count != Count)
+        {
+            throw new SnapshotCorruptException($"it has {Count} places for {values.Count} values");
+        }
+
+        foreach (var (index, (place, hash, length)) in Read(input, first: 0).Index())
+        {
+            if (hash != values[index].Hash || length != values[index].Length)
+            {
+                throw new SnapshotCorruptException($"place {index} belongs to another value");
+            }
+
+            if (!attach(values[index], place))
+            {
+                throw new SnapshotCorruptException($"value file {ValueFile.NumberOf(place)} is missing or too short");
+            }
+        }
+    }
+
+    /// <summary>Reads one of the <see cref="Pieces"/>. It checks each value that begins in it.</summary>
+    /// <param name="input">The stream, at the start of the table.</param>
+    /// <param name="index">The index of the piece.</param>
+    /// <param name="pieceBytes">The size of all pieces but the last.</param>
+    /// <param name="files">The value files.</param>
+    /// <exception cref="SnapshotCorruptException">The table is damaged.</exception>
+    /// <exception cref="KvException">A value is damaged, or has been deleted with its snapshot.</exception>
+    public ReadOnlyMemory<byte> ReadPiece(Stream input, int index, int pieceBytes, ValueFiles files)
+    {
+        var piece = GC.AllocateUninitializedArray<byte>(pieceBytes);
+        var filled = 0;
+        var (first, offset) = Pieces[index];
+        foreach (var (place, hash, length) in Read(input, first))
+        {
+            var part = piece.AsSpan(filled, Math.Min(length - offset, pieceBytes - filled));
+            if (offset == 0)
+            {
+                var value = new LargeValue(length, hash);
+                value.MoveTo(files, place);
+                var whole = part.Length == length ? part : new byte[length];
+                value.CopyTo(whole);
+                whole[..part.Length].CopyTo(part);
+            }
+            else if (!files.TryRead(place + offset, part, budget: null))
+            {
+                throw new KvException(KvErrorCode.Compacted);
+            }
+
+            offset = 0;
+            filled += part.Length;
+            if (filled == pieceBytes)
+            {
+                break;
+            }
+        }
+
+        return piece.AsMemory(0, filled);
+    }
+
+    private static void Encode(Span<byte> entry, LargeValue value, long place)
+    {
+        BinaryPrimitives.WriteInt64LittleEndian(entry, place);
+        BinaryPrimitives.WriteUInt64LittleEndian(entry[8..], value.Hash);
+        BinaryPrimitives.WriteInt32LittleEndian(entry[16..], value.Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(entry[CheckedBytes..], Crc32C.Compute(entry[..CheckedBytes]));
+    }
+
+    private static (long Place, ulong Hash, int Length) Decode(ReadOnlySpan<byte> entry) =>
+        BinaryPrimitives.ReadUInt32LittleEndian(entry[CheckedBytes..]) == Crc32C.Compute(entry[..CheckedBytes])
+            ? (
+                BinaryPrimitives.ReadInt64LittleEndian(entry),
+                BinaryPrimitives.ReadUInt64LittleEndian(entry[8..]),
+                BinaryPrimitives.ReadInt32LittleEndian(entry[16..])
+            )
+            : throw new SnapshotCorruptException("the place of a value fails its checksum");
+
+    private IEnumerable<(long Place, ulong Hash, int Length)> Read(Stream input, int first)
+    {
+        input.Position += (long)first * EntryBytes;
+        var buffer = new byte[Math.Min(Count - first, EntriesPerBuffer) * EntryBytes];
+        for (var left = Count - first; left > 0; left -= EntriesPerBuffer)
+        {
+            var length = Math.Min(left, EntriesPerBuffer) * EntryBytes;
+            input.ReadExactly(buffer, 0, length);
+            for (var at = 0; at < length; at += EntryBytes)
+            {
+                yield return Decode(buffer.AsSpan(at, EntryBytes));
+            }
+        }
+    }
+}

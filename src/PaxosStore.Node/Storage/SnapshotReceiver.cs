@@ -1,0 +1,105 @@
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Values;
+
+namespace PaxosStore.Node.Storage;
+
+/// <summary>A complete snapshot from a peer.</summary>
+/// <param name="Manifest">Its manifest on this member's disk.</param>
+/// <param name="State">Its state.</param>
+/// <param name="Values">Its value files, which no collection considers until they are closed.</param>
+internal sealed record CompletedSnapshot(SnapshotManifest Manifest, KvStateMachine State, ValueAppender Values);
+
+/// <summary>
+/// Receives the pieces of one snapshot. Those of the content go to its file and into the state that is being built.
+/// Those of the large values follow, and go to new value files.
+/// </summary>
+/// <param name="first">The first piece.</param>
+/// <param name="files">The value files.</param>
+/// <param name="after">Completes when the file may be created.</param>
+/// <param name="create">Creates the file.</param>
+internal sealed class SnapshotReceiver(SnapshotPiece first, ValueFiles files, Task after, Func<SnapshotWriter> create)
+    : IDisposable
+{
+    private readonly KvSnapshotReader _reader = new() { Detached = [] };
+    private SnapshotWriter? _writer;
+    private KvStateMachine? _state;
+    private ValueAppender? _appender;
+    private IncomingValues? _values;
+
+    /// <summary>The memory of the state that the pieces so far have built.</summary>
+    public long StateBytes => _state?.View.Held.MemoryBytes ?? _reader.Size.MemoryBytes;
+
+    /// <summary>Stores a piece on one thread, and decodes it on another.</summary>
+    /// <exception cref="FormatException">The pieces are not a snapshot.</exception>
+    /// <exception cref="IOException">The disk has no room, or has failed.</exception>
+    public async Task AddAsync(SnapshotPiece piece)
+    {
+        await after.ConfigureAwait(false);
+        if (_values is { } values)
+        {
+            await Task.Run(() => values.Add(piece.Data.Span)).ConfigureAwait(false);
+            return;
+        }
+
+        var stored = Task.Run(() => (_writer ??= create()).Add(piece.Data.Span));
+        await Task.WhenAll(stored, Task.Run(() => _reader.Add(piece.Data.Span))).ConfigureAwait(false);
+        if (_reader.IsComplete)
+        {
+            _state = _reader.Complete();
+            _writer!.ReleaseRoom(_reader.Detached!.Count);
+            _appender = files.CreateAppender(_state.View.Cluster.ErasedAtSlot);
+            _values = new IncomingValues(files, _appender, _reader.Detached);
+        }
+    }
+
+    /// <summary>Verifies the snapshot after its last piece, and makes its values and then its file durable.</summary>
+    /// <exception cref="FormatException">The pieces are not the whole snapshot.</exception>
+    public CompletedSnapshot Complete()
+    {
+        using (this)
+        {
+            if (_state is not { } state || _appender is not { } appender || !_values!.IsComplete)
+            {
+                throw new FormatException("the snapshot ends too early");
+            }
+
+            if (state.View.AppliedSlot != first.Base.Through.Number)
+            {
+                throw new FormatException(
+                    $"the snapshot is for slot {state.View.AppliedSlot}, not {first.Base.Through}"
+                );
+            }
+
+            state.Files = appender;
+            state.ResumeRestore();
+            appender.Flush();
+
+            // From here on the snapshot may be on the disk even after an error, so its values must stay.
+            _appender = null;
+            try
+            {
+                return new CompletedSnapshot(_writer!.Complete(first.Base, first.Digest, _reader.Detached!), state, appender);
+            }
+            catch
+            {
+                appender.Close();
+                throw;
+            }
+        }
+    }
+
+    public void Dispose()
+    {
+        _reader.Dispose();
+        _writer?.Dispose();
+        if (_appender is { } appender)
+        {
+            // If this fails, the files are retired, and go with the next snapshot.
+            _ = OwnThread.RunAsync(appender.Discard, CancellationToken.None);
+            _appender = null;
+        }
+    }
+}

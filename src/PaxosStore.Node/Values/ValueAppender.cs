@@ -1,0 +1,280 @@
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Node.Values;
+
+/// <summary>
+/// Appends values to new files. <see cref="Add"/> only fills a buffer, so it never waits for the disk; any other thread
+/// may write the buffers meanwhile. A value is readable at once, and durable after <see cref="Flush"/>.
+/// </summary>
+/// <param name="files">The files, which get the new ones.</param>
+/// <param name="isProvisional">Whether its files stay open until <see cref="Close"/> or <see cref="Discard"/>.</param>
+internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IValueWriter
+{
+    private const int MaxFreeBuffers = 2;
+
+    private readonly Lock _gate = new();
+    private readonly Lock _writeGate = new();
+
+    // In the order of their places. Only the last one can be open.
+    private readonly List<Chunk> _chunks = [];
+    private readonly Stack<byte[]> _freeBuffers = [];
+    private readonly List<ValueFile> _provisional = [];
+
+    // The write gate guards it.
+    private readonly List<ValueFile> _unflushed = [];
+    private bool _hasNewNames;
+    private ValueFile? _file;
+    private Chunk? _open;
+    private long _erasedAtSlot;
+    private long _backlogBytes;
+
+    /// <summary>Runs on the thread of <see cref="Add"/> when there is a full buffer to write.</summary>
+    public Action? OnBufferFull { get; set; }
+
+    /// <summary>The bytes in the buffers.</summary>
+    public long BacklogBytes => Volatile.Read(ref _backlogBytes);
+
+    /// <summary>
+    /// The error of a failed flush, or null. The system may have dropped the bytes since, so no later flush counts.
+    /// </summary>
+    public string? FlushError { get; private set; }
+
+    /// <summary>Sets the <see cref="ValueFile.ErasedAtSlot"/> of later values. A new one begins a new file.</summary>
+    public void SetErasure(long erasedAtSlot)
+    {
+        lock (_gate)
+        {
+            if (erasedAtSlot != _erasedAtSlot)
+            {
+                _erasedAtSlot = erasedAtSlot;
+                EndFile();
+            }
+        }
+    }
+
+    public LargeValue Add(ReadOnlySpan<byte> bytes)
+    {
+        long place;
+        bool isFull;
+        lock (_gate)
+        {
+            if (_file?.Bytes + bytes.Length > files.FileBytes)
+            {
+                EndFile();
+            }
+
+            var file = _file ??= BeginFile();
+            isFull = _open is null ? _chunks.Count > 0 : _open.Buffer.Length - _open.Length < bytes.Length;
+            if (_open is null || isFull)
+            {
+                _chunks.Add(_open = new Chunk(file, file.Bytes, RentBuffer(bytes.Length)));
+            }
+
+            place = file.PlaceOf(file.Bytes);
+            bytes.CopyTo(_open.Buffer.AsSpan(_open.Length));
+            _open.Length += bytes.Length;
+            files.Grow(file, bytes.Length);
+            Volatile.Write(ref _backlogBytes, _backlogBytes + bytes.Length);
+            if (bytes.Length >= files.BufferBytes)
+            {
+                _open = null;
+                isFull = true;
+            }
+        }
+
+        if (isFull)
+        {
+            OnBufferFull?.Invoke();
+        }
+
+        return LargeValue.Of(bytes, files, place);
+    }
+
+    /// <summary>Copies a value from the buffers. Returns false if it has been written meanwhile.</summary>
+    public bool TryRead(ValueFile file, long offset, Span<byte> into)
+    {
+        lock (_gate)
+        {
+            foreach (var chunk in _chunks)
+            {
+                if (chunk.File == file && offset >= chunk.Offset && offset < chunk.Offset + chunk.Length)
+                {
+                    chunk.Buffer.AsSpan((int)(offset - chunk.Offset), into.Length).CopyTo(into);
+                    return true;
+                }
+            }
+
+            return false;
+        }
+    }
+
+    /// <summary>Writes the full buffers. After an error they stay in memory, and a later call writes them.</summary>
+    /// <exception cref="IOException">The disk is full, or has failed.</exception>
+    public void Write() => Write(last: null);
+
+    /// <summary>Makes all values durable that were added before the call. One thread at a time calls it.</summary>
+    /// <exception cref="IOException">The disk is full, or has failed; see <see cref="FlushError"/>.</exception>
+    public void Flush()
+    {
+        Chunk? last;
+        lock (_gate)
+        {
+            // Later writes begin in a block of their own, so a torn one can't damage what is durable.
+            _open = null;
+            last = _chunks.LastOrDefault();
+            if (_file is { } file)
+            {
+                files.Grow(file, -file.Bytes & (files.BlockBytes - 1));
+            }
+        }
+
+        if (last is not null)
+        {
+            Write(last);
+        }
+
+        ValueFile[] unflushed;
+        lock (_writeGate)
+        {
+            unflushed = [.. _unflushed];
+            _unflushed.Clear();
+        }
+
+        FlushFiles(unflushed);
+    }
+
+    /// <summary>Ends the appender, once the member's state refers to its values.</summary>
+    public void Close()
+    {
+        lock (_gate)
+        {
+            EndFile();
+            _provisional.ForEach(file => file.IsClosed = true);
+            _provisional.Clear();
+            _freeBuffers.Clear();
+        }
+    }
+
+    /// <summary>Deletes the files of a provisional appender, unless it is closed.</summary>
+    public void Discard()
+    {
+        ValueFile[] discarded;
+        lock (_gate)
+        {
+            discarded = [.. _provisional];
+            _chunks.Clear();
+            Close();
+        }
+
+        Array.ForEach(discarded, file => file.IsRetired = true);
+        Array.ForEach(discarded, files.Delete);
+    }
+
+    private ValueFile BeginFile()
+    {
+        var file = files.Add(this, _erasedAtSlot);
+        if (isProvisional)
+        {
+            _provisional.Add(file);
+        }
+
+        return file;
+    }
+
+    private void EndFile()
+    {
+        _file?.IsClosed = !isProvisional;
+        _file = null;
+        _open = null;
+    }
+
+    private byte[] RentBuffer(int minBytes) =>
+        minBytes <= files.BufferBytes && _freeBuffers.TryPop(out var buffer)
+            ? buffer
+            : GC.AllocateUninitializedArray<byte>(Math.Max(minBytes, files.BufferBytes));
+
+    /// <summary>Writes the buffers that are not open, but none after <paramref name="last"/>.</summary>
+    private void Write(Chunk? last)
+    {
+        while (last is not { IsWritten: true })
+        {
+            // One buffer at a time, so that a flush gets its turn beside a busy writer.
+            lock (_writeGate)
+            {
+                if (PeekFull() is not { } chunk)
+                {
+                    return;
+                }
+
+                files.Write(chunk.File, chunk.Offset, chunk.Buffer.AsSpan(0, chunk.Length));
+                if (_unflushed.LastOrDefault() != chunk.File)
+                {
+                    _unflushed.Add(chunk.File);
+                }
+
+                Remove(chunk);
+            }
+        }
+    }
+
+    private Chunk? PeekFull()
+    {
+        lock (_gate)
+        {
+            return _chunks is [var first, ..] && first != _open ? first : null;
+        }
+    }
+
+    private void Remove(Chunk chunk)
+    {
+        lock (_gate)
+        {
+            chunk.IsWritten = true;
+            _chunks.Remove(chunk);
+            Volatile.Write(ref _backlogBytes, _backlogBytes - chunk.Length);
+            if (chunk.Buffer.Length == files.BufferBytes && _freeBuffers.Count < MaxFreeBuffers)
+            {
+                _freeBuffers.Push(chunk.Buffer);
+            }
+        }
+    }
+
+    private void FlushFiles(ValueFile[] unflushed)
+    {
+        _hasNewNames |= unflushed.Length > 0;
+        try
+        {
+            Array.ForEach(unflushed, ValueFiles.Flush);
+        }
+        catch (IOException e)
+        {
+            FlushError ??= e.Message;
+        }
+
+        if (FlushError is { } error)
+        {
+            throw new IOException(error);
+        }
+
+        // This may fail for want of a file descriptor, which a later call can make up for.
+        if (_hasNewNames)
+        {
+            files.FlushNames();
+            _hasNewNames = false;
+        }
+    }
+
+    /// <summary>A buffer of whole values, for one part of a file.</summary>
+    private sealed class Chunk(ValueFile file, long offset, byte[] buffer)
+    {
+        public ValueFile File => file;
+
+        public long Offset => offset;
+
+        public byte[] Buffer => buffer;
+
+        public int Length { get; set; }
+
+        public bool IsWritten { get; set; }
+    }
+}

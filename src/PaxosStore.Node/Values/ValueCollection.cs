@@ -1,0 +1,203 @@
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Watch;
+
+namespace PaxosStore.Node.Values;
+
+/// <summary>
+/// One garbage collection of the value files, which precedes a snapshot of the same state. It retires the files that
+/// nothing in memory refers to, and empties the sparsest ones by moving their live values.
+/// </summary>
+/// <remarks>
+/// Invariant: it considers only the files that were closed when the state was pinned. A later state refers to them only
+/// through values of the pinned one, so a retired file stays unused. One collection runs at a time.
+/// </remarks>
+internal sealed class ValueCollection
+{
+    private readonly ValueFiles _files;
+    private readonly KvView _view;
+    private readonly List<ValueFile> _candidates;
+    private readonly List<KvPin> _otherPins;
+    private readonly IEnumerable<LargeValue> _awaitingHistory;
+    private readonly Dictionary<int, long> _liveBytes = [];
+    private bool _hasMoved;
+
+    /// <summary>Begins a collection. Call it on the thread that applies the log, right after the pin.</summary>
+    /// <param name="files">The files.</param>
+    /// <param name="state">The member's state machine.</param>
+    /// <param name="pin">Its present state, which must stay pinned until the collection has ended.</param>
+    /// <param name="awaitingHistory">The compacted values that are on their way to the history files.</param>
+    public ValueCollection(ValueFiles files, KvStateMachine state, KvPin pin, IEnumerable<LargeValue> awaitingHistory)
+    {
+        _files = files;
+        _view = pin.View;
+        files.Appender.SetErasure(_view.Cluster.ErasedAtSlot);
+        _candidates = [.. files.All.Where(file => file is { IsClosed: true, IsRetired: false })];
+        _otherPins = [.. state.Pins.Where(other => other != pin)];
+        _awaitingHistory = awaitingHistory;
+    }
+
+    /// <summary>
+    /// Whether the disk is short. Backups and history then lose the compacted values that they have not read yet, and
+    /// every file with a notable share of garbage is emptied.
+    /// </summary>
+    public bool IsUrgent { get; init; }
+
+    /// <summary>Whether only an older snapshot keeps a file from before the last erasure.</summary>
+    public bool HasErased => _files.All.Any(file => file.IsRetired && IsErased(file));
+
+    /// <summary>Whether another collection should follow soon, because this one could not do all that is due.</summary>
+    public bool IsUnfinished =>
+        _candidates.Exists(file => IsErased(file) && file is { IsRetired: false, Damage: null })
+        || (IsUrgent && _hasMoved && SelectSparse().Any());
+
+    /// <summary>Counts the live bytes of each file, and retires the unused ones. It needs no room on the disk.</summary>
+    public void Mark()
+    {
+        foreach (var value in _candidates.Count > 0 ? StoredValues.Of(_view) : [])
+        {
+            var number = ValueFile.NumberOf(value.Place);
+            _liveBytes[number] = _liveBytes.GetValueOrDefault(number) + value.Length;
+        }
+
+        RetireUnused();
+    }
+
+    /// <summary>Moves the live values of the sparsest files to new ones. After an error, none has moved.</summary>
+    /// <param name="maxBytes">The most bytes to copy.</param>
+    /// <param name="afterCopy">Runs after each value, and may pause or throw.</param>
+    /// <exception cref="IOException">The disk is full, or has failed.</exception>
+    public void Clean(long maxBytes, Action afterCopy)
+    {
+        var sparse = new HashSet<int>();
+        foreach (var file in SelectSparse())
+        {
+            // Versions can share a value, which is copied only once.
+            var bytes = Math.Min(LiveBytes(file), file.Bytes);
+            if (bytes <= maxBytes)
+            {
+                maxBytes -= bytes;
+                sparse.Add(file.Number);
+            }
+        }
+
+        if (sparse.Count == 0)
+        {
+            return;
+        }
+
+        var appender = _files.CreateAppender(_view.Cluster.ErasedAtSlot);
+        try
+        {
+            var values = StoredValues.Of(_view).Where(value => sparse.Contains(ValueFile.NumberOf(value.Place)));
+            var moves = Copy(values.OrderBy(value => value.Place), appender, afterCopy);
+            appender.Flush();
+            foreach (var (value, place) in moves)
+            {
+                value.MoveTo(_files, place);
+            }
+
+            _hasMoved = moves.Count > 0;
+            appender.Close();
+        }
+        finally
+        {
+            appender.Discard();
+        }
+
+        _liveBytes.Clear();
+        Mark();
+    }
+
+    /// <summary>Copies values in the order of their places. A damaged one stays where it is, and keeps its file.</summary>
+    private static List<(LargeValue Value, long Place)> Copy(
+        IEnumerable<LargeValue> values,
+        ValueAppender appender,
+        Action afterCopy
+    )
+    {
+        var moves = new List<(LargeValue Value, long Place)>();
+        byte[] buffer = [];
+        foreach (var value in values)
+        {
+            if (moves is [.., var last] && last.Value.Place == value.Place)
+            {
+                moves.Add((value, last.Place));
+                continue;
+            }
+
+            buffer = buffer.Length >= value.Length ? buffer : new byte[value.Length];
+            var bytes = buffer.AsSpan(0, value.Length);
+            try
+            {
+                value.CopyTo(bytes);
+            }
+            catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged)
+            {
+                // The files have reported it.
+                continue;
+            }
+
+            moves.Add((value, appender.Add(bytes).Place));
+            afterCopy();
+        }
+
+        return moves;
+    }
+
+    private long LiveBytes(ValueFile file) => _liveBytes.GetValueOrDefault(file.Number);
+
+    private long GarbageBytes(ValueFile file) => Math.Max(0, file.Bytes - LiveBytes(file));
+
+    private bool IsErased(ValueFile file) => file.ErasedAtSlot != _view.Cluster.ErasedAtSlot;
+
+    /// <summary>
+    /// Returns the files to empty, the cheapest first, until the garbage is at most half of the live bytes. That keeps
+    /// the copies few (Rosenblum and Ousterhout, "The design and implementation of a log-structured file system").
+    /// </summary>
+    private IEnumerable<ValueFile> SelectSparse()
+    {
+        var used = _candidates.FindAll(file => LiveBytes(file) > 0 && file.Damage is null);
+        var excessBytes = used.Sum(GarbageBytes) - _files.FileBytes - (IsUrgent ? 0 : used.Sum(LiveBytes) / 2);
+        foreach (var file in used.OrderBy(file => (double)LiveBytes(file) / file.Bytes))
+        {
+            if (IsErased(file) || (excessBytes > 0 && GarbageBytes(file) >= file.Bytes / 8))
+            {
+                excessBytes -= GarbageBytes(file);
+                yield return file;
+            }
+        }
+    }
+
+    private void RetireUnused()
+    {
+        var unused = _candidates.Where(file => !file.IsRetired && LiveBytes(file) == 0).ToDictionary(file => file.Number);
+        if (unused.Count > 0 && !IsUrgent)
+        {
+            Spare(_awaitingHistory);
+            _otherPins.ForEach(pin => Spare(StoredValues.Of(pin.View)));
+        }
+
+        foreach (var file in unused.Values)
+        {
+            file.IsRetired = true;
+        }
+
+        void Spare(IEnumerable<LargeValue> values)
+        {
+            try
+            {
+                foreach (var value in values)
+                {
+                    unused.Remove(ValueFile.NumberOf(value.Place));
+                }
+            }
+            catch (KvException e) when (e.Code == KvErrorCode.Compacted)
+            {
+                // The pin has ended, and needs no file.
+            }
+        }
+    }
+}

@@ -1,0 +1,78 @@
+using System.Globalization;
+
+namespace PaxosStore.Node.Values;
+
+/// <summary>A file of large values, one after the other. Only the snapshots know their places and hashes.</summary>
+/// <param name="number">The number, which no other file of this process has had.</param>
+/// <param name="erasedAtSlot">The last erasure of the history whose values the file is sure to lack.</param>
+internal sealed class ValueFile(int number, long erasedAtSlot)
+{
+    private const string Suffix = ".values";
+
+    public int Number => number;
+
+    public long ErasedAtSlot => erasedAtSlot;
+
+    public string Name => string.Create(CultureInfo.InvariantCulture, $"{number:D8}-{erasedAtSlot}{Suffix}");
+
+    /// <summary>The open file, or null before the first write.</summary>
+    public IOpenFile? Handle
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>The appender that fills the file, or null if it comes from an earlier process.</summary>
+    public ValueAppender? Appender { get; init; }
+
+    /// <summary>The length, with the bytes that are still in the appender's buffers.</summary>
+    public long Bytes
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>The length on the disk.</summary>
+    public long WrittenBytes
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>Whether the file gets no more values, and the member's state knows all that it has.</summary>
+    public bool IsClosed
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>Whether only a snapshot can still need the file. It never becomes false again.</summary>
+    public bool IsRetired
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>What is wrong with the file, or null if no read has failed.</summary>
+    public string? Damage
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    public static int NumberOf(long place) => (int)(place >> 32);
+
+    public static long OffsetOf(long place) => (uint)place;
+
+    /// <summary>Returns the file that a name stands for, or null if it is not that of a value file.</summary>
+    public static ValueFile? Parse(string name) =>
+        name.Split('-', '.') is [var first, var second, _]
+        && int.TryParse(first, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+        && long.TryParse(second, NumberStyles.None, CultureInfo.InvariantCulture, out var erasedAtSlot)
+        && new ValueFile(number, erasedAtSlot) is var file
+        && file.Name == name
+            ? file
+            : null;
+
+    public long PlaceOf(long offset) => ((long)number << 32) | offset;
+}

@@ -1,0 +1,37 @@
+using System.Collections.Concurrent;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Testing;
+
+/// <summary>Stands in for a member's value files, so that a state refers to its large values as it does there.</summary>
+public sealed class MemoryValues : IValueWriter, IValueSource
+{
+    private readonly ConcurrentDictionary<long, byte[]> _values = new();
+    private long _readBytes;
+
+    /// <summary>Gets the bytes that have been read so far.</summary>
+    public long ReadBytes => Volatile.Read(ref _readBytes);
+
+    /// <inheritdoc/>
+    public LargeValue Add(ReadOnlySpan<byte> bytes)
+    {
+        long place = _values.Count;
+        _values[place] = bytes.ToArray();
+        return LargeValue.Of(bytes, this, place);
+    }
+
+    /// <inheritdoc/>
+    public bool TryRead(long place, Span<byte> into, IReadBudget? budget)
+    {
+        Interlocked.Add(ref _readBytes, into.Length);
+        _values[place].CopyTo(into);
+        return true;
+    }
+
+    /// <inheritdoc/>
+    public Exception OnDamaged(long place) => new KvException(KvErrorCode.ValueDamaged);
+
+    /// <summary>Flips a bit of the value that was added as the given one, counted from 0.</summary>
+    public void Damage(long place) => _values[place][0] ^= 1;
+}
