@@ -26,7 +26,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
 
     /// <summary>Creates an empty store.</summary>
     public InMemoryKvStore()
-        : this(new KvStateMachine(), client: 1) { }
+        : this(new KvStateMachine { Files = new MemoryValues() }, client: 1) { }
 
     /// <summary>Creates a store that continues from a state. The client ID decides the incarnation.</summary>
     public InMemoryKvStore(KvStateMachine machine, ulong client)

@@ -148,7 +148,17 @@ internal sealed class KvWatcher : IKvWatcher
         // No earlier event matches, so a scan that its budget stops can start here again.
         Volatile.Write(ref _delivered, from - 1);
         var events = new List<KvEvent>();
-        var through = Scan(view, from, maxBytes, events, budget);
+        long through;
+        try
+        {
+            through = Scan(view, from, maxBytes, events, budget);
+        }
+        catch (KvException e) when (e is { Code: KvErrorCode.Compacted, CompactRevision: 0 })
+        {
+            // A large value of this view has been compacted and deleted meanwhile.
+            throw new KvException(KvErrorCode.Compacted, compactRevision: _hub.View.CompactRevision);
+        }
+
         view.Trim.ThrowIfTrimmed(from);
 
         _isBehind = through < view.Revision;

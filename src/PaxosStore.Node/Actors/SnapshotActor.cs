@@ -182,14 +182,12 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         }
     }
 
-    /// <summary>Frees what needs no room before it copies. The snapshot goes on even if this fails.</summary>
+    /// <summary>The snapshot goes on even if this fails.</summary>
     private void Collect(ValueCollection collection, IReadOnlySet<int> kept)
     {
-        collection.Mark();
         try
         {
-            _files.Values.FindUnused(kept).ForEach(_files.Values.Delete);
-            collection.Clean(_disk.Measure().CleaningBytes, _stopping.ThrowIfCancellationRequested);
+            collection.Run(kept, () => _disk.Measure().CleaningBytes, _stopping);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -374,8 +372,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         var learner = Sender;
         if (piece.Index == 0)
         {
-            _receiver?.Dispose();
-            _receiver = null;
+            DropReceiver();
             var bytes = (long)piece.Count * SnapshotFiles.PieceBytes;
             if (_writingBytes > 0 && !FitsBesideOthers(bytes))
             {
@@ -412,9 +409,15 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     {
         if (_isReceiverObsolete && !_isReceiverBusy)
         {
-            _receiver?.Dispose();
-            _receiver = null;
+            DropReceiver();
         }
+    }
+
+    private void DropReceiver()
+    {
+        _receiver?.Dispose();
+        _receiver = null;
+        SweepInBackground();
     }
 
     private void OnPieceProcessed(PieceProcessed m)
@@ -423,8 +426,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         var count = m.Piece.Count;
         if (m.Error.Length > 0 || _receiver is not { } receiver)
         {
-            _receiver?.Dispose();
-            _receiver = null;
+            DropReceiver();
             m.Learner.Tell(new SnapshotRejected(m.Error));
         }
         else if (m.Completed is { } completed)

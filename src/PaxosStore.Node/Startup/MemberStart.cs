@@ -430,6 +430,7 @@ internal sealed class MemberStart
 
         var unusedSnapshots = Files.PathsExcept(snapshots.Usable);
         var kept = snapshots.Usable.SelectMany(snapshot => snapshot.Places.Files).ToHashSet();
+        Files.Values.FindUnused(kept).ForEach(Files.Values.Delete);
         var unusedValues = Files.Values.All.Where(file => !kept.Contains(file.Number)).ToList();
         if (unusedSnapshots.Count > 0 && unusedValues.Count > 0)
         {

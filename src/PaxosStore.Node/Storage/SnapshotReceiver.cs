@@ -1,7 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Values;
 
 namespace PaxosStore.Node.Storage;
@@ -95,11 +94,6 @@ internal sealed class SnapshotReceiver(SnapshotPiece first, ValueFiles files, Ta
     {
         _reader.Dispose();
         _writer?.Dispose();
-        if (_appender is { } appender)
-        {
-            // If this fails, the files are retired, and go with the next snapshot.
-            _ = OwnThread.RunAsync(appender.Discard, CancellationToken.None);
-            _appender = null;
-        }
+        _appender?.Discard();
     }
 }

@@ -155,19 +155,15 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
         }
     }
 
-    /// <summary>Deletes the files of a provisional appender, unless it is closed.</summary>
+    /// <summary>Retires the files of a provisional appender, unless it is closed. It does not use the disk.</summary>
     public void Discard()
     {
-        ValueFile[] discarded;
         lock (_gate)
         {
-            discarded = [.. _provisional];
+            _provisional.ForEach(file => file.IsRetired = true);
             _chunks.Clear();
             Close();
         }
-
-        Array.ForEach(discarded, file => file.IsRetired = true);
-        Array.ForEach(discarded, files.Delete);
     }
 
     private ValueFile BeginFile()

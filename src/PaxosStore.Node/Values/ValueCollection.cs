@@ -53,8 +53,27 @@ internal sealed class ValueCollection
         _candidates.Exists(file => IsErased(file) && file is { IsRetired: false, Damage: null })
         || (IsUrgent && _hasMoved && SelectSparse().Any());
 
-    /// <summary>Counts the live bytes of each file, and retires the unused ones. It needs no room on the disk.</summary>
-    public void Mark()
+    /// <summary>Frees first what needs no room, and then copies.</summary>
+    /// <param name="kept">The files that the member's snapshots need.</param>
+    /// <param name="getRoom">Returns the most bytes to copy.</param>
+    /// <param name="cancellation">Ends the collection.</param>
+    /// <exception cref="IOException">The disk is full, or has failed. No value has moved.</exception>
+    public void Run(IReadOnlySet<int> kept, Func<long> getRoom, CancellationToken cancellation)
+    {
+        Mark();
+        _files.FindUnused(kept).ForEach(_files.Delete);
+        try
+        {
+            Clean(getRoom(), cancellation);
+        }
+        finally
+        {
+            _files.FindUnused(kept).ForEach(_files.Delete);
+        }
+    }
+
+    /// <summary>Counts the live bytes of each file, and retires the unused ones.</summary>
+    private void Mark()
     {
         foreach (var value in _candidates.Count > 0 ? StoredValues.Of(_view) : [])
         {
@@ -65,11 +84,8 @@ internal sealed class ValueCollection
         RetireUnused();
     }
 
-    /// <summary>Moves the live values of the sparsest files to new ones. After an error, none has moved.</summary>
-    /// <param name="maxBytes">The most bytes to copy.</param>
-    /// <param name="afterCopy">Runs after each value, and may pause or throw.</param>
-    /// <exception cref="IOException">The disk is full, or has failed.</exception>
-    public void Clean(long maxBytes, Action afterCopy)
+    /// <summary>Moves the live values of the sparsest files to new ones. A value moves once its copy is durable.</summary>
+    private void Clean(long maxBytes, CancellationToken cancellation)
     {
         var sparse = new HashSet<int>();
         foreach (var file in SelectSparse())
@@ -92,7 +108,7 @@ internal sealed class ValueCollection
         try
         {
             var values = StoredValues.Of(_view).Where(value => sparse.Contains(ValueFile.NumberOf(value.Place)));
-            var moves = Copy(values.OrderBy(value => value.Place), appender, afterCopy);
+            var moves = Copy(values.OrderBy(value => value.Place), appender, cancellation);
             appender.Flush();
             foreach (var (value, place) in moves)
             {
@@ -115,7 +131,7 @@ internal sealed class ValueCollection
     private static List<(LargeValue Value, long Place)> Copy(
         IEnumerable<LargeValue> values,
         ValueAppender appender,
-        Action afterCopy
+        CancellationToken cancellation
     )
     {
         var moves = new List<(LargeValue Value, long Place)>();
@@ -141,7 +157,7 @@ internal sealed class ValueCollection
             }
 
             moves.Add((value, appender.Add(bytes).Place));
-            afterCopy();
+            cancellation.ThrowIfCancellationRequested();
         }
 
         return moves;

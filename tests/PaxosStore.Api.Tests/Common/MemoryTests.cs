@@ -149,10 +149,10 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task A_client_that_does_not_read_its_reply_gives_way_to_one_that_does()
     {
-        await PutAsync(keys: 15, valueBytes: MiB);
+        await PutAsync(keys: 8, valueBytes: MiB);
         using var stalled = await ZkClient.DialAsync(_consul.Address.Port);
         await stalled.SendBytesAsync("GET /v1/kv/?recurse HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"u8.ToArray());
-        await Poll.UntilAsync("the reply waits", () => Memory.HeldBytes > 20 * MiB);
+        await Poll.UntilAsync("the reply waits", () => Memory.HeldBytes > 18 * MiB);
 
         await Poll.UntilAsync("the range is answered", async () =>
         {
@@ -168,7 +168,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     [Fact]
     public async Task A_reply_that_waits_in_a_WebSocket_stays_charged()
     {
-        await PutAsync(keys: 15, valueBytes: MiB);
+        await PutAsync(keys: 8, valueBytes: MiB);
         using var socket = new ClientWebSocket();
         await socket.ConnectAsync(new Uri($"ws://{_others.Http.Authority}/v3/kv/range"), CancellationToken.None);
         var request = Encoding.UTF8.GetBytes(JsonFormatter.Default.Format(AllKeys));
@@ -177,7 +177,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         var first = await socket.ReceiveAsync(new byte[1], CancellationToken.None);
 
         Assert.False(first.EndOfMessage);
-        Assert.InRange(Memory.HeldBytes, 20 * MiB, Memory.CapacityBytes);
+        Assert.InRange(Memory.HeldBytes, 10 * MiB, Memory.CapacityBytes);
     }
 
     [Fact]

@@ -212,11 +212,11 @@ public class ChecksumTests
         ];
         Assert.Equal(
             [
-                "176740842816DD4A178A2C85D00DD640",
+                "47C26F38C6E96B74BACAAAFC2F009112",
                 "F377DA3C",
-                "7E3E27551808D28BCE4B39DA17E0A875",
-                "2178B0A864E463C3214E959B856ED86D",
-                "88AFA114F91D9517E55B435B400DEC75",
+                "5226236BE4E5997451FAAF83E06551A6",
+                "1F2E1FBFA7603172730976F83055D1B5",
+                "9C473ACA543CB65D9615D00CB5DC1052",
             ],
             hashes
         );

@@ -1,6 +1,7 @@
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -95,7 +96,8 @@ public sealed class MemoryAccountTests
         {
             for (var i = 0; i < 10; i++)
             {
-                _machine.Run(new WriteCommand(new PutOp(Bytes.Of($"{i}"), new byte[4 * MiB])));
+                // The records of znodes stay in memory.
+                _machine.Run(new WriteCommand(new PutOp(Bytes.Of($"{i}"), new byte[4 * MiB]) { Space = KeySpace.Znodes }));
                 _machine.Run(new CompactCommand(_machine.View.Revision));
             }
 

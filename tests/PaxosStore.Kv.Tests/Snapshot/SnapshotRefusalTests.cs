@@ -66,7 +66,8 @@ public class SnapshotRefusalTests
             d => d.Records.Insert(d.Find(SnapshotTag.Put) + 1, Version(SnapshotTag.Base, "x", 2)),
             "is out of order"
         ),
-        ["an unknown record"] = (d => d.Records.Add([99]), "record 99 is unknown"),
+        ["an unknown record"] = (d => d.Records.Add([63]), "record 63 is unknown"),
+        ["a detached value"] = (d => d.Records.Add([64 | 18]), "a record lacks its value"),
         ["trailing bytes"] = (d => d.Records[1] = [.. d.Records[1], 0], "bytes are left over"),
 
         ["a lease twice"] = (d => d.Repeat(SnapshotTag.Lease), "leases are not in order"),

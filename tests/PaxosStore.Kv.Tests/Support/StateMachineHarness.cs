@@ -32,7 +32,7 @@ internal sealed class StateMachineHarness
         _number = other._number;
     }
 
-    public KvStateMachine State { get; } = new();
+    public KvStateMachine State { get; } = new() { Files = new MemoryValues() };
 
     public KvView View => State.View;
 
@@ -98,10 +98,10 @@ internal sealed class StateMachineHarness
         return State.Apply(batch);
     }
 
-    /// <summary>Sets the quota and the retention of a cluster of one member.</summary>
-    public void Configure(long quotaBytes, Retention retention)
+    /// <summary>Sets the limits and the retention of a cluster of one member.</summary>
+    public void Configure(long quotaBytes, Retention retention, long memoryBytes = 0)
     {
-        Run(new PublishSettingsCommand(1, new PublishedSettings(1, 1, quotaBytes, retention)));
+        Run(new PublishSettingsCommand(1, new PublishedSettings(1, 1, quotaBytes, retention) { MemoryBytes = memoryBytes }));
         Run(new ConfigureCommand([1]));
     }
 

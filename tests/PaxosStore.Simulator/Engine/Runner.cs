@@ -30,7 +30,8 @@ internal static class Runner
         var trace = new Trace(line);
         defects ??= Defects.None;
         IRun simulation =
-            plan.Story == Story.None
+            plan.StoresValues ? new Values.ValueRun(plan, defects, trace)
+            : plan.Story == Story.None
                 ? new Simulation(plan, defects, trace)
                 : new Meetings.MeetingRun(plan, defects, trace);
         try

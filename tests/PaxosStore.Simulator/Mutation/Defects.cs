@@ -27,6 +27,9 @@ internal sealed record Defects
     /// <summary>Gets the bug injected into the use of a disk's space.</summary>
     public DiskDefect Disk { get; init; }
 
+    /// <summary>Gets the bug injected into the value files.</summary>
+    public ValueDefect Values { get; init; }
+
     /// <summary>Gets the bug injected into the journal.</summary>
     public JournalDefect Journal { get; init; }
 

@@ -256,6 +256,7 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
         .. OfDriver,
         .. OfFlowControl,
         .. OfDisks,
+        .. OfValues,
         .. OfMembers,
         .. OfMeetings,
         .. OfWholeStore,

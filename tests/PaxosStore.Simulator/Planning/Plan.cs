@@ -44,6 +44,9 @@ internal sealed record Plan
 
     public Story Story { get; init; }
 
+    /// <summary>Gets whether this is a run of <see cref="ValuePlans"/>.</summary>
+    public bool StoresValues { get; init; }
+
     /// <summary>Gets what is slow in a run of <see cref="SlowPlans"/>, and null in any other.</summary>
     public Slowness? Slowness { get; init; }
 
@@ -63,6 +66,11 @@ internal sealed record Plan
 
     public static Plan FromSeed(ulong seed)
     {
+        if (ValuePlans.Includes(seed))
+        {
+            return ValuePlans.From(DrawUsual(seed));
+        }
+
         if (DiskPlans.Includes(seed))
         {
             return DiskPlans.From(DrawUsual(seed));
@@ -267,6 +275,11 @@ internal sealed record Plan
 
     public override string ToString()
     {
+        if (StoresValues)
+        {
+            return $"seed {Seed}: value files";
+        }
+
         if (Story != Story.None)
         {
             return $"seed {Seed}: {Story}, delay {DelayMean} us, disk {DiskMean} us";
