@@ -27,6 +27,7 @@ public static class ResultLoading
         budget.Charge(bytes, 0);
         var writer = new ByteWriter((int)bytes) { Budget = budget };
         result.Write(writer);
-        return ByteCodec.Decode(writer.WrittenMemory, CommandTable.ReadResult);
+        var reader = new ByteReader(writer.WrittenMemory);
+        return CommandTable.ReadResult(ref reader);
     }
 }

@@ -106,7 +106,7 @@ public class GoldenBytesTests
         ("07", new OpenClientSessionCommand()),
         ("0A01030000000000000001", new AlarmCommand(true, 3, AlarmKind.NoSpace)),
         (
-            "32030000000000000004020A0C0E00",
+            "32030000000000000004020A0C0E0000",
             new PublishSettingsCommand(3, new PublishedSettings(2, 1, 5, new Retention(new TimeSpan(6), 7)))
         ),
         ("33010300000000000000", new ConfigureCommand([3])),
@@ -118,7 +118,7 @@ public class GoldenBytesTests
         ("0B01", new AuthSwitchCommand(true)),
         ("0C0201", new ApiSwitchCommand(ClientApi.ZooKeeper, Close: true)),
         ("1D02612F", new ConsulRootCommand("a/")),
-        ("3603000000000000000A0C0100", new RestoreBeginCommand(new RestoreOffer(3, 5, 6, IsMove: true))),
+        ("3603000000000000000A0C010000", new RestoreBeginCommand(new RestoreOffer(3, 5, 6, IsMove: true))),
         ("3703000000000000000A0176", new RestorePieceCommand(3, 5, Bytes.Of("v"))),
         ("380300000000000000", new RestoreCommitCommand(3)),
         ("390300000000000000", new RestoreCancelCommand(3)),

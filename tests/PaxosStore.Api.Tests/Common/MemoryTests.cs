@@ -166,6 +166,22 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_write_returns_large_values_that_fit_and_reports_an_unknown_outcome_for_more()
+    {
+        await PutAsync(keys: 30, valueBytes: MiB);
+        var first = (await _etcd.Kv.RangeAsync(new RangeRequest(AllKeys) { Limit = 1 })).Kvs[0];
+
+        var put = await _etcd.Kv.PutAsync(new PutRequest { Key = first.Key, PrevKv = true });
+        var delete = new DeleteRangeRequest { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd, PrevKv = true };
+        var error = await Assert.ThrowsAsync<RpcException>(() => _etcd.Kv.DeleteRangeAsync(delete).ResponseAsync);
+
+        Assert.Equal(first, put.PrevKv);
+        Assert.Equal(StatusCode.Unavailable, error.StatusCode);
+        Assert.Equal(0, (await _etcd.Kv.RangeAsync(AllKeys)).Count);
+        await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
     public async Task A_reply_that_waits_in_a_WebSocket_stays_charged()
     {
         await PutAsync(keys: 8, valueBytes: MiB);

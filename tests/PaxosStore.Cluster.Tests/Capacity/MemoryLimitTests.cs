@@ -14,10 +14,10 @@ public class MemoryLimitTests(ITestOutputHelper output)
     private const long LimitMegabytes = 512;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
-    /// <summary>Empty values take the most memory for their quota cost, and large ones the most journal.</summary>
+    /// <summary>Empty values give the most versions, and 256 bytes are the most that a value keeps in memory.</summary>
     [SkippableTheory]
     [InlineData(0, 2_000)]
-    [InlineData(100_000, 5)]
+    [InlineData(256, 2_000)]
     public async Task A_full_node_stays_within_its_limit_restarts_and_takes_writes_after_deletes(
         int valueBytes,
         int putsPerTxn
@@ -77,7 +77,7 @@ public class MemoryLimitTests(ITestOutputHelper output)
                 await kv.TxnAsync(new TxnRequest { Success = { puts } }, deadline: MemberClient.Within(Timeout));
             }
         });
-        Assert.Equal("etcdserver: mvcc: database space exceeded", error.Status.Detail);
+        Assert.Contains("database space exceeded: the memory holds no more keys", error.Status.Detail, StringComparison.Ordinal);
         return keys;
     }
 

@@ -12,6 +12,8 @@ namespace PaxosStore.Cluster.Tests.Storage;
 [Trait("Suite", "Long")]
 public sealed class StoredFormatTests
 {
+    // Large enough for the value files.
+    private static readonly string Value = new('v', 1_000);
     private static readonly string[] Places = ["snapshot", "journal"];
     private static readonly string Fixtures = Path.Combine(Repository.Root, "tests/PaxosStore.Cluster.Tests/Fixtures");
 
@@ -109,7 +111,7 @@ public sealed class StoredFormatTests
         foreach (var place in Places)
         {
             Assert.Equal("znode", (await zooKeeper.DoAsync(ZkRequest.GetData($"/{place}"))).Data);
-            Assert.Equal("value", await node.Consul.GetStringAsync($"kv/{place}?raw"));
+            Assert.Equal(Value, await node.Consul.GetStringAsync($"kv/{place}?raw"));
             Assert.Contains("\"Flags\":42", await node.Consul.GetStringAsync($"kv/{place}"), StringComparison.Ordinal);
             Assert.Contains(
                 "\"Port\":80",
@@ -131,7 +133,7 @@ public sealed class StoredFormatTests
         foreach (var place in Places)
         {
             await zooKeeper.DoAsync(ZkRequest.Create($"/{place}", "znode"));
-            await node.PutAsync($"kv/{place}?flags=42", "value");
+            await node.PutAsync($"kv/{place}?flags=42", Value);
             await node.PutAsync(
                 "agent/service/register",
                 $$"""{"Name":"{{place}}","Check":{"TTL":"24h","Status":"passing"},"Port":80}"""

@@ -53,6 +53,8 @@ public class HistoryScenarios
         // Too short to be compressed.
         const string Secret = "x7Kq2mZ9";
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
+        await cluster.PutAsync("a", "large", Secret.PadRight(1 << 20));
+        await cluster.PutAsync("a", "large", "");
         await cluster.PutAsync("a", "key", Secret);
         await cluster.FillUntilTruncatedAsync("a");
         var revision = await OverwriteAndCompactAsync(cluster, Secret);
