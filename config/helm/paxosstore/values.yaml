@@ -13,7 +13,8 @@ image:
 # 1, 3, 5 or 7. Three members tolerate one failure, and five tolerate two. An upgrade may change the number.
 members: 3
 
-# The quota of the store, in Mi or Gi. The memory and the volumes follow from it.
+# The quota of the store, in Mi or Gi. The memory and the volumes follow from it. That memory suffices even if all
+# values are small; a store of large ones needs less (docs/operate/sizing.md).
 size: 256Mi
 
 # The pods found no empty cluster, and wait until you give them a backup.
