@@ -206,7 +206,7 @@ public sealed class PaxosMember : IAsyncDisposable
             Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System), _context.Routes.IsVacated)),
             "peer-links"
         );
-        system.ActorOf(Props.Create(() => new PeerPings(_context, _store)), "peer-pings");
+        system.ActorOf(Props.Create(() => new PeerPings(_context, _store)), AkkaNames.PingActor);
     }
 
     private ActorSystem CreateSystem(PeerLinks links)

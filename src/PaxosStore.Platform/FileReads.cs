@@ -45,7 +45,13 @@ public static partial class FileReads
     }
 
     [LibraryImport("libc", EntryPoint = "preadv2", SetLastError = true)]
-    private static partial nint ReadVector(SafeFileHandle descriptor, in Vector vector, int count, long offset, int flags);
+    private static partial nint ReadVector(
+        SafeFileHandle descriptor,
+        in Vector vector,
+        int count,
+        long offset,
+        int flags
+    );
 
     [StructLayout(LayoutKind.Sequential)]
     private readonly record struct Vector(nint Start, nint Length);

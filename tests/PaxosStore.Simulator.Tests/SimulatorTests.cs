@@ -71,7 +71,9 @@ public class SimulatorTests
         Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));
         var totals = batch.Totals();
         Assert.True(
-            totals.TornWrites > totals.Seeds && totals.Installed > totals.Seeds && totals is { Wiped: > 0, WritesWithoutRoom: > 0 },
+            totals.TornWrites > totals.Seeds
+                && totals.Installed > totals.Seeds
+                && totals is { Wiped: > 0, WritesWithoutRoom: > 0 },
             $"too tame a run:\n{totals}"
         );
     }

@@ -4,7 +4,9 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Testing;
 
-/// <summary>Stands in for a member's value files, so that a state refers to its large values as it does there.</summary>
+/// <summary>
+/// Stands in for a member's value files, so that a state refers to its large values as it does there.
+/// </summary>
 public sealed class MemoryValues : IValueWriter, IValueSource
 {
     private readonly ConcurrentDictionary<long, byte[]> _values = new();
@@ -30,7 +32,7 @@ public sealed class MemoryValues : IValueWriter, IValueSource
     }
 
     /// <inheritdoc/>
-    public Exception OnDamaged(long place) => new KvException(KvErrorCode.ValueDamaged);
+    public void OnDamaged(long place) { }
 
     /// <summary>Flips a bit of the value that was added as the given one, counted from 0.</summary>
     public void Damage(long place) => _values[place][0] ^= 1;

@@ -35,7 +35,7 @@ internal sealed class RestoreService(IKvStore store, RestoreMonitor monitor) : R
                 Users = view.Auth.Users.Count,
                 AuthEnabled = view.Auth.Enabled,
                 MaxBytes = view.MaxRestore.Bytes,
- MaxMemoryBytes = view.MaxRestore.MemoryBytes,
+                MaxMemoryBytes = view.MaxRestore.MemoryBytes,
                 ConsulRoot = view.Auth.Apis.ConsulRoot,
                 ClosesConsul = view.Auth.Apis.ClosesConsul,
                 ClosesZookeeper = view.Auth.Apis.ClosesZooKeeper,
@@ -69,7 +69,10 @@ internal sealed class RestoreService(IKvStore store, RestoreMonitor monitor) : R
                     request.Begin.StateBytes,
                     request.Begin.IsMove,
                     request.Begin.MayOpenAccess
-                ) { LargeBytes = request.Begin.LargeBytes }
+                )
+                {
+                    LargeBytes = request.Begin.LargeBytes,
+                }
             ),
             StepKind.Piece when request.Piece.Data.Length <= RestorePieceCommand.MaxBytes => new RestorePieceCommand(
                 request.RestoreId,

@@ -179,7 +179,17 @@ internal static class EtcdErrors
 
     /// <summary>Clients take "too many requests" to mean that the write did not happen.</summary>
     internal static RpcException FromStore(KvException error) =>
-        error is { Code: KvErrorCode.Overloaded, Outcome: KvOutcome.Unknown } ? RequestTimedOut : FromStore(error.Code);
+        error switch
+        {
+            { Code: KvErrorCode.Overloaded, Outcome: KvOutcome.Unknown } => RequestTimedOut,
+
+            // Only the reply of a write fails so, and a retry would repeat that write.
+            { Code: KvErrorCode.ReplyTooLarge, Outcome: KvOutcome.Unknown } => CreateError(
+                StatusCode.Unknown,
+                "the write was applied, but its reply needs more memory than the member has; ask for fewer values"
+            ),
+            _ => FromStore(error.Code),
+        };
 
     /// <summary>
     /// Returns the error for a request that failed with <paramref name="exception"/>; null for an unexpected failure.
@@ -232,7 +242,7 @@ internal static class EtcdErrors
             KvErrorCode.NoSpace => NoSpace,
             KvErrorCode.NoMemory => CreateError(
                 StatusCode.ResourceExhausted,
-                "mvcc: database space exceeded: the memory holds no more keys; delete keys or give the members more memory"
+                "mvcc: database space exceeded: the memory holds no more keys; " + "delete keys or give the members more memory"
             ),
             KvErrorCode.ValueDamaged => CreateError(
                 StatusCode.Unavailable,

@@ -173,7 +173,14 @@ internal sealed class SnapshotFile : IDisposable
     {
         try
         {
-            return new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read | FileShare.Delete, 0, FileOptions.RandomAccess);
+            return new FileStream(
+                path,
+                FileMode.Open,
+                FileAccess.Read,
+                FileShare.Read | FileShare.Delete,
+                0,
+                FileOptions.RandomAccess
+            );
         }
         catch (IOException e)
         {

@@ -108,7 +108,7 @@ internal sealed class KeySource(Visitor visitor, IOptions<EtcdApiOptions> option
     private protected override IEnumerable<Usage> Measure(CallerView state, ReadOnlyMemory<byte> prefix) =>
         from key in new ReadableKeys(state).Scan(KeyRange.Prefix(prefix), ScanBatch)
         let folder = FolderOf(key.Key, prefix)
-        select new Usage(folder ?? key.Key, folder is not null, 1, key.Key.Length + key.Value.Length);
+        select new Usage(folder ?? key.Key, folder is not null, 1, key.Key.Length + key.Stored.Length);
 
     private async Task<bool> TryWriteAsync(ReadOnlyMemory<byte> name, KvOp write, EntryVersion? expected)
     {

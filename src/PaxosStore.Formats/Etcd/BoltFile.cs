@@ -11,9 +11,15 @@ public delegate void ReadAt(long offset, Span<byte> into);
 /// <param name="Value">The value.</param>
 /// <param name="IsBucket">Whether the value refers to a bucket.</param>
 /// <param name="ValueOffset">The position of the value in the file, or null in a small bucket.</param>
-internal readonly record struct BoltItem(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsBucket, long? ValueOffset)
+internal readonly record struct BoltItem(
+    ReadOnlyMemory<byte> Key,
+    ReadOnlyMemory<byte> Value,
+    bool IsBucket,
+    long? ValueOffset
+)
 {
-    public void Deconstruct(out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value) => (key, value) = (Key, Value);
+    public void Deconstruct(out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value) =>
+        (key, value) = (Key, Value);
 }
 
 /// <summary>Reads a bbolt database. Throws a <see cref="FormatException"/> that identifies any corrupt page.</summary>
@@ -67,7 +73,8 @@ internal sealed class BoltFile
         }
 
         var root = BinaryPrimitives.ReadInt64LittleEndian(reference);
-        var entries = root == 0 ? Leaf(reference.AsMemory(Bolt.BucketBytes), "a small bucket", offset: null) : Walk(root);
+        var entries =
+            root == 0 ? Leaf(reference.AsMemory(Bolt.BucketBytes), "a small bucket", offset: null) : Walk(root);
         foreach (var entry in entries)
         {
             yield return entry;
@@ -209,11 +216,7 @@ internal sealed class BoltFile
         return whole;
     }
 
-    private static IEnumerable<BoltItem> Leaf(
-        ReadOnlyMemory<byte> page,
-        string name,
-        long? offset
-    )
+    private static IEnumerable<BoltItem> Leaf(ReadOnlyMemory<byte> page, string name, long? offset)
     {
         for (var i = 0; i < Count(page.Span); i++)
         {
@@ -237,7 +240,7 @@ internal sealed class BoltFile
                 page.Slice((int)start, (int)key),
                 page.Slice((int)(start + key), (int)value),
                 (flags & Bolt.IsBucket) != 0,
- offset + start + key
+                offset + start + key
             );
         }
     }

@@ -324,9 +324,10 @@ public sealed class KvBackupReader
         }
 
         entry.Value.Span.Overlaps(content.Span, out var within);
-        var value = KeyVersion.IsLargeValue(key, content.Length) && entry.ValueOffset is { } offset
-            ? new StoredValue(LargeValue.Of(content.Span, _values, offset + within))
-            : content.ToArray();
+        var value =
+            KeyVersion.IsLargeValue(key, content.Length) && entry.ValueOffset is { } offset
+                ? new StoredValue(LargeValue.Of(content.Span, _values, offset + within))
+                : content.ToArray();
         return new KeyVersion(key, value, revision, isTombstone: false)
         {
             CreateRevision = created,
@@ -523,6 +524,7 @@ public sealed class KvBackupReader
             return true;
         }
 
-        public Exception OnDamaged(long place) => new IOException($"the backup has changed at byte {place} while it was in use");
+        public void OnDamaged(long place) =>
+            throw new IOException($"the backup has changed at byte {place} while it was in use");
     }
 }

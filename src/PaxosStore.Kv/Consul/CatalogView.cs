@@ -202,7 +202,11 @@ public sealed class CatalogView(KvView view)
     public ConsulEntry? Key(ReadOnlyMemory<byte> key) =>
         view.Find(InternalKey(key)) is { } version ? Entry(version) : null;
 
-    /// <summary>All keys under the root that continue with <paramref name="prefix"/>.</summary>
+    /// <summary>Reads the large value of an entry of this view, and charges it to the view's budget.</summary>
+    public ConsulEntry Load(ConsulEntry entry) =>
+        entry.Stored is { Large: not null } value ? entry with { Stored = value.Load(view.Reader.Budget) } : entry;
+
+    /// <summary>All keys under the root that continue with <paramref name="prefix"/>. See <see cref="Load"/>.</summary>
     public IEnumerable<ConsulEntry> Keys(ReadOnlyMemory<byte> prefix) => view.Under(InternalKey(prefix)).Select(Entry);
 
     /// <summary>Returns the revision of the last change to a topic. The value never decreases.</summary>
@@ -225,12 +229,12 @@ public sealed class CatalogView(KvView view)
 
     private ConsulEntry Entry(KeyVersion version)
     {
-        view.Reader.ChargeRecords(1, version.Key.Length + version.Value.Length);
+        view.Reader.ChargeRecords(1, version.Size.MemoryBytes - KeyVersion.Overhead);
         var session =
             version.Lease != 0 && view.Find(CatalogKeys.Session(version.Lease)) is not null ? version.Lease : 0;
         return new ConsulEntry(
             version.Name[view.Auth.Apis.RootBytes..],
-            version.Value.Load(view.Reader.Budget),
+            version.Value,
             version.Attributes?.Flags ?? 0,
             version.Attributes?.LockIndex ?? 0,
             session,

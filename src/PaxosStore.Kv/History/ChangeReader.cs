@@ -385,7 +385,9 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
     private StampedEvent ToEvent(KeyVersion version, ReadOnlyMemory<byte> name)
     {
         view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + name.Length, version.Value.Length);
-        var znode = version is { Space: KeySpace.Znodes, IsTombstone: false } ? Znode.Decode(version.Value.Read()) : null;
+        var znode = version is { Space: KeySpace.Znodes, IsTombstone: false }
+            ? Znode.Decode(version.Value.Read())
+            : null;
         var entry = znode is null
             ? new KeyValue(
                 name,
@@ -410,7 +412,10 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + name.Length, version.Value.Length);
         if (version.Space == KeySpace.User)
         {
-            var key = new EntryContent(version.Value.Read(view.Reader.Budget)) { Flags = version.Attributes?.Flags ?? 0 };
+            var key = new EntryContent(version.Value.Read(view.Reader.Budget))
+            {
+                Flags = version.Attributes?.Flags ?? 0,
+            };
             return new EntryState(name, version.ModRevision, key)
             {
                 IsTemporary = version.Lease != 0 || key.Flags == SemaphoreFlags,

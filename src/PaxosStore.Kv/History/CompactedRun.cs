@@ -102,8 +102,7 @@ public sealed class CompactedRun : IHistoryRun
                 or [(byte)KeySpace.Znodes, ZnodeKeys.Nodes or ZnodeKeys.BuiltIn or ZnodeKeys.Counters, ..]
         || EntryNames.IsCatalogEntry(version.Key);
 
-    private static StoredValue GetValue(in CompactedEvent compacted) =>
-        PastEvent.GetKeptValue(compacted.Replaced);
+    private static StoredValue GetValue(in CompactedEvent compacted) => PastEvent.GetKeptValue(compacted.Replaced);
 
     private BlockSummary Summarize(int start, int end)
     {

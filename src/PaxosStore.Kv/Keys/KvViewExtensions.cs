@@ -14,6 +14,12 @@ public static class KvViewExtensions
     /// </exception>
     public static RangeResult Range(this KvView view, RangeOp op) => view.Reader.Range(op);
 
+    /// <summary>
+    /// Like <see cref="Range"/>, but reads a large value only when it is used, and charges no memory for it.
+    /// </summary>
+    public static RangeResult RangeWithoutLoading(this KvView view, RangeOp op) =>
+        (view.Reader with { DefersValues = true }).Range(op);
+
     /// <summary>Evaluates a read-only transaction.</summary>
     /// <exception cref="KvException">See <see cref="Range"/>.</exception>
     /// <exception cref="InvalidOperationException">The transaction contains a write.</exception>

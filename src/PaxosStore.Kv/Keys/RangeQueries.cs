@@ -38,7 +38,7 @@ internal static class RangeQueries
             }
 
             reader.ChargeRecords(1, op.CountOnly ? 0 : SharedBytes(version, op));
-            return new RangeResult(op.CountOnly ? [] : [version.ToKeyValue(reader.Budget, op.KeysOnly)], false, 1);
+            return new RangeResult(op.CountOnly ? [] : [version.ToKeyValue(reader.ValueBudget, op.KeysOnly)], false, 1);
         }
 
         var count = KeyTree.Count(reader.Root, range, at, reader.Budget);
@@ -59,9 +59,10 @@ internal static class RangeQueries
             // With a limit, this selects the first keys without sorting the others. One more key shows that some
             // remain.
             var wanted = op.Limit is > 0 and < int.MaxValue ? (int)op.Limit + 1 : int.MaxValue;
-            var values = op.Target == SortTarget.Value
-                ? versions.ToDictionary(version => version, version => version.Value.Read(reader.Budget))
-                : null;
+            var values =
+                op.Target == SortTarget.Value
+                    ? versions.ToDictionary(version => version, version => version.Value.Read(reader.Budget))
+                    : null;
             var order = new VersionOrder(op.Target, op.Order == SortOrder.Descend, values);
             versions = [.. versions.Order(order).Take(wanted)];
         }
@@ -73,7 +74,7 @@ internal static class RangeQueries
         for (var i = 0; i < taken; i++)
         {
             reader.ChargeRecords(0, SharedBytes(versions[i], op));
-            kvs.Add(versions[i].ToKeyValue(reader.Budget, op.KeysOnly));
+            kvs.Add(versions[i].ToKeyValue(reader.ValueBudget, op.KeysOnly));
         }
 
         return new RangeResult(kvs.MoveToImmutable(), more, count);
@@ -212,7 +213,11 @@ internal static class RangeQueries
     }
 
     /// <summary>Sorts range results by the target field, then by ascending key.</summary>
-    private sealed class VersionOrder(SortTarget target, bool descending, Dictionary<KeyVersion, ReadOnlyMemory<byte>>? values) : IComparer<KeyVersion>
+    private sealed class VersionOrder(
+        SortTarget target,
+        bool descending,
+        Dictionary<KeyVersion, ReadOnlyMemory<byte>>? values
+    ) : IComparer<KeyVersion>
     {
         public int Compare(KeyVersion? x, KeyVersion? y)
         {

@@ -142,7 +142,8 @@ public sealed class KvView
     public long SnapshotBytes => Used.MemoryBytes + (Restore?.PieceOverhead ?? 0);
 
     /// <summary>The approximate size of the large values, with those of an unfinished restore.</summary>
-    public long LargeBytes => Used.LargeBytes + (Restore is { } restore ? restore.ReceivedBytes + restore.LoadedBytes : 0);
+    public long LargeBytes =>
+        Used.LargeBytes + (Restore is { } restore ? restore.ReceivedBytes + restore.LoadedBytes : 0);
 
     internal MvccReader Reader => _reader;
 

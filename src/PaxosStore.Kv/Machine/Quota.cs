@@ -64,7 +64,8 @@ internal readonly struct Quota(KvState state)
         );
 
     /// <summary>Whether the store is within its limits plus a reserve of one sixteenth of each.</summary>
-    public bool HasReserve => (Charged - Limit).IsWithin(Limit.Select(static limit => Math.Max(limit / 16, MinReserveBytes)));
+    public bool HasReserve =>
+        (Charged - Limit).IsWithin(Limit.Select(static limit => Math.Max(limit / 16, MinReserveBytes)));
 
     /// <summary>Whether a command may write a new version of a record that does not grow.</summary>
     public bool AllowsRewrite => CompactsAutomatically || HasReserve;
@@ -90,9 +91,7 @@ internal readonly struct Quota(KvState state)
     public bool Admits(QuotaRule rule, Footprint growth) =>
         rule == QuotaRule.Reserve
             ? growth.IsWithin(default) || HasReserve
-            : !IsFull
-                && (growth.Bytes <= 0 || Free.Bytes >= 0)
-                && (growth.MemoryBytes <= 0 || Free.MemoryBytes >= 0);
+            : !IsFull && (growth.Bytes <= 0 || Free.Bytes >= 0) && (growth.MemoryBytes <= 0 || Free.MemoryBytes >= 0);
 
     /// <summary>Marks the store as full, after a command that needed so much was rolled back.</summary>
     public void OnRefused(Footprint growth)

@@ -36,10 +36,17 @@ public readonly record struct RestoreOffer(
     public Footprint Size => new(Math.Max(Length, StateBytes), StateBytes - LargeBytes);
 
     internal bool IsValid =>
-        Id != 0 && Length is > 0 and <= MaxBytes && StateBytes <= MaxBytes && LargeBytes >= 0 && LargeBytes <= StateBytes;
+        Id != 0
+        && Length is > 0 and <= MaxBytes
+        && StateBytes <= MaxBytes
+        && LargeBytes >= 0
+        && LargeBytes <= StateBytes;
 
     internal static RestoreOffer Read(ref ByteReader reader) =>
-        new(reader.Fixed64(), reader.Signed(), reader.Signed(), reader.Flag(), reader.Flag()) { LargeBytes = reader.Signed() };
+        new(reader.Fixed64(), reader.Signed(), reader.Signed(), reader.Flag(), reader.Flag())
+        {
+            LargeBytes = reader.Signed(),
+        };
 
     internal ByteWriter Write(ByteWriter writer) =>
         writer.Fixed64(Id).Signed(Length).Signed(StateBytes).Flag(IsMove).Flag(MayOpenAccess).Signed(LargeBytes);

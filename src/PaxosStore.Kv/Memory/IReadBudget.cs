@@ -9,7 +9,9 @@ public interface IReadBudget
     /// <summary>The work of visiting one record, in scanned bytes.</summary>
     const int VisitBytes = 32;
 
-    /// <summary>The work of waiting for a disk. It makes any read a large one, which leaves the shared threads.</summary>
+    /// <summary>
+    /// The work of waiting for a disk. It makes any read a large one, which leaves the shared threads.
+    /// </summary>
     const int DiskAccessBytes = 4 << 20;
 
     /// <summary>Charges the next step of a read before it runs.</summary>

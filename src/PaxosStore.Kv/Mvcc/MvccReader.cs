@@ -16,6 +16,12 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>The budget of a client's read, or null for a read that must complete.</summary>
     public IReadBudget? Budget { get; init; }
 
+    /// <summary>Whether a range leaves large values where they are, also with a budget.</summary>
+    public bool DefersValues { get; init; }
+
+    /// <summary>The budget for <see cref="StoredValue.Load"/>.</summary>
+    public IReadBudget? ValueBudget => DefersValues ? null : Budget;
+
     /// <summary>Charges records that the read returns, and their keys and values, which it shares.</summary>
     public void ChargeRecords(long count, long sharedBytes = 0) =>
         Budget?.Charge(count * IReadBudget.RecordBytes, sharedBytes);

@@ -33,13 +33,7 @@ public sealed record KeyValue(
     }
 
     internal void Write(ByteWriter writer) =>
-        writer
-            .Bytes(Key.Span)
-            .Value(Stored)
-            .Signed(CreateRevision)
-            .Signed(ModRevision)
-            .Signed(Version)
-            .Signed(Lease);
+        writer.Bytes(Key.Span).Value(Stored).Signed(CreateRevision).Signed(ModRevision).Signed(Version).Signed(Lease);
 }
 
 /// <summary>One change of one key.</summary>

@@ -16,10 +16,14 @@ public interface IValueSource
     /// <param name="place">The <see cref="LargeValue.Place"/>.</param>
     /// <param name="into">Receives the bytes.</param>
     /// <param name="budget">Gets <see cref="IReadBudget.DiskAccessBytes"/> before a wait for the disk; or null.</param>
+    /// <exception cref="KvException"><see cref="KvErrorCode.ValueDamaged"/>: the bytes can't be read.</exception>
     bool TryRead(long place, Span<byte> into, IReadBudget? budget);
 
-    /// <summary>Learns that the bytes at a place fail their hash, and returns the error for the reader.</summary>
-    Exception OnDamaged(long place);
+    /// <summary>Learns that the bytes at a place fail their hash.</summary>
+    void OnDamaged(long place);
+
+    /// <summary>Returns whether a reader may go on with damaged bytes. Only the replay of a rescue may.</summary>
+    bool TolerateDamage() => false;
 }
 
 /// <summary>
@@ -74,17 +78,38 @@ public sealed class LargeValue(int length, ulong hash)
     /// </exception>
     public void CopyTo(Span<byte> into, IReadBudget? budget = null)
     {
+        if (!TryCopyTo(into, budget) && !_source!.TolerateDamage())
+        {
+            throw new KvException(KvErrorCode.ValueDamaged);
+        }
+    }
+
+    /// <summary>
+    /// Like <see cref="CopyTo"/>, but returns false for a damaged value. Its source has learned of that.
+    /// </summary>
+    public bool TryCopyTo(Span<byte> into, IReadBudget? budget = null)
+    {
         var source = _source ?? throw new InvalidOperationException("The value has no place yet.");
         var place = Place;
-        while (!source.TryRead(place, into, budget))
+        try
         {
-            place = place != Place ? Place : throw new KvException(KvErrorCode.Compacted);
+            while (!source.TryRead(place, into, budget))
+            {
+                place = place != Place ? Place : throw new KvException(KvErrorCode.Compacted);
+            }
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged)
+        {
+            return false;
         }
 
-        if (ComputeHash(into) != hash)
+        var isIntact = ComputeHash(into) == hash;
+        if (!isIntact)
         {
-            throw source.OnDamaged(place);
+            source.OnDamaged(place);
         }
+
+        return isIntact;
     }
 
     internal byte[] ToArray(IReadBudget? budget)

@@ -62,7 +62,7 @@ public readonly record struct StoredValue
     /// Reads a large value now, for a request that has a budget. Without one, the value stays where it is until it is
     /// used, so a command or an offline scan never holds many values in memory.
     /// </summary>
-    internal StoredValue Load(IReadBudget? budget) => budget is null || Large is null ? this : Read(budget);
+    public StoredValue Load(IReadBudget? budget) => budget is null || Large is null ? this : Read(budget);
 
     /// <summary>Fills a span of <see cref="Length"/> bytes.</summary>
     internal void CopyTo(Span<byte> into, IReadBudget? budget = null)
@@ -77,11 +77,31 @@ public readonly record struct StoredValue
         }
     }
 
-    /// <summary>Compares the bytes. A large value is read only if its hash matches.</summary>
-    internal bool SequenceEqual(StoredValue other, IReadBudget? budget = null) =>
-        Length == other.Length
-        && ((Large ?? other.Large) is null || Hash == other.Hash)
-        && (this == other || SequenceCompareTo(other, budget) == 0);
+    /// <summary>
+    /// Compares the bytes. A large value is read only if its hash matches, since a client can forge a match. If it is
+    /// damaged, the hash decides, so that the member can go on with the log.
+    /// </summary>
+    internal bool SequenceEqual(StoredValue other, IReadBudget? budget = null)
+    {
+        if (Length != other.Length || ((Large ?? other.Large) is not null && Hash != other.Hash))
+        {
+            return false;
+        }
+
+        if (Large is not { } large)
+        {
+            return other.Large is null ? InMemory.Span.SequenceEqual(other.InMemory.Span) : other.SequenceEqual(this);
+        }
+
+        if (large == other.Large)
+        {
+            return true;
+        }
+
+        budget?.Charge(0, Length);
+        var bytes = GC.AllocateUninitializedArray<byte>(Length);
+        return !large.TryCopyTo(bytes, budget) || other.SequenceEqual(bytes, budget);
+    }
 
     /// <summary>Orders two values by their bytes, and keeps none of them in memory.</summary>
     internal int SequenceCompareTo(StoredValue other, IReadBudget? budget = null)

@@ -51,7 +51,12 @@ public static class KvSnapshot
     /// <param name="chunkBytes">The size of all chunks but the last.</param>
     /// <param name="hash">Receives all bytes. It must be a new instance from <see cref="NewHash"/>.</param>
     /// <param name="detached">Receives the large values, in the order of their records.</param>
-    public static IEnumerable<ReadOnlyMemory<byte>> WriteDetached(KvView view, int chunkBytes, IncrementalHash hash, List<LargeValue> detached)
+    public static IEnumerable<ReadOnlyMemory<byte>> WriteDetached(
+        KvView view,
+        int chunkBytes,
+        IncrementalHash hash,
+        List<LargeValue> detached
+    )
     {
         ArgumentNullException.ThrowIfNull(view);
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(chunkBytes);
@@ -62,7 +67,12 @@ public static class KvSnapshot
     /// <summary>Creates the SHA-256 hash that snapshots use.</summary>
     public static IncrementalHash NewHash() => IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
 
-    private static IEnumerable<ReadOnlyMemory<byte>> SplitIntoChunks(KvView view, int chunkBytes, IncrementalHash hash, List<LargeValue>? detached)
+    private static IEnumerable<ReadOnlyMemory<byte>> SplitIntoChunks(
+        KvView view,
+        int chunkBytes,
+        IncrementalHash hash,
+        List<LargeValue>? detached
+    )
     {
         var chunk = new byte[chunkBytes];
         var filled = 0;
@@ -112,7 +122,11 @@ public static class KvSnapshot
     /// Enumerates the bytes of the snapshot in segments, each valid only until the enumerator advances. Calls
     /// <paramref name="hashSoFar"/> just before the end record.
     /// </summary>
-    private static IEnumerable<ReadOnlyMemory<byte>> Chunks(KvView view, Func<byte[]> hashSoFar, List<LargeValue>? detached)
+    private static IEnumerable<ReadOnlyMemory<byte>> Chunks(
+        KvView view,
+        Func<byte[]> hashSoFar,
+        List<LargeValue>? detached
+    )
     {
         yield return new KvSnapshotHeader(
             Slot: view.AppliedSlot,

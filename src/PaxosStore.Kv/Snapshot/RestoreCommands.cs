@@ -107,7 +107,10 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
         }
 
         var piece = new StoredValue(Bytes).Own(state.Store.Files);
-        state.Restore = state.Restore.Add(piece).TakeValues(loader) with { Deadline = state.LogTime + StagedRestore.IdleTime };
+        state.Restore = state.Restore.Add(piece).TakeValues(loader) with
+        {
+            Deadline = state.LogTime + StagedRestore.IdleTime,
+        };
         return new DoneResult();
     }
 

@@ -221,7 +221,9 @@ internal static class SnapshotRecord
         }
 
         var value = new LargeValue(reader.Int(), reader.Fixed64());
-        return value.Length >= LargeValue.MinBytes ? new(value) : throw new FormatException("a small value is detached");
+        return value.Length >= LargeValue.MinBytes
+            ? new(value)
+            : throw new FormatException("a small value is detached");
     }
 
     /// <summary>Writes an author, and adds a new one to the <paramref name="numbers"/> of those before it.</summary>

@@ -10,7 +10,12 @@ namespace PaxosStore.Kv.Snapshot;
 /// <param name="verifier">If not null, receives the key versions, which are then not added to the state.</param>
 /// <param name="offer">See <see cref="KvSnapshotReader.Offer"/>.</param>
 /// <param name="detached">Receives the detached values; null if the snapshot may have none.</param>
-internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? verifier, RestoreOffer? offer, List<LargeValue>? detached)
+internal sealed class StateBuilder(
+    KvSnapshotHeader header,
+    VersionVerifier? verifier,
+    RestoreOffer? offer,
+    List<LargeValue>? detached
+)
 {
     private readonly KvState _state = new(LeaseEndings.End)
     {
@@ -52,7 +57,11 @@ internal sealed class StateBuilder(KvSnapshotHeader header, VersionVerifier? ver
         tag &= ~(SnapshotTag.WithSpace | SnapshotTag.Detached);
         Require(
             !isDetached
-                || (detached is not null && !withSpace && tag is SnapshotTag.Base or SnapshotTag.Put or SnapshotTag.RestorePiece),
+                || (
+                    detached is not null
+                    && !withSpace
+                    && tag is SnapshotTag.Base or SnapshotTag.Put or SnapshotTag.RestorePiece
+                ),
             "a record lacks its value"
         );
         Require(

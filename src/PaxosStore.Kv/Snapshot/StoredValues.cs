@@ -24,12 +24,12 @@ public static class StoredValues
             .Concat(results.SelectMany(cached => cached.Result.FindLargeValues()));
     }
 
-    /// <summary>Returns the large values of the next live keys.</summary>
+    /// <summary>Returns the next live keys that have large values.</summary>
     /// <param name="view">The state.</param>
     /// <param name="from">The <c>Next</c> of the last page, or nothing for the first one.</param>
     /// <param name="maxBytes">The size of the versions after which the page ends.</param>
     /// <returns>The page, and the start of the next one, which is empty after the last key.</returns>
-    public static (List<LargeValue> Values, ReadOnlyMemory<byte> Next) GetPage(
+    public static (List<KeyValue> Keys, ReadOnlyMemory<byte> Next) GetPage(
         KvView view,
         ReadOnlyMemory<byte> from,
         long maxBytes
@@ -38,7 +38,7 @@ public static class StoredValues
         var page = new PageCollector(maxBytes);
         var rest = new KeyRange(from, ReadOnlyMemory<byte>.Empty).ToInternal();
         KeyTree.Walk(view.Root, rest, MvccReader.LatestRevision, ref page);
-        return (page.Values, page.Next);
+        return (page.Keys, page.Next);
     }
 
     /// <summary>
@@ -81,24 +81,13 @@ public static class StoredValues
         return (live.ConvertAll(version => version.Name), damaged.Count > 0);
     }
 
-    private static bool IsDamaged(StoredValue value)
-    {
-        try
-        {
-            value.Read();
-            return false;
-        }
-        catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged)
-        {
-            return true;
-        }
-    }
+    private static bool IsDamaged(StoredValue value) => value.Large?.TryCopyTo(new byte[value.Length]) == false;
 
     private struct PageCollector(long maxBytes) : IKeyVisitor
     {
         private long _bytes;
 
-        public List<LargeValue> Values { get; } = [];
+        public List<KeyValue> Keys { get; } = [];
 
         public ReadOnlyMemory<byte> Next { get; private set; }
 
@@ -111,9 +100,9 @@ public static class StoredValues
             }
 
             _bytes += version.Size.Bytes;
-            if (version.Value.Large is { } large)
+            if (version.Value.Large is not null)
             {
-                Values.Add(large);
+                Keys.Add(version.ToKeyValue());
             }
 
             return true;

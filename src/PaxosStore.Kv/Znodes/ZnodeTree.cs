@@ -60,7 +60,12 @@ public readonly struct ZnodeTree
 
         _reader.ChargeRecords(0, IReadBudget.RecordBytes + (record?.Value.Length ?? 0));
         var children = CountersOf(path);
-        return record is null ? Untouched(path) with { Children = children } : Znode.Decode(record.Value.Read(), children);
+        return record is null
+            ? Untouched(path) with
+            {
+                Children = children,
+            }
+            : Znode.Decode(record.Value.Read(), children);
     }
 
     /// <summary>The names of the children of a znode, in UTF-8.</summary>

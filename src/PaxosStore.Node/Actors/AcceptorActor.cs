@@ -2,6 +2,7 @@ using Akka.Actor;
 using Akka.Persistence;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
@@ -241,6 +242,9 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 
         _context.Health.SetDiskLevel(_context.Self, level);
         _context.Health.CompareDisks(_context.Newest);
+
+        // At full speed, the writes of one ping interval would take the room for deletes.
+        Context.ActorSelection($"/user/{AkkaNames.PingActor}").Tell(Tick.Instance);
         switch (level)
         {
             case DiskLevel.Ample:

@@ -45,7 +45,8 @@ internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
                 cause switch
                 {
                     OutOfMemoryException => "Raise the memory limit and start the member again.",
-                    KvException { Code: KvErrorCode.ValueDamaged } => "A member with peers replaces itself.",
+                    KvException { Code: KvErrorCode.ValueDamaged } =>
+                        "A member with two peers or more replaces itself; any other needs 'paxosctl offline recover'.",
                     _ => "If a newer version wrote it, run that version.",
                 }
             )

@@ -62,6 +62,7 @@ internal sealed class LearnerActor : UntypedActor
     private long? _receivingSlot;
     private bool _mayServe;
     private long _loggedPins;
+    private long? _compactedAtDamage;
 
     public LearnerActor(
         MemberContext context,
@@ -148,6 +149,7 @@ internal sealed class LearnerActor : UntypedActor
                 TrimHistory();
                 RenewJournalAfterErasure();
                 DropOlderSnapshotIfNeeded();
+                CollectAfterDamage();
                 TakeSnapshotIfDue();
                 if (_state.CancelledPins > _loggedPins)
                 {
@@ -263,6 +265,16 @@ internal sealed class LearnerActor : UntypedActor
             && _erasure.AwaitsSlot(_state.View.AppliedSlot, _context.Elapsed);
     }
 
+    /// <summary>A compaction may have ended the last version that has a damaged value, and with it the alarm.</summary>
+    private void CollectAfterDamage()
+    {
+        if (_values.Damage is not null && _state.View.CompactRevision != _compactedAtDamage)
+        {
+            _compactedAtDamage = _state.View.CompactRevision;
+            _needsSnapshot = true;
+        }
+    }
+
     /// <summary>Waits for a running snapshot, whose file makes the disk look fuller than it will be.</summary>
     private void DropOlderSnapshotIfNeeded()
     {
@@ -275,10 +287,15 @@ internal sealed class LearnerActor : UntypedActor
     private void TakeSnapshotIfDue()
     {
         var view = _state.View;
-        var budget = _disk.RecordState(view.SnapshotBytes, view.Cluster.Settings.QuotaBytes, view.LargeBytes, _values.Bytes);
+        var budget = _disk.RecordState(
+            view.SnapshotBytes,
+            view.Cluster.Settings.QuotaBytes,
+            view.LargeBytes,
+            _values.Bytes
+        );
         var now = _context.Elapsed;
         var isDue =
-            _snapshotTrigger.IsDue(SnapshotTrigger.GetWeight(view))
+            _snapshotTrigger.IsDue(SnapshotTrigger.GetWeight(view), view.LargeBytes)
             || _snapshotTrigger.IsUrgent(budget)
             || _snapshotTrigger.IsCleaningUrgent(budget)
             || _erasure.NeedsSnapshot(view.AppliedSlot, now)

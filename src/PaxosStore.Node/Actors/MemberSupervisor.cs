@@ -60,9 +60,21 @@ internal sealed class MemberSupervisor : UntypedActor
     protected override SupervisorStrategy SupervisorStrategy() =>
         new OneForOneStrategy(e =>
         {
+            ReportApplyFailure(e);
             _services.Fail(Describe(e));
             return Directive.Stop;
         });
+
+    private void ReportApplyFailure(Exception? failure)
+    {
+        for (; failure is not null; failure = failure.InnerException)
+        {
+            if (failure is ApplyFailedException apply)
+            {
+                _context.Values?.OnApplyFailed(apply);
+            }
+        }
+    }
 
     private static string Describe(Exception failure) =>
         failure switch
@@ -120,7 +132,16 @@ internal sealed class MemberSupervisor : UntypedActor
     {
         var system = Context.System;
         Task.Run(() => _services.Start.RunAsync(_context, system, joined, _services.Stopping))
-            .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
+            .PipeTo(
+                Self,
+                ActorRefs.NoSender,
+                prepared => prepared,
+                error =>
+                {
+                    ReportApplyFailure(error);
+                    return StartFailed(error);
+                }
+            );
     }
 
     private MemberFailure MarkOutdated()

@@ -10,8 +10,11 @@ using PaxosStore.Node.Values;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>Collects the garbage of the value files, writes a snapshot of a pinned state, and releases the pin.</summary>
-internal sealed record TakeSnapshot(KvPin Pin, LogBase Base, ValueCollection Collection) : INoSerializationVerificationNeeded;
+/// <summary>
+/// Collects the garbage of the value files, writes a snapshot of a pinned state, and releases the pin.
+/// </summary>
+internal sealed record TakeSnapshot(KvPin Pin, LogBase Base, ValueCollection Collection)
+    : INoSerializationVerificationNeeded;
 
 /// <summary>The snapshot is durable, has failed, or was not needed. Only a durable one has a size.</summary>
 /// <param name="Bytes">The size of the file, or 0.</param>
@@ -166,7 +169,12 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         _disk.Measure().FitsBeside(snapshotBytes, _writingBytes + _manifests.Sum(manifest => manifest.FileBytes));
 
     /// <summary>Returns the new snapshot, or null if one of that slot exists, and keeps no file needlessly.</summary>
-    private async Task<SnapshotManifest?> WriteAsync(TakeSnapshot m, SnapshotManifest? existing, IReadOnlySet<int> kept, Task after)
+    private async Task<SnapshotManifest?> WriteAsync(
+        TakeSnapshot m,
+        SnapshotManifest? existing,
+        IReadOnlySet<int> kept,
+        Task after
+    )
     {
         using (m.Pin)
         {
@@ -233,7 +241,9 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             RecordOutcome(m.Error);
         }
 
-        m.Requester.Tell(new SnapshotTaken(m.Manifest?.FileBytes ?? 0, m.Error is not null || m.Collection.IsUnfinished));
+        m.Requester.Tell(
+            new SnapshotTaken(m.Manifest?.FileBytes ?? 0, m.Error is not null || m.Collection.IsUnfinished)
+        );
     }
 
     private void RecordOutcome(string? error)
@@ -340,7 +350,13 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             try
             {
                 var data = _files.ReadPiece(manifest, request.Index);
-                var piece = new SnapshotPiece(manifest.Base, manifest.TransferPieces, request.Index, manifest.Sha256, data);
+                var piece = new SnapshotPiece(
+                    manifest.Base,
+                    manifest.TransferPieces,
+                    request.Index,
+                    manifest.Sha256,
+                    data
+                );
                 _context.Routes.Send(new Outgoing(m.To, Role.Learner, piece));
             }
             catch (SnapshotCorruptException e)
@@ -434,7 +450,9 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             _receiver = null;
             RecordOutcome(error: null);
             Add(completed.Manifest);
-            m.Learner.Tell(new SnapshotReceived(m.Piece.Base, completed.State, completed.Manifest.FileBytes, completed.Values));
+            m.Learner.Tell(
+                new SnapshotReceived(m.Piece.Base, completed.State, completed.Manifest.FileBytes, completed.Values)
+            );
         }
         else
         {
@@ -463,8 +481,13 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     private sealed record Damaged(MemberId Peer, SnapshotManifest Manifest, string Error)
         : INoSerializationVerificationNeeded;
 
-    private sealed record Written(IActorRef Requester, ValueCollection Collection, long Slot, SnapshotManifest? Manifest, string? Error)
-        : INoSerializationVerificationNeeded;
+    private sealed record Written(
+        IActorRef Requester,
+        ValueCollection Collection,
+        long Slot,
+        SnapshotManifest? Manifest,
+        string? Error
+    ) : INoSerializationVerificationNeeded;
 
     private sealed record PieceProcessed(
         IActorRef Learner,

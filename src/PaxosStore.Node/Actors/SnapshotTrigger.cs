@@ -47,8 +47,8 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
 
     /// <summary>
     /// Records that a peer is fetching a snapshot. Two newer snapshots would delete that one and restart the transfer,
-    /// so the next snapshot waits until the log is as large as the last snapshot. A transfer then completes if it is
-    /// faster than the log grows, and the log remains bounded.
+    /// so the next snapshot waits until the log is as large as the last snapshot with its large values. A transfer then
+    /// completes if it is faster than the log grows, and the log remains bounded.
     /// </summary>
     public void OnPieceRequested(SnapshotRequest request) => _isBeingFetched |= request.Index > 0;
 
@@ -56,10 +56,12 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     /// Returns whether to start a snapshot. The largest state since the last one counts. Otherwise a compaction would
     /// lower the threshold below the log, and the next small write would cause a whole snapshot.
     /// </summary>
-    public bool IsDue(long stateBytes)
+    /// <param name="stateBytes">The <see cref="GetWeight"/> of the state.</param>
+    /// <param name="largeBytes">The size of its large values.</param>
+    public bool IsDue(long stateBytes, long largeBytes = 0)
     {
         _maxStateBytes = Math.Max(_maxStateBytes, stateBytes);
-        if (_isBeingFetched && _logBytes < bytes)
+        if (_isBeingFetched && _logBytes < bytes + largeBytes)
         {
             return false;
         }
@@ -79,7 +81,9 @@ internal sealed class SnapshotTrigger(long maxSlots, long bytes, long minLogByte
     public bool IsCleaningUrgent(DiskBudget budget)
     {
         _toleratedGarbageBytes = Math.Min(_toleratedGarbageBytes, budget.GarbageBytes);
-        return !IsRunning && budget.NeedsCleaning && budget.GarbageBytes - _toleratedGarbageBytes >= budget.SegmentBytes;
+        return !IsRunning
+            && budget.NeedsCleaning
+            && budget.GarbageBytes - _toleratedGarbageBytes >= budget.SegmentBytes;
     }
 
     /// <summary>Records that a snapshot has begun its collection.</summary>

@@ -8,6 +8,7 @@ using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.History;
 using PaxosStore.Node.Meeting;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Facade;
@@ -64,6 +65,7 @@ internal sealed class KvFacadeActor : UntypedActor
     protected override void OnReceive(object message)
     {
         var now = _context.Elapsed;
+        _requests.RefusesData = _context.Health.QuorumDiskLevel >= DiskLevel.RefusesData;
         switch (message)
         {
             case Execute m:
@@ -95,6 +97,7 @@ internal sealed class KvFacadeActor : UntypedActor
                 when _context.Routes.Accepts(m) && _context.IsMember(m.From):
                 _context.Health.SetDiskLevel(m.From, status.Disk);
                 _context.Health.SetReport(m.From, status.Report, now);
+                _context.Health.CompareDisks(_context.Newest);
                 break;
             case PeerMessage { Message: HistoryRequest or HistoryPiece } m
                 when _context.Routes.Accepts(m) && _context.IsMember(m.From):

@@ -131,6 +131,7 @@ internal sealed class PaxosKvStore : IKvStore
         return new MemberReport(AppliedView.AppliedSlot, GetStorageBytes(), backups)
         {
             Load = _load,
+            HasDamagedValue = _context.Values?.HasDamage == true,
             RequestsAuthOff = _context.Status.RequestsAuthOff,
         };
     }

@@ -119,6 +119,11 @@ internal sealed class RequestTracker
     /// <summary>Messages to the leader's proposer. The caller sends them and clears the list.</summary>
     public List<Outgoing> Outbox { get; } = [];
 
+    /// <summary>
+    /// Whether the disks have no room for new data, which includes the writes that have waited so far.
+    /// </summary>
+    public bool RefusesData { get; set; }
+
     public int PendingWrites => _pendingWrites.Count + _unsentWrites.Count;
 
     public int PendingReads { get; private set; }
@@ -374,6 +379,12 @@ internal sealed class RequestTracker
             {
                 if (write.Command is not { } command || write.Completion.Task.IsCompleted)
                 {
+                    continue;
+                }
+
+                if (RefusesData && write.Attempts == 0 && command.AddsData())
+                {
+                    write.Completion.TrySetException(new KvException(KvErrorCode.NoSpace));
                     continue;
                 }
 

@@ -414,7 +414,10 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         {
             if (_logThrottle.ShouldLog(nameof(LogFailed)))
             {
-                LogFailed(_log, e is IOException or UnauthorizedAccessException or KvException ? e.Message : e.ToString());
+                LogFailed(
+                    _log,
+                    e is IOException or UnauthorizedAccessException or KvException ? e.Message : e.ToString()
+                );
             }
 
             return e.Message;

@@ -12,6 +12,9 @@ internal static class AkkaNames
     /// <summary>The facade actor below it.</summary>
     public const string FacadeActor = "kv";
 
+    /// <summary>The actor under <c>/user</c> that sends this member's status to its peers.</summary>
+    public const string PingActor = "peer-pings";
+
     /// <summary>Identifier of the serializer. Never changes, since journals hold it.</summary>
     public const int SerializerId = 4710;
 }

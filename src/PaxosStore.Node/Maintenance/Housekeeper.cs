@@ -166,7 +166,10 @@ internal sealed partial class Housekeeper(
         var voters = Promotion.GetVoterIds(context.Newest);
         var common = Math.Min(view.Cluster.SupportedLevel(voters), settings.MaxFeatureLevel);
         var stored = Math.Max(common, directory.FeatureLevel);
-        return new PublishedSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention) { MemoryBytes = _memoryBytes };
+        return new PublishedSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention)
+        {
+            MemoryBytes = _memoryBytes,
+        };
     }
 
     private KvCommand? GetNextCommand(KvView view)
@@ -269,7 +272,13 @@ internal sealed partial class Housekeeper(
         {
             _loggedEarlyCompaction = view.EarlyCompactRevision;
             _nextEarlyCompactionLog = context.Elapsed + EarlyCompactionLogInterval;
-            LogEarlyCompaction(log, view.EarlyCompactRevision, view.Charged.Bytes, settings.QuotaBytes, settings.MemoryBytes);
+            LogEarlyCompaction(
+                log,
+                view.EarlyCompactRevision,
+                view.Charged.Bytes,
+                settings.QuotaBytes,
+                settings.MemoryBytes
+            );
         }
     }
 
@@ -295,7 +304,13 @@ internal sealed partial class Housekeeper(
         LogLevel.Information,
         "cluster settings feature-level={Level} quota={QuotaBytes} retention={Retention} memory={MemoryBytes}"
     )]
-    private static partial void LogSettings(ILogger log, int level, long quotaBytes, Retention retention, long memoryBytes);
+    private static partial void LogSettings(
+        ILogger log,
+        int level,
+        long quotaBytes,
+        Retention retention,
+        long memoryBytes
+    );
 
     [LoggerMessage(
         111,
@@ -320,7 +335,13 @@ internal sealed partial class Housekeeper(
             + "data={DataBytes} quota={QuotaBytes} memory={MemoryBytes}; undo is not affected. To let watches reach "
             + "further back, raise --quota-backend-bytes or the memory limit on all members"
     )]
-    private static partial void LogEarlyCompaction(ILogger log, long revision, long dataBytes, long quotaBytes, long memoryBytes);
+    private static partial void LogEarlyCompaction(
+        ILogger log,
+        long revision,
+        long dataBytes,
+        long quotaBytes,
+        long memoryBytes
+    );
 
     [LoggerMessage(
         115,

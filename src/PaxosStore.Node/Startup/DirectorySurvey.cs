@@ -18,7 +18,9 @@ namespace PaxosStore.Node.Startup;
 /// <param name="Backup">The state in the backup to restore, if any.</param>
 internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots, KvStateMachine? Backup = null)
 {
-    /// <summary>The file that holds the large values of <see cref="Backup"/>. The user of that state closes it.</summary>
+    /// <summary>
+    /// The file that holds the large values of <see cref="Backup"/>. The user of that state closes it.
+    /// </summary>
     public SafeFileHandle? BackupFile { get; private init; }
 
     /// <summary>Reads the directory and the journal.</summary>
@@ -135,7 +137,10 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         return JournalReader.ReadAsync(system, identity.Owner).GetAwaiter().GetResult();
     }
 
-    private static (KvStateMachine State, BackupPosition Position) ReadBackup(DataDirectory directory, SafeFileHandle file)
+    private static (KvStateMachine State, BackupPosition Position) ReadBackup(
+        DataDirectory directory,
+        SafeFileHandle file
+    )
     {
         using var request = JsonDocument.Parse(File.ReadAllBytes(directory.PathOf(DataDirectory.RestoreName)));
         var options = new RestoreOptions(request.RootElement.GetProperty("revisionBump").GetInt64());

@@ -201,7 +201,10 @@ internal sealed class MemberStart
         {
             backupFile?.Dispose();
             var manifest = await OwnThread
-                .RunAsync(() => Files.Write(newState.View, plan.Identity.Start, _directory.Space, cancellation), cancellation)
+                .RunAsync(
+                    () => Files.Write(newState.View, plan.Identity.Start, _directory.Space, cancellation),
+                    cancellation
+                )
                 .ConfigureAwait(false);
             snapshots = new SnapshotSurvey(newState, [manifest]);
             var what = plan.Backup is not null
@@ -368,7 +371,7 @@ internal sealed class MemberStart
             ApplyFailedException.ApplyOrThrow(state, batch);
         }
 
-        if (OfflineLog.DropDamaged(state) is { } loss)
+        if (OfflineLog.EndRescue(state, Files.Values) is { } loss)
         {
             _log.ValuesLost(loss);
         }
@@ -417,7 +420,9 @@ internal sealed class MemberStart
         }
     }
 
-    /// <summary>Moves unused journal, snapshot and value files to names that truncation and cleanup never delete.</summary>
+    /// <summary>
+    /// Moves unused journal, snapshot and value files to names that truncation and cleanup never delete.
+    /// </summary>
     private void SetAsideUnused(StartPlan plan, DiskFacts facts, SnapshotSurvey snapshots)
     {
         var beginsJournal = plan.Journal is null;

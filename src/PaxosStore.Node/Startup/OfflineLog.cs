@@ -18,11 +18,20 @@ public sealed class OfflineLog
     private const int MaxNamedKeys = 100;
 
     private readonly KvStateMachine _state;
+    private readonly ValueFiles _values;
     private readonly Lineage _lineage;
 
-    private OfflineLog(KvStateMachine state, Lineage lineage, LogOutline log, long lastSlot, JournalSource source)
+    private OfflineLog(
+        KvStateMachine state,
+        ValueFiles values,
+        Lineage lineage,
+        LogOutline log,
+        long lastSlot,
+        JournalSource source
+    )
     {
         _state = state;
+        _values = values;
         _lineage = lineage;
         Entries = log.ReadBatches(new Slot(lastSlot), source);
         LastSlot = lastSlot;
@@ -113,6 +122,7 @@ public sealed class OfflineLog
             : StartDecision.FindLoss(journal, identity);
         return new OfflineLog(
             snapshots.State ?? new KvStateMachine(),
+            values,
             identity?.Lineage ?? new Lineage(member.ClusterId),
             log,
             Math.Min(through, (skipsMissing ? log.LastIntact : log.End).Number),
@@ -130,18 +140,23 @@ public sealed class OfflineLog
     public KvBackup Export(CancellationToken cancellation)
     {
         var state = Replay(cancellation);
-        Loss = DropDamaged(state);
+        Loss = EndRescue(state, _values);
         return new KvBackup(state.PinView(), _lineage);
     }
 
-    /// <summary>Removes the damaged values from a state. Returns a description of the loss, or null.</summary>
-    internal static string? DropDamaged(KvStateMachine state)
+    /// <summary>Removes the damaged values from a replayed state. Returns a description of the loss, or null.</summary>
+    internal static string? EndRescue(KvStateMachine state, ValueFiles values)
     {
         var (keys, hasLostHistory) = state.DropDamaged();
+        values.IsRescuing = false;
         var names = string.Join(", ", keys.Take(MaxNamedKeys).Select(key => Encoding.UTF8.GetString(key.Span)));
-        return keys.Count > 0 ? $"damaged values cost the history, and the keys {names} ({keys.Count} in all)"
-            : hasLostHistory ? "damaged values cost the history, but no present key"
-            : null;
+        string?[] losses =
+        [
+            keys.Count > 0 ? $"damaged values cost the keys {names} ({keys.Count} in all)" : null,
+            hasLostHistory ? "the history is left out, because it has a damaged value" : null,
+            values.HasToleratedDamage ? "a transaction has read a damaged value, and may have ended otherwise" : null,
+        ];
+        return string.Join("; ", losses.OfType<string>()) is [_, ..] loss ? loss : null;
     }
 
     /// <summary>Applies the entries and returns the state at <see cref="LastSlot"/>. Call it once.</summary>

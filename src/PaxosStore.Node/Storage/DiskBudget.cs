@@ -24,10 +24,7 @@ internal enum DiskLevel
 /// <param name="FreeBytes">The free space of the disk.</param>
 internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
 {
-    /// <summary>
-    /// The size of the member's journal, snapshots and history files on this disk. The value files do not count, since
-    /// it takes room to free their garbage.
-    /// </summary>
+    /// <summary>The size of the member's journal, snapshots, value files and history files on this disk.</summary>
     public long OwnBytes { get; init; }
 
     /// <inheritdoc cref="Consensus.Roles.JournalBytes"/>
@@ -45,7 +42,7 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     /// <summary>The approximate size of the large values in the present state.</summary>
     public long LargeBytes { get; init; }
 
-    /// <summary>The size of the value files, with their garbage.</summary>
+    /// <summary>The size of the value files, with their garbage and the values that wait for the disk.</summary>
     public long ValueBytes { get; init; }
 
     /// <summary>The cluster's quota; 0 for none.</summary>
@@ -86,27 +83,23 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     public bool NeedsCleaning => ValueBytes > 0 && (ExcessValueBytes > 0 || ShortBytes > 0);
 
     /// <summary>The bytes that one collection of the value files may copy. It leaves room for its snapshot.</summary>
-    public long CleaningBytes => Math.Min((Room - StateBytes) / 2, SizingBytes / 4);
+    public long CleaningBytes => Math.Min((TruncationRoom - (SegmentBytes / 2) - StateBytes) / 2, SizingBytes / 4);
 
     /// <summary>The bytes that the disk lacks for <see cref="DiskLevel.Ample"/>; or less than 1.</summary>
-    public long ShortBytes => (2 * StateBytes) + LogMargin + (3 * SegmentBytes) - (Room + OwnBytes);
+    public long ShortBytes => (2 * StateBytes) + LogMargin + (3 * SegmentBytes) - Usable;
 
     /// <summary>The bytes of history files to erase, before anything else gives way; or less than 1.</summary>
     public long HistoryExcessBytes => StateBytes + LogMargin + (2 * SegmentBytes) - Room;
 
     /// <summary>The level, as long as the journal can be written.</summary>
     public DiskLevel Level =>
-        Room + OwnBytes < (2 * StateBytes) + (5 * SegmentBytes) || (IsSnapshotFailing && NeedsSnapshot)
-            ? DiskLevel.RefusesData
+        Usable < (2 * StateBytes) + (5 * SegmentBytes) || (IsSnapshotFailing && NeedsSnapshot) ? DiskLevel.RefusesData
         : ShortBytes > 0 ? DiskLevel.Short
         : DiskLevel.Ample;
 
     // A store can be 2.25 times as large as its quota, during a restore or after a delete of all keys.
     private long SizingBytes =>
-        Math.Max(
-            QuotaBytes > 0 ? Math.Max(QuotaBytes, StateBytes / 9 * 4) : StateBytes + LargeBytes,
-            8 * SegmentBytes
-        );
+        Math.Max(QuotaBytes > 0 ? Math.Max(QuotaBytes, StateBytes / 9 * 4) : StateBytes + LargeBytes, 8 * SegmentBytes);
 
     // Value files beyond their share take that of the journal, and so stop growing with it. Half a quota remains for
     // the copies of a collection, and for the values that the journal has ahead of them.
@@ -118,15 +111,20 @@ internal readonly record struct DiskBudget(long TotalBytes, long FreeBytes)
     // The reserve takes the next file of the journal, and then still has room for a truncation.
     private long Room => FreeBytes - (SegmentBytes / 2 * 5);
 
+    // The garbage in the value files does not count, since it takes room to free it.
+    private long Usable => Room + OwnBytes - ValueBytes;
+
     private long TruncationRoom => FreeBytes - (SegmentBytes / 8 * 9);
 
     // A member that catches up must write on until its newest votes are chosen. No snapshot frees its journal before.
-    private long JournalLimit => Math.Max(MaxJournalBytes - WastedBytes - ExcessValueBytes, PinnedBytes + (MaxJournalBytes / 8));
+    private long JournalLimit =>
+        Math.Max(MaxJournalBytes - WastedBytes - ExcessValueBytes, PinnedBytes + (MaxJournalBytes / 8));
 
     private long JournalRoom => Math.Min(Room, JournalLimit - JournalBytes);
 
     private bool IsJournalLong =>
-        JournalBytes + WastedBytes + ExcessValueBytes > MaxJournalBytes / 4 * 3 && JournalBytes - PinnedBytes > MaxJournalBytes / 16;
+        JournalBytes + WastedBytes + ExcessValueBytes > MaxJournalBytes / 4 * 3
+        && JournalBytes - PinnedBytes > MaxJournalBytes / 16;
 
     /// <summary>Returns the largest quota whose <see cref="MaxBytes"/> a disk can hold.</summary>
     public static long MaxQuota(long diskBytes) => Math.Max((diskBytes - (64 << 20)) / 6, diskBytes / 16);

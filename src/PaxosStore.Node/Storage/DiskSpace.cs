@@ -37,7 +37,11 @@ internal sealed class DiskSpace(
         : this(
             time,
             () => Measure(directory.Path),
-            () => directory.Bytes + directory.HistoryBytes,
+            () =>
+                directory.Bytes
+                + directory.HistoryBytes
+                + directory.Values.Bytes
+                - directory.Values.Appender.BacklogBytes,
             () => directory.JournalBytes
         ) { }
 
@@ -80,7 +84,13 @@ internal sealed class DiskSpace(
     {
         lock (_gate)
         {
-            _budget = _budget with { StateBytes = bytes, QuotaBytes = quotaBytes, LargeBytes = largeBytes, ValueBytes = valueBytes };
+            _budget = _budget with
+            {
+                StateBytes = bytes,
+                QuotaBytes = quotaBytes,
+                LargeBytes = largeBytes,
+                ValueBytes = valueBytes,
+            };
 
             // The state may have outgrown a measurement that left out the member's own files.
             _measuredAt = _hasSkippedOwn && _budget.ShortBytes > 0 ? null : _measuredAt;

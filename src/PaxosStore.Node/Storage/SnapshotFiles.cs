@@ -103,7 +103,9 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         if (index >= manifest.Pieces)
         {
             var bytes = ReadOnlyMemory<byte>.Empty;
-            ReadPlaces(GetFileName(manifest.Slot), manifest, table => bytes = manifest.Places.ReadPiece(table, index - manifest.Pieces, PieceBytes, values));
+            ReadPlaces(GetFileName(manifest.Slot), manifest, table =>
+                bytes = manifest.Places.ReadPiece(table, index - manifest.Pieces, PieceBytes, values)
+            );
             return bytes;
         }
 
@@ -140,7 +142,9 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         }
 
         var state = reader.Complete();
-        ReadPlaces(GetFileName(manifest.Slot), manifest, table => manifest.Places.Attach(table, reader.Detached, values.TryAttach));
+        ReadPlaces(GetFileName(manifest.Slot), manifest, table =>
+            manifest.Places.Attach(table, reader.Detached, values.TryAttach)
+        );
         return state;
 
         ReadOnlyMemory<byte> Read(int index)
@@ -323,7 +327,8 @@ internal sealed class SnapshotWriter : IDisposable
     }
 
     /// <summary>Ends the content, and frees the room that was taken beyond the table of so many values.</summary>
-    public void ReleaseRoom(int values) => _file.SetLength(Math.Min(_file.Length, Bytes + ((long)values * PlaceTable.EntryBytes)));
+    public void ReleaseRoom(int values) =>
+        _file.SetLength(Math.Min(_file.Length, Bytes + ((long)values * PlaceTable.EntryBytes)));
 
     /// <summary>
     /// Makes the snapshot durable and reads it back. The log may be truncated as soon as this returns, so the snapshot
@@ -337,14 +342,23 @@ internal sealed class SnapshotWriter : IDisposable
     /// </param>
     /// <exception cref="FormatException">The content would not load.</exception>
     /// <exception cref="SnapshotCorruptException">The file differs from the data written.</exception>
-    public SnapshotManifest Complete(LogBase covers, ReadOnlyMemory<byte> sha256, IReadOnlyList<LargeValue> values, KvView? source = null)
+    public SnapshotManifest Complete(
+        LogBase covers,
+        ReadOnlyMemory<byte> sha256,
+        IReadOnlyList<LargeValue> values,
+        KvView? source = null
+    )
     {
         if (_inPiece > 0)
         {
             EndPiece();
         }
 
-        var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums]) { DirectoryId = DirectoryId, Places = PlaceTable.Write(_file, values, SnapshotFiles.PieceBytes) };
+        var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums])
+        {
+            DirectoryId = DirectoryId,
+            Places = PlaceTable.Write(_file, values, SnapshotFiles.PieceBytes),
+        };
         var encoded = manifest.Encode();
         _file.Write(encoded);
         _file.Write(SnapshotFiles.Footer(encoded));
@@ -366,7 +380,9 @@ internal sealed class SnapshotWriter : IDisposable
             KvSnapshotReader.Verify(source, Enumerable.Range(0, manifest.Pieces).Select(ReadBack));
         }
 
-        SnapshotFiles.ReadPlaces(_part, manifest, table => manifest.Places.Attach(table, values, static (value, place) => value.Place == place));
+        SnapshotFiles.ReadPlaces(_part, manifest, table =>
+            manifest.Places.Attach(table, values, static (value, place) => value.Place == place)
+        );
         Durable.Rename(_part, _name);
         _isComplete = true;
         return manifest;

@@ -80,7 +80,11 @@ internal sealed class SnapshotReceiver(SnapshotPiece first, ValueFiles files, Ta
             _appender = null;
             try
             {
-                return new CompletedSnapshot(_writer!.Complete(first.Base, first.Digest, _reader.Detached!), state, appender);
+                return new CompletedSnapshot(
+                    _writer!.Complete(first.Base, first.Digest, _reader.Detached!),
+                    state,
+                    appender
+                );
             }
             catch
             {

@@ -20,7 +20,9 @@ internal interface IValueDisk
     void Delete(string name);
 }
 
-/// <summary>An open value file. It is thread-safe, and throws <see cref="ObjectDisposedException"/> once closed.</summary>
+/// <summary>
+/// An open value file. It is thread-safe, and throws <see cref="ObjectDisposedException"/> once closed.
+/// </summary>
 internal interface IOpenFile : IDisposable
 {
     /// <inheritdoc cref="FileReads.TryReadCached"/>
@@ -46,7 +48,10 @@ internal sealed class ValueDirectory(string path, Func<long, bool>? hasRoom = nu
         Directory.Exists(path) ? [.. new DirectoryInfo(path).EnumerateFiles().Select(f => (f.Name, f.Length))] : [];
 
     public IOpenFile Open(string name) =>
-        new OpenFile(new FileStream(Path.Combine(path, name), FileMode.Open, FileAccess.Read, Shared, bufferSize: 0), null);
+        new OpenFile(
+            new FileStream(Path.Combine(path, name), FileMode.Open, FileAccess.Read, Shared, bufferSize: 0),
+            null
+        );
 
     public IOpenFile Create(string name)
     {

@@ -39,12 +39,15 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
     /// </summary>
     public string? FlushError { get; private set; }
 
-    /// <summary>Sets the <see cref="ValueFile.ErasedAtSlot"/> of later values. A new one begins a new file.</summary>
+    /// <summary>
+    /// Sets the <see cref="ValueFile.ErasedAtSlot"/> of later values. It ends a file that must be emptied: one from
+    /// before that erasure, or a damaged one.
+    /// </summary>
     public void SetErasure(long erasedAtSlot)
     {
         lock (_gate)
         {
-            if (erasedAtSlot != _erasedAtSlot)
+            if (erasedAtSlot != _erasedAtSlot || _file?.Damage is not null)
             {
                 _erasedAtSlot = erasedAtSlot;
                 EndFile();

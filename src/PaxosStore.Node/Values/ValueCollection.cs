@@ -51,7 +51,7 @@ internal sealed class ValueCollection
     /// <summary>Whether another collection should follow soon, because this one could not do all that is due.</summary>
     public bool IsUnfinished =>
         _candidates.Exists(file => IsErased(file) && file is { IsRetired: false, Damage: null })
-        || (IsUrgent && _hasMoved && SelectSparse().Any());
+        || (IsUrgent && _hasMoved && SelectSparse().Any(file => file.Damage is null));
 
     /// <summary>Frees first what needs no room, and then copies.</summary>
     /// <param name="kept">The files that the member's snapshots need.</param>
@@ -84,7 +84,9 @@ internal sealed class ValueCollection
         RetireUnused();
     }
 
-    /// <summary>Moves the live values of the sparsest files to new ones. A value moves once its copy is durable.</summary>
+    /// <summary>
+    /// Moves the live values of the sparsest files to new ones. A value moves once its copy is durable.
+    /// </summary>
     private void Clean(long maxBytes, CancellationToken cancellation)
     {
         var sparse = new HashSet<int>();
@@ -127,7 +129,9 @@ internal sealed class ValueCollection
         Mark();
     }
 
-    /// <summary>Copies values in the order of their places. A damaged one stays where it is, and keeps its file.</summary>
+    /// <summary>
+    /// Copies values in the order of their places. A damaged one stays where it is, and keeps its file.
+    /// </summary>
     private static List<(LargeValue Value, long Place)> Copy(
         IEnumerable<LargeValue> values,
         ValueAppender appender,
@@ -146,17 +150,11 @@ internal sealed class ValueCollection
 
             buffer = buffer.Length >= value.Length ? buffer : new byte[value.Length];
             var bytes = buffer.AsSpan(0, value.Length);
-            try
+            if (value.TryCopyTo(bytes))
             {
-                value.CopyTo(bytes);
-            }
-            catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged)
-            {
-                // The files have reported it.
-                continue;
+                moves.Add((value, appender.Add(bytes).Place));
             }
 
-            moves.Add((value, appender.Add(bytes).Place));
             cancellation.ThrowIfCancellationRequested();
         }
 
@@ -171,15 +169,15 @@ internal sealed class ValueCollection
 
     /// <summary>
     /// Returns the files to empty, the cheapest first, until the garbage is at most half of the live bytes. That keeps
-    /// the copies few (Rosenblum and Ousterhout, "The design and implementation of a log-structured file system").
+    /// the copies few (Rosenblum and Ousterhout, SOSP 1991). Damaged files and those with erased values always count.
     /// </summary>
     private IEnumerable<ValueFile> SelectSparse()
     {
-        var used = _candidates.FindAll(file => LiveBytes(file) > 0 && file.Damage is null);
+        var used = _candidates.FindAll(file => LiveBytes(file) > 0);
         var excessBytes = used.Sum(GarbageBytes) - _files.FileBytes - (IsUrgent ? 0 : used.Sum(LiveBytes) / 2);
         foreach (var file in used.OrderBy(file => (double)LiveBytes(file) / file.Bytes))
         {
-            if (IsErased(file) || (excessBytes > 0 && GarbageBytes(file) >= file.Bytes / 8))
+            if (IsErased(file) || file.Damage is not null || (excessBytes > 0 && GarbageBytes(file) >= file.Bytes / 8))
             {
                 excessBytes -= GarbageBytes(file);
                 yield return file;
@@ -189,7 +187,9 @@ internal sealed class ValueCollection
 
     private void RetireUnused()
     {
-        var unused = _candidates.Where(file => !file.IsRetired && LiveBytes(file) == 0).ToDictionary(file => file.Number);
+        var unused = _candidates
+            .Where(file => !file.IsRetired && LiveBytes(file) == 0)
+            .ToDictionary(file => file.Number);
         if (unused.Count > 0 && !IsUrgent)
         {
             Spare(_awaitingHistory);

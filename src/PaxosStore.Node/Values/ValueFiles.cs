@@ -14,6 +14,7 @@ internal sealed class ValueFiles : IValueSource, IDisposable
 
     private readonly IValueDisk _disk;
     private readonly ConcurrentDictionary<int, ValueFile> _files = new();
+    private readonly ConcurrentDictionary<int, ValueFile> _damaged = new();
 
     // It orders the creation of a file against its deletion, and against the end of all files.
     private readonly Lock _gate = new();
@@ -39,8 +40,14 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     /// <summary>Takes the values of the member's state machine.</summary>
     public ValueAppender Appender { get; }
 
-    /// <summary>Whether a missing file counts as damaged values, and not as a damaged snapshot.</summary>
+    /// <summary>
+    /// Whether a rescue loads and replays the state. A missing file then counts as damaged values and not as a damaged
+    /// snapshot, and a command goes on with damaged bytes.
+    /// </summary>
     public bool IsRescuing { get; set; }
+
+    /// <summary>Whether a command of a rescue has used damaged bytes.</summary>
+    public bool HasToleratedDamage { get; private set; }
 
     /// <summary>Runs on the reader's thread when a file turns out to be damaged.</summary>
     public Action<string>? Damaged { get; set; }
@@ -48,8 +55,8 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     /// <summary>The size of all files, with the bytes that wait for the disk.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>Describes the damage of a file that has not been deleted yet; or null.</summary>
-    public string? Damage => _files.Select(pair => pair.Value.Damage).FirstOrDefault(damage => damage is not null);
+    /// <summary>Describes the damage of a file that is not retired yet; or null.</summary>
+    public string? Damage => _damaged.Select(pair => pair.Value).FirstOrDefault(file => !file.IsRetired)?.Damage;
 
     /// <summary>The files, oldest first.</summary>
     public IReadOnlyList<ValueFile> All => [.. _files.Values.OrderBy(file => file.Number)];
@@ -118,19 +125,28 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         }
         catch (IOException e)
         {
-            throw OnDamaged(place, $"can't be read ({e.Message})");
+            OnDamaged(place, $"can't be read ({e.Message})");
+            throw new KvException(KvErrorCode.ValueDamaged);
         }
     }
 
     /// <inheritdoc/>
-    public Exception OnDamaged(long place) => OnDamaged(place, "fails its checksum");
+    public void OnDamaged(long place) => OnDamaged(place, "fails its checksum");
+
+    /// <inheritdoc/>
+    public bool TolerateDamage()
+    {
+        HasToleratedDamage |= IsRescuing;
+        return IsRescuing;
+    }
 
     /// <summary>Returns the retired files, except those that the kept snapshots need.</summary>
     public List<ValueFile> FindUnused(IReadOnlySet<int> kept) =>
         [.. All.Where(file => file.IsRetired && !kept.Contains(file.Number))];
 
     /// <summary>Returns whether one of some files is retired.</summary>
-    public bool HasRetired(IEnumerable<int> numbers) => numbers.Any(number => _files.GetValueOrDefault(number)?.IsRetired == true);
+    public bool HasRetired(IEnumerable<int> numbers) =>
+        numbers.Any(number => _files.GetValueOrDefault(number)?.IsRetired == true);
 
     /// <summary>Deletes an unused file. If that fails, <see cref="FindUnused"/> returns it again.</summary>
     public void Delete(ValueFile file)
@@ -150,6 +166,7 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     {
         if (_files.TryRemove(file.Number, out _))
         {
+            _damaged.TryRemove(file.Number, out _);
             Interlocked.Add(ref _bytes, -file.Bytes);
             file.Handle?.Dispose();
         }
@@ -243,14 +260,13 @@ internal sealed class ValueFiles : IValueSource, IDisposable
 
     private bool NotFound() => _isDisposed ? throw new KvException(KvErrorCode.Stopped) : false;
 
-    private KvException OnDamaged(long place, string what)
+    private void OnDamaged(long place, string what)
     {
         if (Find(place) is { Damage: null } file)
         {
             file.Damage = $"the value at byte {ValueFile.OffsetOf(place)} of values/{file.Name} {what}";
+            _damaged[file.Number] = file;
             Damaged?.Invoke(file.Damage);
         }
-
-        return new KvException(KvErrorCode.ValueDamaged);
     }
 }

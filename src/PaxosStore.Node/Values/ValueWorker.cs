@@ -1,9 +1,11 @@
+using System.Text;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Values;
 
@@ -28,6 +30,7 @@ internal sealed partial class ValueWorker(
 {
     private const long MaxBacklogBytes = 16 << 20;
     private const long ScrubBytesPerTick = 1 << 20;
+    private const int MaxShownBytes = 256;
 
     private static readonly TimeSpan TickInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan FirstScrubDelay = TimeSpan.FromSeconds(10);
@@ -45,11 +48,30 @@ internal sealed partial class ValueWorker(
     /// <inheritdoc cref="Kv.StoreStatus.ValueError"/>
     public string? Error => files.Damage ?? _writeError;
 
+    /// <summary>Whether a file that is still needed has a damaged value.</summary>
+    public bool HasDamage => files.Damage is not null;
+
+    /// <summary>
+    /// Answers a command that could not be applied. If a damaged value is the cause, a replay would fail again, so a
+    /// member that has enough peers loses nothing by giving up.
+    /// </summary>
+    public void OnApplyFailed(ApplyFailedException failure)
+    {
+        var members = context.Status.HasStarted ? context.Newest : _membersAtStart!;
+        if (
+            failure.InnerException is KvException { Code: KvErrorCode.ValueDamaged }
+            && members.Voters.Count(voter => voter != context.Self) >= members.QuorumSize
+        )
+        {
+            replace(files.Damage ?? failure.InnerException.Message);
+        }
+    }
+
     /// <summary>Begins the replay of the journal, which writes its values itself.</summary>
     public void BeginReplay(Configuration members)
     {
         _membersAtStart = members;
-        files.Damaged = OnDamaged;
+        files.Damaged = damage => LogDamaged(log, damage);
         files.Appender.OnBufferFull = () =>
         {
             // A member must start on a full disk, but not run out of memory.
@@ -129,58 +151,60 @@ internal sealed partial class ValueWorker(
         using var registration = stopping.Register(timer.Dispose);
         var next = ReadOnlyMemory<byte>.Empty;
         var nextPassAt = context.Elapsed + FirstScrubDelay;
+        TimeSpan? damagedSince = null;
         while (await timer.WaitForNextTickAsync(CancellationToken.None).ConfigureAwait(false))
         {
+            // A pass names the keys that are affected.
+            var damage = files.Damage;
+            nextPassAt = damage is not null && damagedSince is null ? TimeSpan.Zero : nextPassAt;
+            damagedSince = damage is null ? null : damagedSince ?? context.Elapsed;
+            if (context.Elapsed - damagedSince >= DamageRule.AnnounceTime && MayGiveUp())
+            {
+                replace(damage!);
+            }
+
             if (files.Bytes > 0 && context.Elapsed >= nextPassAt)
             {
                 next = await OwnThread.RunAsync(() => Scrub(next), CancellationToken.None).ConfigureAwait(false);
                 nextPassAt = next.IsEmpty ? context.Elapsed + ScrubPause : nextPassAt;
-            }
-
-            if (files.Damage is { } damage)
-            {
-                ReplaceIfPossible(damage);
             }
         }
     }
 
     private ReadOnlyMemory<byte> Scrub(ReadOnlyMemory<byte> from)
     {
-        var (values, next) = StoredValues.GetPage(progress.View, from, ScrubBytesPerTick);
-        var buffer = new byte[values.Max(value => (int?)value.Length) ?? 0];
-        foreach (var value in values)
+        var (keys, next) = StoredValues.GetPage(progress.View, from, ScrubBytesPerTick);
+        var buffer = new byte[keys.Max(key => (int?)key.Stored.Length) ?? 0];
+        try
         {
-            try
+            var damaged = keys.FindAll(key => !key.Stored.Large!.TryCopyTo(buffer.AsSpan(0, key.Stored.Length)));
+            if (damaged is [{ Key: var first }, ..])
             {
-                value.CopyTo(buffer.AsSpan(0, value.Length));
+                LogDamagedKey(
+                    log,
+                    Encoding.UTF8.GetString(first.Span[..Math.Min(first.Length, MaxShownBytes)]),
+                    damaged.Count - 1
+                );
             }
-            catch (KvException)
-            {
-                // The files report damage, and a value that is gone needs no check.
-            }
-        }
 
-        return next;
+            return next;
+        }
+        catch (KvException e) when (e.Code is KvErrorCode.Compacted or KvErrorCode.Stopped)
+        {
+            // The view is too old, so the next step takes a newer one.
+            return from;
+        }
     }
 
-    private void OnDamaged(string damage)
+    private bool MayGiveUp()
     {
-        LogDamaged(log, damage);
-        ReplaceIfPossible(damage);
-    }
-
-    /// <summary>
-    /// Only a quorum of the others can replace a member. Without one, the member is worth more with a damaged value
-    /// than stopped.
-    /// </summary>
-    private void ReplaceIfPossible(string damage)
-    {
-        var members = context.Status.HasStarted ? context.Newest : _membersAtStart!;
-        var others = members.Voters.Count(voter => voter != context.Self && !context.Health.IsUnreachable(voter));
-        if (others >= members.QuorumSize)
-        {
-            replace(damage);
-        }
+        var (members, health, now) = (context.Newest, context.Health, context.Elapsed);
+        var others =
+            from voter in members.Voters
+            where voter != context.Self && now - health.GetReportTime(voter) <= DamageRule.MaxReportAge
+            where !health.IsUnreachable(voter) && health.GetDiskLevel(voter) != DiskLevel.Full
+            select new WorkingVoter(voter, health.GetReport(voter, now)!.HasDamagedValue);
+        return DamageRule.MayGiveUp(members, context.Self, [.. others]);
     }
 
     [LoggerMessage(
@@ -194,8 +218,11 @@ internal sealed partial class ValueWorker(
     [LoggerMessage(
         195,
         LogLevel.Error,
-        "{Damage}, and is never served. The member replaces itself once the other voters are a quorum. A cluster of "
-            + "one or two members must write that key again, or restore a backup"
+        "{Damage}, and is never served. The member replaces itself once the other voters are a quorum. In a cluster of "
+            + "one or two members, overwrite or delete the key, and then run 'paxosctl compact'"
     )]
     private static partial void LogDamaged(ILogger log, string damage);
+
+    [LoggerMessage(196, LogLevel.Error, "the value of the key {Key} is damaged, and those of {Count} keys after it")]
+    private static partial void LogDamagedKey(ILogger log, string key, int count);
 }

@@ -64,4 +64,7 @@ internal sealed record MemberReport(long AppliedSlot, long StorageBytes, BackupS
 
     /// <summary>Whether the member's directory asks to disable authentication.</summary>
     public bool RequestsAuthOff { get; init; }
+
+    /// <summary>Whether the member has a damaged value; see <see cref="Values.DamageRule"/>.</summary>
+    public bool HasDamagedValue { get; init; }
 }

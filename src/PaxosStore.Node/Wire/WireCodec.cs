@@ -623,6 +623,7 @@ internal static class WireCodec
             StorageBytes = report.StorageBytes,
             Load = report.Load,
             RequestsAuthOff = report.RequestsAuthOff,
+            HasDamagedValue = report.HasDamagedValue,
         };
         if (report.Backups is { } backups)
         {
@@ -647,6 +648,7 @@ internal static class WireCodec
         {
             Load = w.Load,
             RequestsAuthOff = w.RequestsAuthOff,
+            HasDamagedValue = w.HasDamagedValue,
         };
     }
 }

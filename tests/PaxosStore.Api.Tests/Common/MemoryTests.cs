@@ -166,17 +166,23 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_write_returns_large_values_that_fit_and_reports_an_unknown_outcome_for_more()
+    public async Task More_values_than_memory_can_be_listed_by_name_and_deleted()
     {
         await PutAsync(keys: 30, valueBytes: MiB);
         var first = (await _etcd.Kv.RangeAsync(new RangeRequest(AllKeys) { Limit = 1 })).Kvs[0];
 
+        await Consul.OkAsync("GET kv/?keys");
         var put = await _etcd.Kv.PutAsync(new PutRequest { Key = first.Key, PrevKv = true });
-        var delete = new DeleteRangeRequest { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd, PrevKv = true };
+        var delete = new DeleteRangeRequest
+        {
+            Key = AllKeys.Key,
+            RangeEnd = AllKeys.RangeEnd,
+            PrevKv = true,
+        };
         var error = await Assert.ThrowsAsync<RpcException>(() => _etcd.Kv.DeleteRangeAsync(delete).ResponseAsync);
 
         Assert.Equal(first, put.PrevKv);
-        Assert.Equal(StatusCode.Unavailable, error.StatusCode);
+        Assert.Contains("the write was applied", error.Status.Detail, StringComparison.Ordinal);
         Assert.Equal(0, (await _etcd.Kv.RangeAsync(AllKeys)).Count);
         await WaitUntilReleasedAsync();
     }

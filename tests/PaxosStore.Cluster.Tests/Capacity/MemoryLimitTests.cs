@@ -77,7 +77,11 @@ public class MemoryLimitTests(ITestOutputHelper output)
                 await kv.TxnAsync(new TxnRequest { Success = { puts } }, deadline: MemberClient.Within(Timeout));
             }
         });
-        Assert.Contains("database space exceeded: the memory holds no more keys", error.Status.Detail, StringComparison.Ordinal);
+        Assert.Contains(
+            "database space exceeded: the memory holds no more keys",
+            error.Status.Detail,
+            StringComparison.Ordinal
+        );
         return keys;
     }
 

@@ -94,9 +94,8 @@ public sealed class LargeValueTests
         new() { Key = ByteString.CopyFromUtf8("key"), Value = ByteString.CopyFromUtf8(value) };
 
     private static bool HasSnapshotOfValue(MemberProcess node) =>
-        new DirectoryInfo(node.DataDirectory)
-            .GetFiles("*.snapshot", SearchOption.AllDirectories)
-            .Any(file => file.Length > ValueBytes);
+        Directory.GetFiles(node.DataDirectory, "*.snapshot", SearchOption.AllDirectories).Length > 0
+        && DataFiles.Size(Path.Combine(node.DataDirectory, "values")) >= ValueBytes;
 
     private static async Task AssertAllHoldAsync(TestCluster cluster, byte[] value)
     {

@@ -45,7 +45,11 @@ public sealed class ValueFileTests(ITestOutputHelper output)
             wiped.Kill();
             Directory.Delete(wiped.DataDirectory, recursive: true);
             wiped.Start();
-            await Poll.UntilAsync("it has a snapshot", () => wiped.LogSinceStart.Contains("caught up from a snapshot", StringComparison.Ordinal), Timeout);
+            await Poll.UntilAsync(
+                "it has a snapshot",
+                () => wiped.LogSinceStart.Contains("caught up from a snapshot", StringComparison.Ordinal),
+                Timeout
+            );
             await membership.WaitReplacedAsync(wiped, old.ID);
             await stop.CancelAsync();
             var puts = (await writing).Count;
@@ -53,7 +57,11 @@ public sealed class ValueFileTests(ITestOutputHelper output)
 
             var backup = Path.Combine(cluster.Directory, "backup");
             await PaxosctlAsync(wiped, "snapshot", "save", backup);
-            var all = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("bulk/0000"), RangeEnd = ByteString.CopyFromUtf8("bulk/0001") };
+            var all = new DeleteRangeRequest
+            {
+                Key = ByteString.CopyFromUtf8("bulk/0000"),
+                RangeEnd = ByteString.CopyFromUtf8("bulk/0001"),
+            };
             await cluster.Clients[1].Kv.DeleteRangeAsync(all);
             await PaxosctlAsync(wiped, "restore", backup, "--yes", "--no-save");
 
@@ -68,20 +76,25 @@ public sealed class ValueFileTests(ITestOutputHelper output)
     }
 
     [SkippableFact]
-    public async Task A_member_finds_a_damaged_value_without_a_read_and_replaces_itself()
+    public async Task Two_members_find_a_damaged_value_without_a_read_and_replace_themselves_in_turn()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd uses different data files");
         await using var cluster = await TestCluster.StartAsync("damaged-value");
         await cluster.RunAsync(async () =>
         {
-            var (node, membership) = (cluster.Nodes[0], new Membership(cluster));
-            var old = await membership.MemberAsync(node);
-            using var load = await DamageAsync(cluster, ByteString.CopyFromUtf8("a-victim"));
+            var (damaged, membership) = (cluster.Nodes[..2], new Membership(cluster));
+            var old = await Task.WhenAll(damaged.Select(membership.MemberAsync));
+            using var load = await DamageAsync(cluster, ByteString.CopyFromUtf8("a-victim"), damaged);
 
-            await membership.WaitReplacedAsync(node, old.ID);
+            foreach (var (node, member) in damaged.Zip(old).OrderBy(pair => pair.Second.ID))
+            {
+                await membership.WaitReplacedAsync(node, member.ID);
+                Assert.Contains("the key a-victim is damaged", node.LogSinceStart, StringComparison.Ordinal);
+            }
 
-            Assert.Contains("fails its checksum", node.LogSinceStart, StringComparison.Ordinal);
-            var read = await cluster.Clients[0].Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a-victim") });
+            var read = await cluster
+                .Clients[0]
+                .Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a-victim") });
             Assert.Equal(VictimsValue, read.Kvs.Single().Value);
             await load.AssertNoLostWritesAsync();
         });
@@ -95,9 +108,11 @@ public sealed class ValueFileTests(ITestOutputHelper output)
         await cluster.RunAsync(async () =>
         {
             var (node, kv) = (cluster.Nodes[0], cluster.Clients[0].Kv);
-            using var load = await DamageAsync(cluster, Victim);
+            using var load = await DamageAsync(cluster, Victim, [node]);
 
-            var error = await Assert.ThrowsAsync<RpcException>(() => kv.RangeAsync(new RangeRequest { Key = Victim }).ResponseAsync);
+            var error = await Assert.ThrowsAsync<RpcException>(() =>
+                kv.RangeAsync(new RangeRequest { Key = Victim }).ResponseAsync
+            );
 
             Assert.Equal(StatusCode.Unavailable, error.StatusCode);
             await load.AssertNoLostWritesAsync();
@@ -115,29 +130,96 @@ public sealed class ValueFileTests(ITestOutputHelper output)
         });
     }
 
-    /// <summary>Writes a key and many others, flips a bit of its value at the first member, and restarts that.</summary>
-    private static async Task<BulkLoad> DamageAsync(TestCluster cluster, ByteString key)
+    [SkippableFact]
+    public async Task A_sole_member_replays_a_comparison_of_a_damaged_value_and_is_well_once_that_is_compacted()
     {
-        var node = cluster.Nodes[0];
+        Skip.If(Target.UnderTest.IsEtcd, "etcd uses different data files");
+        await using var cluster = await TestCluster.StartAsync("damaged-compared", size: 1);
+        await cluster.RunAsync(async () =>
+        {
+            var (node, kv) = (cluster.Nodes[0], cluster.Clients[0].Kv);
+            using var load = await DamageAsync(cluster, Victim, [node]);
+            var swap = new TxnRequest
+            {
+                Compare =
+                {
+                    new Compare
+                    {
+                        Key = Victim,
+                        Target = Compare.Types.CompareTarget.Value,
+                        Value = VictimsValue,
+                    },
+                },
+                Success =
+                {
+                    new RequestOp
+                    {
+                        RequestPut = new PutRequest { Key = Victim, Value = Victim },
+                    },
+                },
+            };
+
+            var swapped = await kv.TxnAsync(swap);
+            node.Kill();
+            await cluster.StartAllAsync();
+            await kv.CompactAsync(new CompactionRequest { Revision = swapped.Header.Revision });
+
+            Assert.True(swapped.Succeeded);
+            await Poll.UntilAsync("doctor no longer reports it", async () =>
+            {
+                var doctor = await Programs.RunAsync(
+                    Target.ControlProgram(),
+                    ["doctor", $"--endpoints={node.ClientUrl}"]
+                );
+                return doctor.Output.Contains("quota", StringComparison.Ordinal)
+                    && !doctor.Output.Contains("value files", StringComparison.Ordinal);
+            });
+            await PaxosctlAsync(node, "snapshot", "save", Path.Combine(cluster.Directory, "backup"));
+            await load.AssertNoLostWritesAsync();
+        });
+    }
+
+    /// <summary>Writes a key and many others, flips a bit of its value at some members, and restarts those.</summary>
+    private static async Task<BulkLoad> DamageAsync(
+        TestCluster cluster,
+        ByteString key,
+        IReadOnlyList<MemberProcess> nodes
+    )
+    {
         await cluster.Clients[0].Kv.PutAsync(new PutRequest { Key = key, Value = VictimsValue });
         var load = new BulkLoad(cluster, SnapshotKeys, ValueBytes);
         await load.FillAsync(clients: 4);
-        await Poll.UntilAsync("a snapshot", () => node.LogSinceStart.Contains("snapshot written", StringComparison.Ordinal));
-        node.Kill();
-        var file = Directory.GetFiles(Path.Combine(node.DataDirectory, "values")).Min()!;
-        var bytes = await File.ReadAllBytesAsync(file);
-        bytes[bytes.AsSpan().IndexOf(VictimsValue.Span) + 100] ^= 1;
-        await File.WriteAllBytesAsync(file, bytes);
+        await Poll.UntilAsync("a snapshot", () =>
+            nodes.All(node => node.LogSinceStart.Contains("snapshot written", StringComparison.Ordinal))
+        );
+        foreach (var node in nodes)
+        {
+            node.Kill();
+            var file = Directory.GetFiles(Path.Combine(node.DataDirectory, "values")).Min()!;
+            var bytes = await File.ReadAllBytesAsync(file);
+            bytes[bytes.AsSpan().IndexOf(VictimsValue.Span) + 100] ^= 1;
+            await File.WriteAllBytesAsync(file, bytes);
+        }
+
         await cluster.StartAllAsync();
         return load;
     }
 
     private static async Task PaxosctlAsync(MemberProcess node, params string[] arguments) =>
-        (await Programs.RunAsync(Target.ControlProgram(), [.. arguments, $"--endpoints={node.ClientUrl}"], timeout: Timeout)).EnsureSuccess();
+        (
+            await Programs.RunAsync(
+                Target.ControlProgram(),
+                [.. arguments, $"--endpoints={node.ClientUrl}"],
+                timeout: Timeout
+            )
+        ).EnsureSuccess();
 
     private static async Task<ProgramResult> OfflineAsync(MemberProcess node, params string[] arguments)
     {
-        var result = await Programs.RunAsync(Target.ControlProgram(), ["offline", .. arguments, $"--data-dir={node.DataDirectory}"]);
+        var result = await Programs.RunAsync(
+            Target.ControlProgram(),
+            ["offline", .. arguments, $"--data-dir={node.DataDirectory}"]
+        );
         result.EnsureSuccess();
         return result;
     }

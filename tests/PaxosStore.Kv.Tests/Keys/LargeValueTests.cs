@@ -57,7 +57,13 @@ public sealed class LargeValueTests
     {
         Put("a", MiB);
         Put("b", MiB);
-        var other = new Comparison(KeyRange.SingleKey(Bytes.Of("a")), CompareTarget.Value, CompareResult.Equal, 0, new byte[MiB]);
+        var other = new Comparison(
+            KeyRange.SingleKey(Bytes.Of("a")),
+            CompareTarget.Value,
+            CompareResult.Equal,
+            0,
+            new byte[MiB]
+        );
 
         _machine.Run(new WriteCommand(new TxnOp([other], [], [new RangeOp(Bytes.AllKeys)])));
         _machine.Run(new WriteCommand(new PutOp(Bytes.Of("a"), default) { IgnoreValue = true, PreviousKv = true }));
@@ -81,7 +87,10 @@ public sealed class LargeValueTests
         Action<IReadBudget>[] reads =
         [
             budget => _machine.View.WithBudget(budget).Range(new RangeOp(Bytes.AllKeys)),
-            budget => _machine.View.WithBudget(budget).Range(new RangeOp(Bytes.AllKeys) { Target = SortTarget.Value, KeysOnly = true }),
+            budget =>
+                _machine
+                    .View.WithBudget(budget)
+                    .Range(new RangeOp(Bytes.AllKeys) { Target = SortTarget.Value, KeysOnly = true }),
             budget => watcher.TryRead(MiB, budget),
         ];
 
@@ -129,7 +138,10 @@ public sealed class LargeValueTests
     {
         Assert.All(Enumerable.Range(0, 20), key => Put($"{key}", MiB));
         byte[] file = [.. new KvBackup(_machine.State.PinView()).Chunks().SelectMany(chunk => chunk.ToArray())];
-        var reader = new KvBackupReader((offset, into) => file.AsSpan((int)offset, into.Length).CopyTo(into), file.Length);
+        var reader = new KvBackupReader(
+            (offset, into) => file.AsSpan((int)offset, into.Length).CopyTo(into),
+            file.Length
+        );
         var image = reader.CreateImage(isMove: false);
         _machine.Configure(quotaBytes: 100 * MiB, Retention.Default, memoryBytes: 100_000);
         _machine.Delete("7");
@@ -139,9 +151,16 @@ public sealed class LargeValueTests
         var refusals = image.Pieces().Select(piece => _machine.Run(piece with { Id = 1 })).OfType<RefusedResult>();
         Assert.Equal(KvErrorCode.RestoreInvalid, refusals.First().Code);
 
-        KvCommand[] steps = [new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(image.Offer.Id)];
+        KvCommand[] steps =
+        [
+            new RestoreBeginCommand(image.Offer),
+            .. image.Pieces(),
+            new RestoreCommitCommand(image.Offer.Id),
+        ];
         Assert.All(steps, step => Assert.IsType<DoneResult>(_machine.Run(step)));
-        Assert.NotNull(Assert.Single(image.View.Range(new RangeOp(KeyRange.SingleKey(Bytes.Of("7")))).Kvs).Stored.Large);
+        Assert.NotNull(
+            Assert.Single(image.View.Range(new RangeOp(KeyRange.SingleKey(Bytes.Of("7")))).Kvs).Stored.Large
+        );
         Assert.NotNull(_machine.Get("7").Kvs[0].Stored.Large);
         Assert.Equal(Value(MiB), _machine.Get("7").Kvs[0].Value.ToArray());
     }
@@ -150,10 +169,12 @@ public sealed class LargeValueTests
 
     private static KvErrorCode Refusal(KvResult result) => Assert.IsType<RefusedResult>(result).Code;
 
-    private KvResult Put(string key, int length) => _machine.Run(new WriteCommand(new PutOp(Bytes.Of(key), Value(length))));
+    private KvResult Put(string key, int length) =>
+        _machine.Run(new WriteCommand(new PutOp(Bytes.Of(key), Value(length))));
 
     /// <summary>Puts new keys until the store refuses, and returns their number.</summary>
-    private int Fill(int valueBytes) => Enumerable.Range(0, 1_000).First(key => Put($"{key}", valueBytes) is RefusedResult);
+    private int Fill(int valueBytes) =>
+        Enumerable.Range(0, 1_000).First(key => Put($"{key}", valueBytes) is RefusedResult);
 
     private sealed class Budget : IReadBudget
     {

@@ -97,7 +97,9 @@ public sealed class MemoryAccountTests
             for (var i = 0; i < 10; i++)
             {
                 // The records of znodes stay in memory.
-                _machine.Run(new WriteCommand(new PutOp(Bytes.Of($"{i}"), new byte[4 * MiB]) { Space = KeySpace.Znodes }));
+                _machine.Run(
+                    new WriteCommand(new PutOp(Bytes.Of($"{i}"), new byte[4 * MiB]) { Space = KeySpace.Znodes })
+                );
                 _machine.Run(new CompactCommand(_machine.View.Revision));
             }
 

@@ -101,7 +101,12 @@ internal sealed class StateMachineHarness
     /// <summary>Sets the limits and the retention of a cluster of one member.</summary>
     public void Configure(long quotaBytes, Retention retention, long memoryBytes = 0)
     {
-        Run(new PublishSettingsCommand(1, new PublishedSettings(1, 1, quotaBytes, retention) { MemoryBytes = memoryBytes }));
+        Run(
+            new PublishSettingsCommand(
+                1,
+                new PublishedSettings(1, 1, quotaBytes, retention) { MemoryBytes = memoryBytes }
+            )
+        );
         Run(new ConfigureCommand([1]));
     }
 

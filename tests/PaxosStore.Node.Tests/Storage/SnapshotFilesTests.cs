@@ -31,7 +31,10 @@ public sealed class SnapshotFilesTests : IDisposable
         Assert.Equal([1, 2, 2], found.Select(m => m.Pieces));
         foreach (var manifest in found)
         {
-            byte[] content = [.. Enumerable.Range(0, manifest.Pieces).SelectMany(i => Files().ReadPiece(manifest, i).ToArray())];
+            byte[] content =
+            [
+                .. Enumerable.Range(0, manifest.Pieces).SelectMany(i => Files().ReadPiece(manifest, i).ToArray()),
+            ];
             Assert.Equal(Content(manifest.Slot, (int)manifest.Bytes), content);
             Assert.Equal(SHA256.HashData(content), manifest.Sha256.ToArray());
             Assert.Equal(manifest.Slot, manifest.Base.Through.Number);
@@ -150,7 +153,8 @@ public sealed class SnapshotFilesTests : IDisposable
             {
                 Through = new Slot(slot),
             },
-            SHA256.HashData(content), []
+            SHA256.HashData(content),
+            []
         );
     }
 

@@ -31,9 +31,8 @@ internal static class Runner
         defects ??= Defects.None;
         IRun simulation =
             plan.StoresValues ? new Values.ValueRun(plan, defects, trace)
-            : plan.Story == Story.None
-                ? new Simulation(plan, defects, trace)
-                : new Meetings.MeetingRun(plan, defects, trace);
+            : plan.Story == Story.None ? new Simulation(plan, defects, trace)
+            : new Meetings.MeetingRun(plan, defects, trace);
         try
         {
             simulation.Run();

@@ -38,7 +38,8 @@ internal sealed class SimulatedValueDisk(SplitMix random, Counters counters) : I
 
     public long Bytes => _files.Values.Sum(file => (long)file.Cached.Length);
 
-    public IReadOnlyList<(string Name, long Bytes)> List() => [.. _files.Select(f => (f.Key, (long)f.Value.Cached.Length))];
+    public IReadOnlyList<(string Name, long Bytes)> List() =>
+        [.. _files.Select(f => (f.Key, (long)f.Value.Cached.Length))];
 
     public IOpenFile Open(string name) => new OpenFile(this, _files[name]);
 
@@ -180,7 +181,8 @@ internal sealed class SimulatedValueDisk(SplitMix random, Counters counters) : I
         file.Durable = [.. file.Durable, .. new byte[file.Cached.Length - file.Durable.Length]];
         foreach (var start in file.DirtyBlocks.Select(block => block * BlockBytes))
         {
-            file.Cached.AsSpan(start, Math.Min(BlockBytes, file.Cached.Length - start)).CopyTo(file.Durable.AsSpan(start));
+            file.Cached.AsSpan(start, Math.Min(BlockBytes, file.Cached.Length - start))
+                .CopyTo(file.Durable.AsSpan(start));
         }
 
         file.DirtyBlocks.Clear();

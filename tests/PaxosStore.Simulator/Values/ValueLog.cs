@@ -111,7 +111,9 @@ internal sealed class ValueLog
     }
 
     private byte[] DrawValue() =>
-        DrawValue(Plan.Pick(_random, 5, LargeValue.MinBytes - 1, LargeValue.MinBytes, 300, 400, 700, 1_024, 1_500, 5_000));
+        DrawValue(
+            Plan.Pick(_random, 5, LargeValue.MinBytes - 1, LargeValue.MinBytes, 300, 400, 700, 1_024, 1_500, 5_000)
+        );
 
     private byte[] DrawValue(int length) => [.. Enumerable.Range(0, length).Select(_ => (byte)_random.Next())];
 }

@@ -114,7 +114,9 @@ internal sealed class ValueMember : IDisposable
         }
     }
 
-    /// <summary>Runs the next stage of a snapshot. Returns the collection once the snapshot has ended, or null.</summary>
+    /// <summary>
+    /// Runs the next stage of a snapshot. Returns the collection once the snapshot has ended, or null.
+    /// </summary>
     public ValueCollection? StepSnapshot(bool isUrgent, long roomBytes)
     {
         if (_snapshot is not var (pin, collection, hasRun))
@@ -148,12 +150,16 @@ internal sealed class ValueMember : IDisposable
         }
     }
 
-    /// <summary>Receives the newest snapshot of a peer. <see cref="Install"/> follows later, as a message does.</summary>
+    /// <summary>
+    /// Receives the newest snapshot of a peer. <see cref="Install"/> follows later, as a message does.
+    /// </summary>
     public void Receive(ValueMember peer)
     {
         var manifest = peer._kept[0];
         var first = new SnapshotPiece(manifest.Base, manifest.TransferPieces, 0, manifest.Sha256, default);
-        using var receiver = new SnapshotReceiver(first, Values, Task.CompletedTask, () => _files.Create(manifest.Slot));
+        using var receiver = new SnapshotReceiver(first, Values, Task.CompletedTask, () =>
+            _files.Create(manifest.Slot)
+        );
         _disk.SkipsFlushes = _defect == ValueDefect.InstallBeforeValues;
         for (var index = 0; index < manifest.TransferPieces; index++)
         {
@@ -192,7 +198,10 @@ internal sealed class ValueMember : IDisposable
     public void Dispose() => Values.Dispose();
 
     private static LogBase BaseAt(long slot) =>
-        LogBase.Initial(new Configuration([new MemberId(1)])) with { Through = new Slot(slot) };
+        LogBase.Initial(new Configuration([new MemberId(1)])) with
+        {
+            Through = new Slot(slot),
+        };
 
     private void Check(Kv.Machine.KvView view)
     {

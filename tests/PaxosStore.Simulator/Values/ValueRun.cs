@@ -121,7 +121,9 @@ internal sealed class ValueRun : IRun
                 break;
             case < 74 when member.Slot > 0:
                 disk.Interleave = () => Apply(member, count: _random.Below(6) == 0 ? 1 : 0);
-                var isDone = member.StepSnapshot(_random.Below(6) == 0, Plan.Pick(_random, 0, 3_000, 1 << 20, 1 << 20)) is not null;
+                var isDone =
+                    member.StepSnapshot(_random.Below(6) == 0, Plan.Pick(_random, 0, 3_000, 1 << 20, 1 << 20))
+                    is not null;
                 Counters.Snapshots += isDone ? 1 : 0;
                 break;
             case < 78:
@@ -192,7 +194,10 @@ internal sealed class ValueRun : IRun
 
     private void Replace(int index)
     {
-        var host = _hosts[index] = new Host(new SimulatedValueDisk(_random, Counters), Path.Combine(_root, $"{index}-{Now}"));
+        var host = _hosts[index] = new Host(
+            new SimulatedValueDisk(_random, Counters),
+            Path.Combine(_root, $"{index}-{Now}")
+        );
         Start(host);
     }
 
@@ -241,7 +246,11 @@ internal sealed class ValueRun : IRun
         }
 
         Apply(member, (int)(_log.LastSlot - member.Slot));
-        for (var stage = 0; member.StepSnapshot(isUrgent: true, 4 * ValueMember.FileBytes) is not { IsUnfinished: false }; stage++)
+        for (
+            var stage = 0;
+            member.StepSnapshot(isUrgent: true, 4 * ValueMember.FileBytes) is not { IsUnfinished: false };
+            stage++
+        )
         {
             if (stage > 3 * MaxCollections)
             {

@@ -64,7 +64,8 @@ internal static class StorageChecks
         }
         else if (IsShortOfMemory(view))
         {
-            var keys = $"the keys take {Units.Size(view.Charged.MemoryBytes)} of the "
+            var keys =
+                $"the keys take {Units.Size(view.Charged.MemoryBytes)} of the "
                 + $"{Units.Size(view.Cluster.Settings.MemoryBytes)} of memory that the smallest voter has for them";
             findings = findings.Prepend(cluster.NeedsQuorum(AdviseOnSpace(cluster, view, keys)));
         }
@@ -136,7 +137,7 @@ internal static class StorageChecks
             yield return Problem(
                 $"member {member.Name} has a fault in its value files: {member.Self.ValueError}",
                 "Check its disk. For a damaged value it replaces itself once the other voters are a quorum. With fewer "
-                    + "than three members, write that key again or restore a backup.",
+                    + "than three members, overwrite or delete the key that its log names, and then compact.",
                 member
             );
         }
@@ -165,8 +166,7 @@ internal static class StorageChecks
         if (historyBytes > view.Charged.Bytes * (1 - AlmostFull))
         {
             var advice =
-                $"The history takes {Units.Size(historyBytes)}. Raise {raise} on every member, or "
-                + "compact it.";
+                $"The history takes {Units.Size(historyBytes)}. Raise {raise} on every member, or " + "compact it.";
             return new Finding(Problem(message, advice)) { Command = $"paxosctl compact {view.Revision}" };
         }
 

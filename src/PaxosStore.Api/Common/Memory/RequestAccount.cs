@@ -96,7 +96,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     public Task<T> RunAsync<T>(Func<Task<T>> handler, CancellationToken disconnected) =>
         Scheduler.RunAsync(this, handler, disconnected);
 
-    /// <summary>Runs one read of a stream. Its result stays charged until <see cref="EndRead"/> or the next read.</summary>
+    /// <summary>
+    /// Runs one read of a stream. Its result stays charged until <see cref="EndRead"/> or the next read.
+    /// </summary>
     public ValueTask<T> ReadAsync<TState, T>(
         TState state,
         Func<TState, IReadBudget, T> read,
@@ -104,7 +106,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     ) => Scheduler.ReadAsync(this, state, read, disconnected);
 
     /// <summary>Reads the large values of a write's result, and charges them to the current request.</summary>
-    /// <exception cref="KvException">They can't be read. The write has happened, so its outcome is not a failure.</exception>
+    /// <exception cref="KvException">They can't be read. The error says that the write was applied.</exception>
     public static ValueTask<KvResult> LoadAsync(KvResult result, CancellationToken disconnected) =>
         result.NeedsLoading() && Current is { } account ? account.LoadLargeAsync(result, disconnected) : new(result);
 
@@ -208,7 +210,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         }
         catch (KvException e)
         {
-            var code = e.Code == KvErrorCode.ValueDamaged ? e.Code : KvErrorCode.Overloaded;
+            var code = e.Code is KvErrorCode.ValueDamaged or KvErrorCode.ReplyTooLarge
+                ? e.Code
+                : KvErrorCode.Overloaded;
             throw new KvException(code, KvOutcome.Unknown);
         }
     }

@@ -72,9 +72,13 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
     {
         var range = KeyRange.SingleKey(UnderRoot(state, key));
         Authenticator.ThrowIfError(state.Check(range));
-        var entry = new CatalogView(state.View).Key(key);
+        var catalog = new CatalogView(state.View);
+        var entry = catalog.Key(key);
         var index = entry?.ModRevision ?? LastChangeOfAnyKey(state);
-        return Result(index, range, () => WriteEntryAsync(call, entry)) with { ModifyIndex = entry?.ModRevision };
+        return Result(index, range, () => WriteEntryAsync(call, entry is null ? null : catalog.Load(entry))) with
+        {
+            ModifyIndex = entry?.ModRevision,
+        };
     }
 
     /// <summary>A move of the root counts as a change of every key.</summary>
@@ -109,11 +113,12 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         var range = KeyRange.Prefix(UnderRoot(state, prefix));
         var lastChange = state.View.LastChange(range);
         var index = lastChange > 0 ? lastChange : LastChangeOfAnyKey(state);
-        return Result(index, range, () => WriteListAsync(call, ReadEntries(), prefix.Length));
+        var catalog = new CatalogView(state.View);
+        return Result(index, range, () => WriteListAsync(call, catalog, ReadEntries(), prefix.Length));
 
         ConsulEntry[] ReadEntries() =>
             [
-                .. new CatalogView(state.View)
+                .. catalog
                     .Keys(prefix)
                     .Where(entry =>
                         state.Check(KeyRange.SingleKey(UnderRoot(state, entry.Key.Span))) == KvErrorCode.None
@@ -121,7 +126,7 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
             ];
     }
 
-    private static Task WriteListAsync(ConsulCall call, ConsulEntry[] entries, int prefixLength)
+    private static Task WriteListAsync(ConsulCall call, CatalogView catalog, ConsulEntry[] entries, int prefixLength)
     {
         var isKeysOnly = call.Has("keys");
         var allowsEmpty = isKeysOnly && prefixLength == 0;
@@ -132,7 +137,7 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
 
         if (!isKeysOnly)
         {
-            return call.WriteJsonAsync(Array.ConvertAll(entries, entry => new KvPair(entry)));
+            return call.WriteJsonAsync(Array.ConvertAll(entries, entry => new KvPair(catalog.Load(entry))));
         }
 
         // Consul accepts the misspelled parameter too.

@@ -42,7 +42,9 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, HealthMonitor he
         meter.Gauge("paxosstore_applied_slot", "The last slot applied, also without a quorum.", () =>
             store.Status.AppliedSlot
         );
-        meter.Gauge("paxosstore_storage_size_bytes", "Size of journal, snapshots and value files.", () => store.Status.StorageBytes);
+        meter.Gauge("paxosstore_storage_size_bytes", "Size of journal, snapshots and value files.", () =>
+            store.Status.StorageBytes
+        );
         meter.Gauge("paxosstore_client_memory_bytes", "Memory of connections and backups.", () =>
             store.Memory.HeldBytes
         );
@@ -64,8 +66,12 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, HealthMonitor he
         State("etcd_debugging_mvcc_current_revision", "Revision of the store.", view => view.Revision);
         State("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.", view => view.CompactRevision);
         State("etcd_server_quota_backend_bytes", "The cluster's quota; +Inf for none.", Quota);
-        State("paxosstore_key_memory_bytes", "Memory of the data without its large values.", view => view.Charged.MemoryBytes);
-        State("paxosstore_key_memory_limit_bytes", "Memory that the smallest voter has for it.", view => view.Cluster.Settings.Limit.MemoryBytes);
+        State("paxosstore_key_memory_bytes", "Memory of the data without its large values.", view =>
+            view.Charged.MemoryBytes
+        );
+        State("paxosstore_key_memory_limit_bytes", "Memory that the smallest voter has for it.", view =>
+            view.Cluster.Settings.Limit.MemoryBytes
+        );
         State("paxosstore_feature_level", "The cluster's feature level.", view => view.Cluster.Settings.FeatureLevel);
 
         // Alerts compare these sizes to detect fragmentation. This store does not fragment, so they are equal.
