@@ -242,7 +242,8 @@ internal static class EtcdErrors
             KvErrorCode.NoSpace => NoSpace,
             KvErrorCode.NoMemory => CreateError(
                 StatusCode.ResourceExhausted,
-                "mvcc: database space exceeded: the memory holds no more keys; " + "delete keys or give the members more memory"
+                "mvcc: database space exceeded: the memory holds no more keys; "
+                    + "delete keys or give the members more memory"
             ),
             KvErrorCode.ValueDamaged => CreateError(
                 StatusCode.Unavailable,

@@ -2,9 +2,9 @@ namespace PaxosStore.Kv.Memory;
 
 /// <summary>
 /// Divides the memory of one member. After a fixed working set, a quarter is for the replicated state without its
-/// large values. A quarter is for its second copy, which exists during a snapshot or an install. Three eighths are for the
-/// <see cref="MemoryHolder"/>s: connections with their requests, replies and watches, and backups. When they need more,
-/// the account cancels some of them. The last eighth is for cancelled holders until they have freed their memory.
+/// large values. A quarter is for its second copy, which exists during a snapshot or an install. Three eighths are for
+/// the <see cref="MemoryHolder"/>s: connections with their requests, replies and watches, and backups. When they need
+/// more, the account cancels some of them. The last eighth is for cancelled holders until they have freed their memory.
 /// <para>The account is thread-safe and local to the member, and never affects a command's result.</para>
 /// </summary>
 public sealed class MemoryAccount

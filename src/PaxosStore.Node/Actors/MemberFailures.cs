@@ -14,9 +14,9 @@ internal static class MemberFailures
 
     public static MemberFailure ValueDamaged(MemberContext context, string damage) =>
         new(
-            $"{damage}, so member {context.Self} ('{context.Settings.Name}') gives up {context.Settings.DataDirectory}. "
-                + "The server now starts it again; an application must do so itself. It then replaces itself and sets "
-                + "the data aside. Check the disk"
+            $"{damage}, so member {context.Self} ('{context.Settings.Name}') gives up "
+                + $"{context.Settings.DataDirectory}. The server now starts it again; an application must do so "
+                + "itself. It then replaces itself and sets the data aside. Check the disk"
         );
 
     public static MemberFailure Removed(MemberContext context) =>

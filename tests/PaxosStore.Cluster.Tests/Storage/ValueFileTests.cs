@@ -69,7 +69,8 @@ public sealed class ValueFileTests(ITestOutputHelper output)
             Assert.All(cluster.Nodes, node => Assert.True(node.IsRunning, node.LogTail));
             Measurements.Report(
                 output,
-                $"{load.LiveBytes >> 20} MB in heaps of {heapMegabytes} MB; {puts} puts while a member healed; resident "
+                $"{load.LiveBytes >> 20} MB in heaps of {heapMegabytes} MB; {puts} puts while a member healed; "
+                    + "resident "
                     + string.Join(", ", cluster.Nodes.Select(node => $"{node.ResidentMegabytes:F0} MB"))
             );
         });

@@ -121,6 +121,18 @@ public sealed class SnapshotTriggerTests
     }
 
     [Fact]
+    public void A_transfer_delays_the_next_snapshot_by_the_size_of_its_large_values()
+    {
+        var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: MiB);
+        trigger.OnPieceRequested(new SnapshotRequest(default, default, Index: 1));
+
+        trigger.OnApplied(400 * MiB);
+        Assert.False(trigger.IsDue(MiB, largeBytes: 400 * MiB));
+        trigger.OnApplied(MiB);
+        Assert.True(trigger.IsDue(MiB, largeBytes: 400 * MiB));
+    }
+
+    [Fact]
     public void Small_entries_that_cost_much_work_make_a_snapshot_due()
     {
         var trigger = new SnapshotTrigger(maxSlots: 1_000_000, bytes: 0);

@@ -81,6 +81,15 @@ public sealed class DiskBudgetTests
     }
 
     [Fact]
+    public void Value_files_do_not_count_as_room_that_cleanup_can_free()
+    {
+        var budget = new DiskBudget(664 * MB, 20 * MB) { OwnBytes = 500 * MB };
+
+        Assert.Equal(DiskLevel.Ample, budget.Level);
+        Assert.Equal(DiskLevel.RefusesData, (budget with { ValueBytes = 490 * MB }).Level);
+    }
+
+    [Fact]
     public void A_write_that_is_larger_than_the_room_waits()
     {
         var budget = new DiskBudget(0, 45 * MB);
