@@ -99,6 +99,13 @@ public sealed class NonVoterScenarios
     public async Task A_replica_stops_before_the_data_exceeds_its_memory(bool loadsSnapshot)
     {
         await using var cluster = await FormWithDataAsync("snapshot-count = 40");
+
+        // Large values leave memory, but keys don't.
+        for (var i = 0; i < 6; i++)
+        {
+            await cluster.PutAsync("a", Large + i, "v");
+        }
+
         if (loadsSnapshot)
         {
             while (!cluster.IsTruncated("a"))
