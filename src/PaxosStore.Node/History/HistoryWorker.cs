@@ -243,7 +243,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         _newest = (run.HistoryId, run.Revisions.Through);
         if (_files.FindGaps(run.HistoryId, run.Revisions).Any())
         {
-            _writeError = Try(() => Write(run, stopping));
+            _writeError = Try(() => WriteUnlessDamaged(run, stopping));
         }
 
         lock (_gate)
@@ -251,6 +251,19 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             _queued = _queued.RemoveAt(0);
             _queuedBytes -= run.MemoryBytes;
             _handledRuns++;
+        }
+    }
+
+    /// <summary>A damaged value is no fault of the history files, and the value files report it themselves.</summary>
+    private void WriteUnlessDamaged(CompactedRun run, CancellationToken stopping)
+    {
+        try
+        {
+            Write(run, stopping);
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged)
+        {
+            ReportGap(run.Revisions, "a value is damaged");
         }
     }
 

@@ -50,7 +50,7 @@ internal sealed class ValueCollection
 
     /// <summary>Whether another collection should follow soon, because this one could not do all that is due.</summary>
     public bool IsUnfinished =>
-        _candidates.Exists(file => IsErased(file) && file is { IsRetired: false, Damage: null })
+        _candidates.Exists(file => !file.IsRetired && (file.Damage is null ? IsErased(file) : LiveBytes(file) == 0))
         || (IsUrgent && _hasMoved && SelectSparse().Any(file => file.Damage is null));
 
     /// <summary>Frees first what needs no room, and then copies.</summary>

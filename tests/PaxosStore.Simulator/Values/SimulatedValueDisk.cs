@@ -131,7 +131,11 @@ internal sealed class SimulatedValueDisk(SplitMix random, Counters counters) : I
 
     private void BeginChange()
     {
-        Interleave?.Invoke();
+        // A member stops after a failed apply, so the cleanup of the interrupted step must not apply more.
+        var interleave = Interleave;
+        Interleave = null;
+        interleave?.Invoke();
+        Interleave = interleave;
         if (CrashesIn > 0 && --CrashesIn == 0)
         {
             throw new PowerFailureException();
