@@ -10,6 +10,8 @@ namespace PaxosStore.Testing.Load;
 /// <summary>A logical client that performs operations and records their results.</summary>
 internal sealed class RecordingClient(HistoryRecorder recorder)
 {
+    private const int LargeValueLength = 300;
+
     private static int _ids;
     private static long _values;
     private int _id = NextClientId();
@@ -17,8 +19,15 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
     /// <summary>Returns an unused value for <see cref="Operation.Client"/>.</summary>
     public static int NextClientId() => Interlocked.Increment(ref _ids);
 
-    /// <summary>Returns a value that no other operation of this process writes.</summary>
-    public static string UniqueValue() => $"v{Interlocked.Increment(ref _values)}";
+    /// <summary>
+    /// Returns a value that no other operation of this process writes. Every second one is so long that a member keeps
+    /// it in a value file.
+    /// </summary>
+    public static string UniqueValue()
+    {
+        var number = Interlocked.Increment(ref _values);
+        return $"v{number}".PadRight(number % 2 == 0 ? LargeValueLength : 0, '.');
+    }
 
     public Task<Operation> GetAsync(MemberClient node, string key, TimeSpan limit, bool serializable = false) =>
         PerformAsync(CreateOperation(node, OperationKind.Get, key) with { Serializable = serializable }, async draft =>
