@@ -94,58 +94,17 @@ public sealed class KvStateMachine
             throw new InvalidOperationException($"Slot {batch.Slot} does not follow slot {_state.Slot}.");
         }
 
+        using var measurement = Metering.Meter?.Invoke(MeteredWork.Batch);
+        var workBefore = _state.Work;
         var envelopes = Decode(batch.Commands);
-
-        _state.Slot = batch.Slot;
-        _state.Term = Math.Max(_state.Term, batch.Term);
-        if (batch.LogTime > _state.LogTime)
+        var applied = Run(batch, envelopes);
+        if (measurement is not null)
         {
-            _state.LogTime = batch.LogTime;
+            var inputBytes = batch.Commands.Sum(command => (long)command.Length);
+            measurement.Charge(inputBytes + ((_state.Work - workBefore) * WorkBudget.BytesPerUnit));
+            measurement.Check(envelopes.Select(envelope => envelope.Command.GetType().Name));
         }
 
-        var storeBefore = Store;
-        var awaitedJump = _state.Cluster.AwaitsRevisionJump;
-        var firstEvent = Store.History.End;
-        var compactedBefore = Store.CompactedBytes;
-        Store.SetPins(_pins.GetRanges());
-        Store.BeginBatch(batch.WallClockUnixMs);
-        _state.CommandInBatch = KvState.NoCommand;
-        if (_state.Restore?.Deadline <= _state.LogTime)
-        {
-            _state.DropRestore();
-        }
-
-        var recorder = new TimelineRecorder(_state);
-        CompactAndExpire();
-        recorder.Record(author: null);
-        _state.Sessions.Expire(_state.LogTime);
-        _state.RetryClients.Expire(_state.LogTime);
-        _state.Auth = _state.Auth.Expire(_state.LogTime);
-
-        _state.BatchBudget.BeginBatch(Share);
-        var applied = envelopes.Length == 0 ? [] : new AppliedCommand[envelopes.Length];
-        for (var i = 0; i < envelopes.Length; i++)
-        {
-            applied[i] = ApplyOnce(envelopes[i], i);
-        }
-
-        StoreCompactions();
-        if (Store != storeBefore)
-        {
-            _pins.Clear();
-        }
-
-        // A restore replaces the history or skips revisions. No event tells a watcher of that.
-        if (Store != storeBefore || awaitedJump != _state.Cluster.AwaitsRevisionJump)
-        {
-            Watches.Install(_state.TakeView());
-        }
-        else
-        {
-            Watches.Publish(_state.TakeView(), firstEvent);
-        }
-
-        Memory.OnStateChanged(View.MemoryBytes, Store.CompactedBytes - compactedBefore);
         return applied;
     }
 
@@ -262,6 +221,61 @@ public sealed class KvStateMachine
             { Caller.IsMember: true } => Member,
             _ => null,
         };
+
+    private AppliedCommand[] Run(in LogBatch batch, CommandEnvelope[] envelopes)
+    {
+        _state.Slot = batch.Slot;
+        _state.Term = Math.Max(_state.Term, batch.Term);
+        if (batch.LogTime > _state.LogTime)
+        {
+            _state.LogTime = batch.LogTime;
+        }
+
+        var storeBefore = Store;
+        var awaitedJump = _state.Cluster.AwaitsRevisionJump;
+        var firstEvent = Store.History.End;
+        var compactedBefore = Store.CompactedBytes;
+        Store.SetPins(_pins.GetRanges());
+        Store.BeginBatch(batch.WallClockUnixMs);
+        _state.CommandInBatch = KvState.NoCommand;
+        if (_state.Restore?.Deadline <= _state.LogTime)
+        {
+            _state.DropRestore();
+        }
+
+        var recorder = new TimelineRecorder(_state);
+        CompactAndExpire();
+        recorder.Record(author: null);
+        _state.Sessions.Expire(_state.LogTime);
+        _state.RetryClients.Expire(_state.LogTime);
+        _state.Auth = _state.Auth.Expire(_state.LogTime);
+
+        _state.BatchBudget.BeginBatch(Share);
+        var applied = envelopes.Length == 0 ? [] : new AppliedCommand[envelopes.Length];
+        for (var i = 0; i < envelopes.Length; i++)
+        {
+            applied[i] = ApplyOnce(envelopes[i], i);
+        }
+
+        StoreCompactions();
+        if (Store != storeBefore)
+        {
+            _pins.Clear();
+        }
+
+        // A restore replaces the history or skips revisions. No event tells a watcher of that.
+        if (Store != storeBefore || awaitedJump != _state.Cluster.AwaitsRevisionJump)
+        {
+            Watches.Install(_state.TakeView());
+        }
+        else
+        {
+            Watches.Publish(_state.TakeView(), firstEvent);
+        }
+
+        Memory.OnStateChanged(View.MemoryBytes, Store.CompactedBytes - compactedBefore);
+        return applied;
+    }
 
     /// <summary>Hands over what the batch has compacted, before any view lacks it.</summary>
     private void StoreCompactions()

@@ -1,3 +1,5 @@
 using PaxosStore.Simulator;
+using PaxosStore.Testing.Growth;
 
+AllocationMeter.Install();
 return CommandLine.Run(args);

@@ -77,6 +77,7 @@ internal sealed class Connection(
         while (next < _calls.Count && !_isClosing)
         {
             var request = _calls[next].Request;
+            account.Subject = request.GetType();
             using var activity =
                 request is Request.Ping ? null : ApiDiagnostics.StartRequest("zookeeper", request.GetType().Name);
             store.Origin = store.Origin.As(client.Identity.Name);

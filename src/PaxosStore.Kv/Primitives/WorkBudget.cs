@@ -16,7 +16,9 @@ internal sealed class WorkBudget
     /// <summary>The records that the reads of one command may return. Every member builds that result.</summary>
     public const int MaxResultRecords = 100_000;
 
-    private const int BytesPerUnit = 64;
+    /// <summary>The bytes that cost one unit to scan or to decode.</summary>
+    public const int BytesPerUnit = 64;
+
     private const int UnitsPerChange = 32;
 
     private long _limit = MaxUnits;

@@ -44,6 +44,18 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
     }
 
     [Fact]
+    public async Task SetWatches_stays_within_its_charge_if_it_repeats_a_znode_with_a_long_acl()
+    {
+        var client = await ConnectAsync();
+        var entries = Enumerable.Range(1, 600).Select(i => new ZkAcl(32 * i, "x509", "="));
+        await client.DoAsync(Create("/a", acl: [ZkAcl.World(), .. entries]));
+
+        await client.DoAsync(SetWatches(1L << 60, [.. Enumerable.Repeat("/a", 1_000)], [], []), SetData("/a", ""));
+
+        Assert.Equal([DataChanged("/a")], await client.EventsAsync());
+    }
+
+    [Fact]
     public async Task A_multiRead_with_an_oversized_response_is_rejected()
     {
         var client = await ConnectAsync();

@@ -105,6 +105,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
             }
 
             using var request = connection.OpenRequest();
+            request.Subject = http.Request.Path.Value ?? "";
             var headerLength = GetHeaderLength(http);
             if (!connection.TryChargeHeaders(headerLength) || !request.TryCharge(RequestBytes + (2 * headerLength)))
             {

@@ -20,8 +20,12 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     // Most requests stay below this size in each part, and never touch the shared account for it.
     private const long UnchargedBytes = 4 << 10;
 
+    // The work of any message or read of a stream. The charge of the stream covers its memory.
+    private const long MessageBytes = 256;
+
     private static readonly AsyncLocal<RequestAccount?> Ambient = new();
 
+    private readonly IMeasurement? _measurement = Metering.Meter?.Invoke(MeteredWork.Request);
     private long _chargedBytes;
     private Part _input;
     private Part _read;
@@ -37,6 +41,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
 
     public ConnectionAccount Connection => connection;
 
+    /// <summary>Gets or sets what names the request for <see cref="Metering"/>.</summary>
+    public object Subject { get; set; } = "a request";
+
     public RequestScheduler Scheduler { get; } = new(connection, largeReads);
 
     /// <summary>Gets whether a charged reply waits for the client.</summary>
@@ -51,6 +58,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
             return false;
         }
 
+        _measurement?.Charge(bytes);
         Interlocked.Add(ref _chargedBytes, bytes);
         return true;
     }
@@ -62,7 +70,11 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     }
 
     /// <summary>Charges a message. A stream is charged for its largest message, because it keeps few at once.</summary>
-    public bool TryChargeInput(long bytes) => TryResize(ref _input, Math.Max(_input.Bytes, bytes));
+    public bool TryChargeInput(long bytes)
+    {
+        _measurement?.Charge(MessageBytes + bytes);
+        return TryResize(ref _input, Math.Max(_input.Bytes, bytes));
+    }
 
     /// <inheritdoc cref="TryChargeInput"/>
     /// <exception cref="KvException">The member has no memory for it.</exception>
@@ -90,7 +102,11 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     public MeteredBody Meter(PipeReader input, HttpContext http) => new(input, http, connection, this);
 
     /// <summary>Releases the input, for a stream that knows that it keeps none.</summary>
-    public void EndInput() => TryResize(ref _input, 0);
+    public void EndInput()
+    {
+        _measurement?.Check(Subject);
+        TryResize(ref _input, 0);
+    }
 
     /// <inheritdoc cref="RequestScheduler.RunAsync"/>
     public Task<T> RunAsync<T>(Func<Task<T>> handler, CancellationToken disconnected) =>
@@ -121,6 +137,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
             return;
         }
 
+        _measurement?.Charge(allocatedBytes + scannedBytes);
         Scheduler.CountWork(allocatedBytes + scannedBytes);
         Grow(ref _read, allocatedBytes);
     }
@@ -142,6 +159,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     /// <summary>Releases the result of a read, after the reply has copied it.</summary>
     public void EndRead()
     {
+        _measurement?.Charge(MessageBytes);
         _reservedBytes = 0;
         TryResize(ref _read, 0);
     }
@@ -151,6 +169,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     public void ChargeReply(long bytes)
     {
         // A reply can repeat records, so it can be far larger than its read.
+        _measurement?.Charge(bytes);
         Scheduler.CountWork(bytes);
         var reserved = Math.Min(Math.Min(bytes, _reservedBytes), _read.ChargedBytes);
         _reservedBytes -= reserved;
@@ -200,6 +219,8 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         EndReply();
         connection.Release(Interlocked.Exchange(ref _chargedBytes, 0));
         connection.OnRequestClosed();
+        _measurement?.Check(Subject);
+        _measurement?.Dispose();
     }
 
     private async ValueTask<KvResult> LoadLargeAsync(KvResult result, CancellationToken disconnected)

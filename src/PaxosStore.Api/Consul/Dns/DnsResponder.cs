@@ -35,6 +35,7 @@ internal sealed class DnsResponder(
         using var timeout = new CancellationTokenSource(MaxHold + MaxLookupTime, time);
         using var sender = new ConnectionAccount(accounts, new IPEndPoint(client, 0), abort: static () => { });
         using var account = sender.OpenRequest();
+        account.Subject = "a DNS query";
         RequestAccount.Current = account;
         try
         {
