@@ -247,7 +247,7 @@ public sealed class KvStateMachine
         CompactAndExpire();
         recorder.Record(author: null);
         _state.Sessions.Expire(_state.LogTime);
-        _state.RetryClients.Expire(_state.LogTime);
+        _state.RetryClients.Expire(_state.LogTime, _state.Budget);
         _state.Auth = _state.Auth.Expire(_state.LogTime);
 
         _state.BatchBudget.BeginBatch(Share);
@@ -328,6 +328,8 @@ public sealed class KvStateMachine
             _state.Cluster = _state.Cluster.WithSession(client);
             _state.JumpRevision();
 
+            _state.Budget.Record(ClientSessions.UnitsPerSession);
+
             // Opening a session is idempotent, so its result is not cached.
             session ??= _state.Sessions.Open(client, envelope.AcknowledgedBelow, _state.LogTime, Store.Edit);
             session.Acknowledge(envelope.AcknowledgedBelow);
@@ -352,7 +354,7 @@ public sealed class KvStateMachine
             return new AppliedCommand(client, number, cachedResult, Repeat: true);
         }
 
-        if (!_state.BatchBudget.TryBegin(client, envelope.Command.Caller))
+        if (!_state.BatchBudget.TryBegin(client, envelope.Command))
         {
             var notApplied = Stamp(new RefusedResult(KvErrorCode.Overloaded));
             return new AppliedCommand(client, number, notApplied, Repeat: false) { IsDeferred = true };

@@ -61,6 +61,7 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
         var isTooLarge = result is WriteResult written && Size(written.Op) > MaxResultBytes;
         client = client.ForgetThrough(Math.Clamp(AcknowledgedBelow, 1, Number) - 1);
         client = client.Remember(Number, isTooLarge ? [] : ByteCodec.Encode(result.Write));
+        state.Budget.Record(RetryClients.UnitsPerChange);
         state.RetryClients.Set(client with { LastUsed = state.LogTime }, state.Quota.CacheBytes);
         return result;
     }

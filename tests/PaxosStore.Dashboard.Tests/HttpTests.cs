@@ -25,7 +25,7 @@ public class HttpTests
                 Assert.Equal(HttpStatusCode.Forbidden, await TryConnectAsync(http, other));
             }
 
-            await ExhaustCircuitsAsync(http, CircuitLimit.MaxCircuits);
+            await ExhaustCircuitsAsync(http, CircuitLimit.MaxCircuits / 2);
 
             using var early = await ConnectAsync(http, origin);
             await cluster.EnableAuthAsync();
@@ -38,7 +38,7 @@ public class HttpTests
             Assert.Equal(HttpStatusCode.Forbidden, await TryConnectAsync(http, origin));
             Assert.Equal(HttpStatusCode.OK, await SignInAsync(http, origin, "secret"));
             Assert.Equal(HttpStatusCode.Forbidden, await TryConnectAsync(http, "http://evil.example"));
-            await ExhaustCircuitsAsync(http, CircuitLimit.MaxCircuitsPerUser);
+            await ExhaustCircuitsAsync(http, CircuitLimit.MaxCircuits / 2);
         });
 
     [SkippableFact]

@@ -74,7 +74,31 @@ public class TextTests
     [InlineData("{\"a\":")]
     [InlineData("[\"\\ud800\"]")]
     public void Broken_json_is_not_indented(string value) =>
-        Assert.Null(ValueText.IndentJson(Encoding.UTF8.GetBytes(value)));
+        Assert.Null(ValueText.IndentJson(Encoding.UTF8.GetBytes(value), maxBytes: 100));
+
+    [Theory]
+    [InlineData("[1", ",1", "]", 62)]
+    [InlineData("", "\n", "", 0)]
+    [InlineData("", "a", "", 0)]
+    [InlineData("", "\0", "", 0)]
+    public void The_texts_of_a_value_cost_a_small_multiple_of_its_size(string start, string item, string end, int depth)
+    {
+        var items = string.Concat(Enumerable.Repeat(item, 250_000 / item.Length));
+        var value = Encoding.UTF8.GetBytes(new string('[', depth) + start + items + end + new string(']', depth));
+        byte[] changed = [.. value[..^1], (byte)' ', value[^1]];
+        var before = GC.GetAllocatedBytesForCurrentThread();
+
+        var shown = ValueText.IndentJson(value, maxBytes: 100_000) ?? "";
+        var tokens = ValueText.Tokenize(shown).ToList();
+        var diff = ValueDiff.Of(value, changed);
+        var edited = EditFormats.For(value).ToText(value);
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 64 * value.Length);
+        Assert.InRange(tokens.Count, 0, 4_001);
+        Assert.Equal(shown, string.Concat(tokens.Select(token => token.Text)));
+        Assert.Contains(diff.Lines, IsChange);
+        Assert.Equal(value, EditFormats.For(value).ToValue(edited));
+    }
 
     private static bool IsChange(DiffPiece line) => line.Type is ChangeType.Inserted or ChangeType.Deleted;
 }

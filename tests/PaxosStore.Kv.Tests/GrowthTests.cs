@@ -1,7 +1,11 @@
 using System.Runtime.CompilerServices;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
 using PaxosStore.Testing.Growth;
 using Xunit.Abstractions;
@@ -14,7 +18,8 @@ public sealed class MeasuredHeap;
 
 /// <summary>
 /// Searches for the most expensive input of every command, sends it at full size from many callers to an empty and to a
-/// nearly full store, and compares the measured heap with the quota's charge.
+/// nearly full store, and compares the measured heap with the quota's charge. All of it runs in the heap of a member
+/// with this quota, and ends with the expiry of whatever can expire.
 /// </summary>
 [Collection(nameof(MeasuredHeap))]
 public sealed class GrowthTests(ITestOutputHelper output)
@@ -22,6 +27,9 @@ public sealed class GrowthTests(ITestOutputHelper output)
     private const int MiB = 1 << 20;
     private const int QuotaBytes = 32 * MiB;
     private const int RequestBytes = MiB;
+
+    // The heap for which the quota is the largest state; see MemoryAccount.
+    private const int HeapBytes = (64 * MiB) + (4 * QuotaBytes);
     private const int Callers = 16;
 
     // The documented limit for this quota: a batch ends at 16 MiB, and its last command adds an eighth.
@@ -62,6 +70,75 @@ public sealed class GrowthTests(ITestOutputHelper output)
         Attack(amplification, characters: RequestBytes / 3, percentFull: 85);
         Attack(GrowthSearch.Find(start, GrowthGoal.Work), Scale.Small.Characters, percentFull: 85);
         Attack(GrowthSearch.Find(start, GrowthGoal.Size), characters: RequestBytes / 3, percentFull: 0);
+    }
+
+    [Fact]
+    public void The_heap_limit_stops_a_peak()
+    {
+        using var limit = new HeapLimit(HeapBytes);
+
+        Assert.Throws<OutOfMemoryException>(() => new byte[2 * HeapBytes]);
+    }
+
+    [Theory]
+    [Trait("Suite", "Long")]
+    [InlineData(1, 1_000)]
+    [InlineData(1, 1)]
+    [InlineData(600, 1)]
+    public void A_session_that_has_filled_the_store_ends_within_the_heap(int aclEntries, int childrenPerParent)
+    {
+        using var limit = new HeapLimit(HeapBytes);
+        var store = new GrowthStore(QuotaBytes, callers: 1);
+        var session = ZnodeSession.Find(store.View, ZnodeSession.All(store.View).Single())!.Value;
+        var acl = ZnodeAcl.Open.AddRange(
+            Enumerable.Range(1, aclEntries - 1).Select(i => new AclEntry((ZnodeRights)(32 * i), new("x509", "=")))
+        );
+        for (var parent = 0; !store.View.HasAlarm(AlarmKind.NoSpace); parent++)
+        {
+            var children = Enumerable
+                .Range(0, childrenPerParent)
+                .Select(i => new ZnodeCreate($"/{parent}/{i}", null, ZnodeAcl.Open, CreateMode.Ephemeral));
+            var create = new ZnodeCreate($"/{parent}", null, acl, CreateMode.Container);
+            store.Run(new ZnodeWriteCommand(session, [], [create, .. children]));
+        }
+
+        store.ExpireAll();
+
+        Assert.Equal(1, new ZnodeTree(store.View).Find("/")!.Stat.NumChildren);
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public void A_hundred_thousand_tokens_and_ten_thousand_users_fit_a_container_of_512_MB()
+    {
+        var empty = MeasureHeap();
+        var store = new GrowthStore(new MemoryAccount { LimitBytes = 384 * MiB }.MaxStateBytes, callers: 1);
+        var rules = Enumerable.Range(0, 100).Select(i => new AclRule(AclResource.Service, $"s{i}", false, Access.Read));
+        var policy = new AclPolicy($"{Guid.NewGuid()}", "p", "", "", [.. rules]);
+        Run(new AclPolicyCommand(policy, IsNew: true));
+        for (var i = 0; i < 10_000; i++)
+        {
+            Run(new UserAddCommand($"host{i}", new string('h', 60)));
+            Run(new UserRoleCommand($"host{i}", CommandBuilder.Shared, Grant: true));
+        }
+
+        var work = Enumerable.Range(0, 100_000).Select(_ => Run(CreateToken())).ToList();
+
+        Assert.InRange(work[^1], 0, work[1]);
+        Assert.InRange(Run(new AclPolicyCommand(policy with { Rules = policy.Rules[1..] }, IsNew: false)), 0, 20_000);
+        store.Run(new CompactCommand(store.View.Revision));
+        store.Settle();
+        Assert.InRange(MeasureHeap() - empty, 0, store.View.Used.Bytes * 5 / 4);
+
+        AclTokenCommand CreateToken() =>
+            new(AclTokenMode.Create, [], new($"{Guid.NewGuid()}", $"{Guid.NewGuid():N}", "", [policy.Id], false, 1L << 40, 0));
+
+        long Run(KvCommand command)
+        {
+            var before = store.View.Work;
+            Assert.IsType<DoneResult>(store.Run(command));
+            return store.View.Work - before;
+        }
     }
 
     private static long MeasureHeap() => GC.GetTotalMemory(forceFullCollection: true);
@@ -122,6 +199,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
 
     private void Attack(GrowthPlan plan, int characters, int percentFull)
     {
+        using var limit = new HeapLimit(HeapBytes);
         var empty = MeasureHeap();
         var store = new GrowthStore(QuotaBytes, Callers);
         var builder = new CommandBuilder(plan, () => store.View);
@@ -144,6 +222,8 @@ public sealed class GrowthTests(ITestOutputHelper output)
             heap <= (charged * HeapPerChargedByte) + CacheBytes,
             $"{context}: {heap} bytes are charged as {charged}"
         );
+
+        store.ExpireAll();
 
         bool SendAndMeasure(int callers)
         {

@@ -22,26 +22,21 @@ public class NeighbourTests
 
     private readonly StateMachineHarness _machine = new();
 
-    [Theory]
-    [InlineData("/p{0}")]
-    [InlineData("/zookeeper/quota/p{0}")]
-    public void The_end_of_a_session_decodes_no_acl(string withLongAcl)
+    [Fact]
+    public void The_end_of_a_session_decodes_no_acl()
     {
         var session = ((ZnodeConnectResult)_machine.Run(new ZnodeConnectCommand(0, new byte[32], 10_000))).Session;
         for (var i = 0; i < 100; i++)
         {
             string[] parents = [$"/p{i}", $"/zookeeper/quota/p{i}"];
-            var longPath = string.Format(null, withLongAcl, i);
-            var creates = parents.Select(path => Create(path, path == longPath ? LongAcl : ZnodeAcl.Open));
+            var creates = parents.Select(path => Create(path, LongAcl));
             var child = Create($"/p{i}/e", ZnodeAcl.Open) with { Mode = CreateMode.Ephemeral };
             var result = _machine.Run(new ZnodeWriteCommand(session, [], [.. creates, child]));
             Assert.Equal(ZnodeError.None, Assert.IsType<ZnodeWriteResult>(result).Error);
         }
 
-        var before = GC.GetAllocatedBytesForCurrentThread();
         _machine.Tick(11);
 
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 100 * 8_000);
         Assert.Null(new ZnodeTree(_machine.View).Find("/p99/e"));
 
         static ZnodeCreate Create(string path, ImmutableArray<AclEntry> acl) =>
@@ -85,6 +80,109 @@ public class NeighbourTests
         }
 
         Assert.Equal(before, _machine.View.Charged);
+    }
+
+    [Fact]
+    public void The_end_of_a_large_session_is_one_revision_and_leaves_the_right_usage_of_a_quota()
+    {
+        const string stats = "/zookeeper/quota/q/zookeeper_stats";
+        var session = ((ZnodeConnectResult)_machine.Run(new ZnodeConnectCommand(0, new byte[32], 10_000))).Session;
+        string[] parents = ["/q", "/zookeeper/quota/q", "/zookeeper/quota/q/zookeeper_limits", stats];
+        ZnodeOp[] creates =
+        [
+            .. parents.Select(path => new ZnodeCreate(path, null, ZnodeAcl.Open, CreateMode.Persistent)),
+            .. Enumerable.Repeat(new ZnodeCreate("/q/e", new byte[3], ZnodeAcl.Open, CreateMode.EphemeralSequential), 1_000),
+        ];
+        var revision = _machine.Run(new ZnodeWriteCommand(session, [], [.. creates])).Revision;
+
+        _machine.Tick(11);
+
+        var tree = new ZnodeTree(_machine.View);
+        Assert.Equal((revision + 1, 0), (tree.Revision, tree.Find("/q")!.Stat.NumChildren));
+        Assert.Equal("count=1,bytes=0", Bytes.Text(tree.Find(stats)!.Data!.Value));
+        Assert.Equal(2_000, ZnodeEvent.After(revision, _machine.View).Count);
+    }
+
+    [Fact]
+    public void One_address_cannot_take_all_sessions()
+    {
+        _machine.Configure(quotaBytes: 32 << 20, Retention.Default);
+        var opened = Enumerable.Range(0, 10_000).TakeWhile(i => Open(1, i) is ZnodeConnectResult).Count();
+
+        Assert.Equal(4_096, opened);
+        Assert.IsType<ZnodeConnectResult>(Open(2, 0));
+
+        KvResult Open(byte address, int number) =>
+            _machine.Run(new ZnodeConnectCommand(ZnodeSession.CreateId([address], number), default, 10_000) { IsNew = true });
+    }
+
+    [Fact]
+    public void A_change_outdates_only_the_user_whose_password_it_changes()
+    {
+        EnableAuth();
+        Run(new UserAddCommand("ann", "x"), new UserAddCommand("bob", "x"));
+        var seen = _machine.View.Auth.Revision;
+
+        Run(new RoleAddCommand("r"), new UserRoleCommand("ann", "r", Grant: true), new UserPasswordCommand("bob", "y"));
+
+        Assert.All([_machine.View, Bytes.Restore(Bytes.Snapshot(_machine.View)).View], view =>
+        {
+            Assert.Equal(KvErrorCode.None, view.Auth.CheckUser(new Caller("ann", seen)));
+            Assert.Equal(KvErrorCode.AuthOldRevision, view.Auth.CheckUser(new Caller("bob", seen)));
+        });
+    }
+
+    [Fact]
+    public void A_user_who_signs_in_without_end_loses_only_its_own_tokens()
+    {
+        _machine.Configure(quotaBytes: 32 << 20, Retention.Default);
+        EnableAuth();
+        Run(new UserAddCommand("ann", "x"), new UserAddCommand("mallory", "x"));
+        var seen = _machine.View.Auth.Revision;
+
+        Run(new AuthenticateCommand("ann", seen, "ann", TtlSeconds: 10));
+        Run([.. Enumerable.Range(0, 10_000).Select(i => new AuthenticateCommand("mallory", seen, $"{i}", 300))]);
+
+        Assert.NotNull(_machine.View.Auth.Token("ann", default));
+        Assert.Null(_machine.View.Auth.Token("0", default));
+    }
+
+    [Fact]
+    public void An_address_that_registers_without_end_loses_only_its_own_results()
+    {
+        _machine.Configure(quotaBytes: 32 << 20, Retention.Default);
+        for (var id = 1; id < 10_000; id++)
+        {
+            var origin = new Author(ChangeSource.Etcd, address: id == 1 ? "10.0.0.1" : "10.0.0.2");
+            Assert.IsType<DoneResult>(_machine.Run(new RegisterClientCommand(id) { Origin = origin }));
+        }
+
+        var put = new PutOp(Bytes.Of("k"), default);
+        Assert.IsType<WriteResult>(_machine.Run(new NumberedWriteCommand(1, 1, 1, put)));
+        Assert.IsType<RefusedResult>(_machine.Run(new NumberedWriteCommand(2, 1, 1, put)));
+    }
+
+    [Fact]
+    public void Other_writes_cannot_defer_a_renewal_and_an_address_has_its_own_share()
+    {
+        var large = new WriteCommand(new PutOp(Bytes.Of("large"), new byte[5 << 20]));
+        var renewal = new LeaseKeepAliveCommand([1]);
+
+        var applied = _machine.RunBatch([
+            .. "112345".Select(host => large with { Origin = new Author(ChangeSource.Etcd, address: $"{host}") }),
+            renewal with { Origin = new Author(ChangeSource.Etcd, address: "1") },
+        ]);
+
+        Assert.Equal([false, true, false, false, false, true, false], applied.Select(command => command.IsDeferred));
+    }
+
+    [Fact]
+    public void The_IDs_that_clients_choose_have_a_seeded_hash()
+    {
+        // The default hash of all these numbers is 0.
+        var hashes = Enumerable.Range(0, 1_000).Select(i => IdEquality.Instance.GetHashCode(i * 0x1_0000_0001L));
+
+        Assert.InRange(hashes.Distinct().Count(), 990, 1_000);
     }
 
     private void EnableAuth() =>

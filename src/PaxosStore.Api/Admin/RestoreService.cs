@@ -1,6 +1,8 @@
+using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -39,6 +41,7 @@ internal sealed class RestoreService(IKvStore store, RestoreMonitor monitor) : R
                 ConsulRoot = view.Auth.Apis.ConsulRoot,
                 ClosesConsul = view.Auth.Apis.ClosesConsul,
                 ClosesZookeeper = view.Auth.Apis.ClosesZooKeeper,
+                AnonymousPermissions = ByteString.CopyFrom(PermissionSet.OfAnonymous(view.Auth).Encode()),
                 LeasedNames = { Inventory.ListLeased(view).Take(MaxLeasedNames).Order(StringComparer.Ordinal) },
                 LeasedEntries = Inventory.ListLeased(view).LongCount(),
                 PatroniReplicas = { Inventory.ListPatroniReplicas(view).Take(MaxLeasedNames) },

@@ -40,10 +40,18 @@ internal static partial class Log
     [LoggerMessage(
         EventId = 2031,
         Level = LogLevel.Warning,
-        Message = "closed the connection of {Client}, the oldest of more than {Count} that have not signed in; give "
-            + "these clients credentials, or raise the open file limit"
+        Message = "closed the connection of {Client} for another one: all {Count} places are taken, and this caller has "
+            + "not signed in or holds the most; give the clients credentials, or raise the open file limit"
     )]
-    internal static partial void AnonymousConnectionClosed(this ILogger logger, EndPoint? client, int count);
+    internal static partial void ConnectionDisplaced(this ILogger logger, EndPoint? client, int count);
+
+    [LoggerMessage(
+        EventId = 2032,
+        Level = LogLevel.Warning,
+        Message = "closed the connection of {Client}: it resets HTTP/2 streams as fast as it opens them; find out "
+            + "what runs there"
+    )]
+    internal static partial void StreamsResetTooFast(this ILogger logger, EndPoint? client);
 
     [LoggerMessage(
         EventId = 2010,

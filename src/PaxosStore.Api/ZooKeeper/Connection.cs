@@ -106,6 +106,12 @@ internal sealed class Connection(
             await FlushIfFullAsync();
         }
 
+        // The last request may have been the sign-in.
+        if (!_isAdmitted && !_isClosing)
+        {
+            await AdmitAsync();
+        }
+
         await FlushAsync();
         client.Traffic.RecordAnswered(_calls.Count, receivedAt);
         memory.OnReaderIdle();
@@ -123,6 +129,7 @@ internal sealed class Connection(
         while (await Task.WhenAny(reading, watcher.ReadyAsync()) != reading)
         {
             await AdmitAsync();
+            await CatchUpAsync();
             watcher.Send(output, long.MaxValue);
             await SendAsync();
         }
@@ -166,6 +173,7 @@ internal sealed class Connection(
         try
         {
             await store.AdmitAsync(AccessRule.User);
+            await client.Lease.EnsureStoredAsync();
             _isAdmitted = true;
         }
         catch (KvException e)
@@ -225,12 +233,7 @@ internal sealed class Connection(
             (responder, xid, request, revision),
             static (read, budget) =>
             {
-                read.responder.Answer(
-                    read.xid,
-                    read.request,
-                    new ZnodeTree(read.responder.View, read.revision),
-                    budget
-                );
+                read.responder.Answer(read.xid, read.request, read.revision, budget);
                 return true;
             },
             cancellation
@@ -238,14 +241,24 @@ internal sealed class Connection(
         account.EndRead();
     }
 
+    private async ValueTask CatchUpAsync()
+    {
+        if (responder.Watcher is not null)
+        {
+            await account.ReadAsync(responder, static (responder, budget) => responder.CatchUp(budget), cancellation);
+            account.EndRead();
+        }
+    }
+
     private static bool NeedsUser(Request request) =>
         request is not (Request.Auth or Request.Sasl or Request.WhoAmI or Request.Ping or Request.CloseSession);
 
     /// <summary>Sends the events that were authorized with the current identities, before these change.</summary>
-    private ValueTask SendPendingEventsAsync()
+    private async ValueTask SendPendingEventsAsync()
     {
-        responder.Watcher?.Send(output, responder.View.Revision);
-        return FlushAsync();
+        await CatchUpAsync();
+        responder.Watcher?.Send(output, long.MaxValue);
+        await FlushAsync();
     }
 
     private void AnswerSasl(int xid, Request.Sasl request)
@@ -328,6 +341,7 @@ internal sealed class Connection(
 
     private async ValueTask SendResultsAsync(int first, int last, IReadOnlyList<KvResult> results)
     {
+        await CatchUpAsync();
         var writeIndex = -1;
         for (var i = first; i <= last; i++)
         {
@@ -351,7 +365,7 @@ internal sealed class Connection(
                     _recorder.Record(_calls[i], ZnodeError.BadArguments);
                     break;
                 case Request.Write write:
-                    var written = (ZnodeWriteResult)result.OrThrow(responder.View);
+                    var written = (ZnodeWriteResult)result.OrThrow(store.View);
                     if (written.Error == ZnodeError.QuotaExceeded)
                     {
                         refusals.ZnodeQuotaExceeded(client.Address);
@@ -413,7 +427,7 @@ internal sealed class Connection(
         {
             // Keep the connection open, so that the client can read, delete or split its request. Only a single
             // command fails this way; a sequence reports errors per command.
-            return [new RefusedResult(e.Code) { Revision = responder.View.Revision }];
+            return [new RefusedResult(e.Code) { Revision = store.View.Revision }];
         }
     }
 

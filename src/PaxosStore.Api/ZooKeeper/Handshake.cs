@@ -137,7 +137,7 @@ internal sealed class Handshake(
         using var outage = streams.Begin(requiresLeader: true, CancellationToken.None);
         await using var _ = outage.Token.Register(cancellation.Cancel);
 
-        var lease = new SessionLease(store, options, time, cancellation);
+        var lease = new SessionLease(store, options, time, GetAddress(connection).Address, cancellation);
         var output = new JuteWriter(account.ChargeReply);
         var password = request.SessionId == 0 ? RandomNumberGenerator.GetBytes(PasswordBytes) : request.Password;
         if (
@@ -198,7 +198,7 @@ internal sealed class Handshake(
             connection.Abort
         );
         var memory = connection.Features.GetRequiredFeature<ConnectionAccount>();
-        using var responder = new Responder(store, watches, lease.Session.Id, identity, output, memory);
+        using var responder = new Responder(store, watches, lease.Session.Id, identity, output, account);
         clients.Add(client);
         try
         {

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
@@ -17,7 +18,7 @@ internal sealed class Responder(
     long sessionId,
     ClientIdentity identity,
     JuteWriter output,
-    MemoryHolder memory
+    RequestAccount account
 ) : IDisposable
 {
     /// <summary>
@@ -31,30 +32,37 @@ internal sealed class Responder(
     /// <summary>Gets the error code of the last reply to a request that does not go through the log.</summary>
     public ZnodeError LastError { get; private set; }
 
-    /// <summary>Gets this member's latest view, after queuing the connection's events up to its revision.</summary>
-    public KvView View => Watcher is null ? store.View : watches.CatchUp();
-
     /// <summary>Returns whether the request has no side effects and can be served from an earlier revision.</summary>
     public static bool IsPureRead(Request request) =>
         request is Request.Read { Watches: false } or Request.MultiRead or Request.Ping or Request.Refused;
 
+    /// <summary>Returns this member's latest view, after queuing the connection's events up to its revision.</summary>
+    public KvView CatchUp(IReadBudget budget)
+    {
+        var view = Watcher is null ? store.View : watches.View;
+        Watcher?.CatchUp(view, budget);
+        return view;
+    }
+
     /// <summary>Answers a request that does not go through the log.</summary>
-    /// <param name="tree">
-    /// The tree of <see cref="View"/>, or an earlier tree if <see cref="IsPureRead"/> is true for the request.
+    /// <param name="revision">
+    /// Null for the latest tree, or an earlier revision if <see cref="IsPureRead"/> is true for the request.
     /// </param>
     /// <param name="budget">The budget of the read. If it throws, the request can be answered again.</param>
-    public void Answer(int xid, Request request, ZnodeTree tree, IReadBudget budget)
+    public void Answer(int xid, Request request, long? revision, IReadBudget budget)
     {
+        var view = CatchUp(budget).WithBudget(budget);
+        var tree = new ZnodeTree(view, revision);
         var reply = request switch
         {
-            Request.Read read => Read(xid, read, (read.Watches ? Register(read) : tree).WithBudget(budget)),
-            Request.MultiRead multi => Read(xid, multi, tree.WithBudget(budget)),
+            Request.Read read => Read(xid, read, tree, budget),
+            Request.MultiRead multi => Read(xid, multi, tree, budget),
             Request.Ping or Request.CloseSession => WriteReply(xid, tree.Revision),
             Request.Sync sync => WriteReply(xid, tree.Revision).Text(sync.Path),
-            Request.AddWatch add => WriteReply(xid, Register(add).Revision).Int(0),
-            Request.CheckWatches check => Check(xid, check),
-            Request.SetWatches set => Restore(xid, set, budget),
-            Request.GetEphemerals get => Ephemerals(xid, get.Prefix, budget),
+            Request.AddWatch add => Add(xid, add, tree),
+            Request.CheckWatches check => Check(xid, check, tree),
+            Request.SetWatches set => Restore(xid, set, tree, budget),
+            Request.GetEphemerals get => Ephemerals(xid, get.Prefix, view),
             Request.WhoAmI => WriteReply(xid, tree.Revision)
                 .Vector(identity.Ids, static (w, id) => w.Text(id.Scheme).Text(ClientIdentity.NameOf(id))),
             Request.Refused refused => WriteReply(
@@ -67,22 +75,32 @@ internal sealed class Responder(
         reply.End();
     }
 
-    /// <summary>Replies to a write. Read <see cref="View"/> first, so that the write's events are queued.</summary>
+    /// <summary>Replies to a write. Call <see cref="CatchUp"/> first, so that the write's events are queued.</summary>
     public void Answer(int xid, Request.Write write, ZnodeWriteResult result)
     {
         Watcher?.Send(output, result.Revision);
         output.Result(xid, write, result);
     }
 
-    public void Dispose()
-    {
-        if (Watcher is not null)
-        {
-            watches.RemoveAll(Watcher);
-        }
-    }
+    public void Dispose() => Watcher?.Dispose();
 
-    private Watcher GetOrCreateWatcher() => Watcher ??= new Watcher(sessionId, identity, memory);
+    private static AclEntry WithoutHash(AclEntry entry) =>
+        entry.Id.Scheme == "digest"
+            ? entry with
+            {
+                Id = entry.Id with { Id = ClientIdentity.NameOf(entry.Id) + ":x" },
+            }
+            : entry;
+
+    /// <summary>Returns the watcher, whose position is the revision of the latest tree.</summary>
+    private Watcher GetWatcher(ZnodeTree tree) =>
+        Watcher ??= new Watcher(watches, sessionId, identity, account, tree.Revision);
+
+    private void Watch(ZnodeTree tree, string path, WatchKinds kind)
+    {
+        var watcher = GetWatcher(tree);
+        watcher.Set(path, watcher.GetKinds(path) | kind);
+    }
 
     private JuteWriter WriteReply(int xid, long revision, ZnodeError error = ZnodeError.None)
     {
@@ -91,8 +109,10 @@ internal sealed class Responder(
         return output.Reply(xid, revision, error);
     }
 
-    private ZnodeError CheckRead(Request.Read read, Znode? node) =>
-        read.Type switch
+    private ZnodeError CheckRead(Request.Read read, Znode? node, IReadBudget budget)
+    {
+        budget.Charge(0, (node?.Acl.Count ?? 0L) * identity.Ids.Length * IReadBudget.VisitBytes);
+        return read.Type switch
         {
             OpCode.Exists when read.Path.Contains('\0', StringComparison.Ordinal) => ZnodeError.BadArguments,
             _ when node is null => ZnodeError.NoNode,
@@ -100,16 +120,29 @@ internal sealed class Responder(
             OpCode.GetAcl when node.Acl.Allows(identity.Ids, ZnodeRights.Admin) => ZnodeError.None,
             _ => node.Acl.Allows(identity.Ids, ZnodeRights.Read) ? ZnodeError.None : ZnodeError.NoAuth,
         };
-
-    private JuteWriter Read(int xid, Request.Read read, ZnodeTree tree)
-    {
-        var node = tree.Find(read.Path);
-        var error = CheckRead(read, node);
-        WriteReply(xid, tree.Revision, error);
-        return error == ZnodeError.None ? WriteBody(output, read, node!, tree) : output;
     }
 
-    private JuteWriter Read(int xid, Request.MultiRead multi, ZnodeTree tree)
+    /// <summary>Answers a read. A failed one sets no watch, except <c>exists</c> on a missing znode.</summary>
+    private JuteWriter Read(int xid, Request.Read read, ZnodeTree tree, IReadBudget budget)
+    {
+        var node = tree.Find(read.Path);
+        var error = CheckRead(read, node, budget);
+        WriteReply(xid, tree.Revision, error);
+        if (error == ZnodeError.None)
+        {
+            WriteBody(output, read, node!, tree, budget);
+        }
+
+        if (read.Watches && (error == ZnodeError.None || (read.Type, error) is (OpCode.Exists, ZnodeError.NoNode)))
+        {
+            var watchesChildren = read.Type is OpCode.GetChildren or OpCode.GetChildren2;
+            Watch(tree, read.Path, watchesChildren ? WatchKinds.Children : WatchKinds.Data);
+        }
+
+        return output;
+    }
+
+    private JuteWriter Read(int xid, Request.MultiRead multi, ZnodeTree tree, IReadBudget budget)
     {
         var start = WriteReply(xid, tree.Revision).Length;
         foreach (var read in multi.Reads)
@@ -120,21 +153,21 @@ internal sealed class Responder(
             }
 
             var node = tree.Find(read.Path);
-            var error = CheckRead(read, node);
+            var error = CheckRead(read, node, budget);
             if (error != ZnodeError.None)
             {
                 output.FailedItem(error);
             }
             else
             {
-                WriteBody(output.Item(read.Type), read, node!, tree);
+                WriteBody(output.Item(read.Type), read, node!, tree, budget);
             }
         }
 
         return output.EndOfItems();
     }
 
-    private JuteWriter WriteBody(JuteWriter writer, Request.Read read, Znode node, ZnodeTree tree) =>
+    private JuteWriter WriteBody(JuteWriter writer, Request.Read read, Znode node, ZnodeTree tree, IReadBudget budget) =>
         read.Type switch
         {
             OpCode.GetData => writer.Buffer(node.Data).Stat(node.Stat),
@@ -143,90 +176,60 @@ internal sealed class Responder(
                 .Vector(tree.Children(read.Path), static (w, name) => w.Buffer(name))
                 .Stat(node.Stat),
             OpCode.GetAllChildrenNumber => writer.Int((int)tree.CountDescendants(read.Path)),
-            OpCode.GetAcl => writer
-                .Acl(node.Acl.Allows(identity.Ids, ZnodeRights.Admin) ? node.Acl : [.. node.Acl.Select(WithoutHash)])
-                .Stat(node.Stat),
+            OpCode.GetAcl => writer.Acl(GetVisibleAcl(node, budget)).Stat(node.Stat),
             _ => writer.Stat(node.Stat),
         };
 
-    private static AclEntry WithoutHash(AclEntry entry) =>
-        entry.Id.Scheme == "digest"
-            ? entry with
-            {
-                Id = entry.Id with { Id = ClientIdentity.NameOf(entry.Id) + ":x" },
-            }
-            : entry;
-
-    private JuteWriter Ephemerals(int xid, string prefix, IReadBudget budget)
+    private ImmutableArray<AclEntry> GetVisibleAcl(Znode node, IReadBudget budget)
     {
-        var view = View.WithBudget(budget);
+        budget.Charge(0, (long)node.Acl.Count * IReadBudget.RecordBytes);
+        var acl = node.Acl.Unpack();
+        return node.Acl.Allows(identity.Ids, ZnodeRights.Admin) ? acl : [.. acl.Select(WithoutHash)];
+    }
+
+    private JuteWriter Ephemerals(int xid, string prefix, KvView view)
+    {
         var paths = ZnodeSession
             .Ephemerals(view, sessionId)
             .Where(path => path.StartsWith(prefix, StringComparison.Ordinal));
         return WriteReply(xid, view.Revision).Vector(paths.ToArray(), static (w, path) => w.Text(path));
     }
 
-    /// <summary>
-    /// Registers the watch of a read. A failed read sets no watch, except <c>exists</c> on a missing znode.
-    /// </summary>
-    private ZnodeTree Register(Request.Read read) =>
-        watches.Register(GetOrCreateWatcher(), tree => (read.Type, CheckRead(read, tree.Find(read.Path))) switch
-            {
-                (OpCode.GetChildren or OpCode.GetChildren2, ZnodeError.None) => [(read.Path, WatchKinds.Children)],
-                (_, ZnodeError.None) or (OpCode.Exists, ZnodeError.NoNode) => [(read.Path, WatchKinds.Data)],
-                _ => [],
-            });
-
-    private ZnodeTree Register(Request.AddWatch add) =>
-        watches.Register(GetOrCreateWatcher(), _ => [(add.Path, add.Kind)]);
-
-    private JuteWriter Check(int xid, Request.CheckWatches check)
+    private JuteWriter Add(int xid, Request.AddWatch add, ZnodeTree tree)
     {
-        var (isHeld, revision) = watches.Check(GetOrCreateWatcher(), check);
-        return WriteReply(xid, revision, isHeld ? ZnodeError.None : ZnodeError.NoWatcher);
+        Watch(tree, add.Path, add.Kind);
+        return WriteReply(xid, tree.Revision).Int(0);
+    }
+
+    private JuteWriter Check(int xid, Request.CheckWatches check, ZnodeTree tree)
+    {
+        var kinds = Watcher?.GetKinds(check.Path) ?? WatchKinds.None;
+        var reply = WriteReply(xid, tree.Revision, (kinds & check.Kinds) != 0 ? ZnodeError.None : ZnodeError.NoWatcher);
+        if (check.Removes)
+        {
+            Watcher?.Set(check.Path, kinds & ~check.Kinds);
+        }
+
+        return reply;
     }
 
     /// <summary>
-    /// Fires the watches whose znodes changed while the client was disconnected, and registers the rest.
+    /// Fires the watches whose znodes changed while the client was disconnected, and sets the rest. All reads come
+    /// before the first effect, because the budget may make the request start again.
     /// </summary>
-    private JuteWriter Restore(int xid, Request.SetWatches set, IReadBudget budget)
+    private JuteWriter Restore(int xid, Request.SetWatches set, ZnodeTree tree, IReadBudget budget)
     {
-        var count =
-            set.Data.Length + set.Exist.Length + set.Children.Length + set.Persistent.Length + set.Recursive.Length;
+        var count = set.Data.Length + set.Exist.Length + set.Children.Length + set.Persistent.Length + set.Recursive.Length;
         budget.Charge(0, (long)count * IReadBudget.RecordBytes);
-        var watcher = GetOrCreateWatcher();
-        var all = new List<(string Path, WatchKinds Kind, ZnodeChange Missed)>();
-        var revision = watches
-            .Register(watcher, tree =>
-            {
-                all.AddRange(
-                    set.Data.Select(path =>
-                        (path, WatchKinds.Data, Missed(tree.Find(path)?.Stat.Mzxid, ZnodeChange.Data))
-                    )
-                );
-                all.AddRange(
-                    set.Exist.Select(path =>
-                        (path, WatchKinds.Data, tree.Find(path) is null ? ZnodeChange.None : ZnodeChange.Created)
-                    )
-                );
-                all.AddRange(
-                    set.Children.Select(path =>
-                        (path, WatchKinds.Children, Missed(tree.Find(path)?.Stat.Pzxid, ZnodeChange.Children))
-                    )
-                );
-                all.AddRange(set.Persistent.Select(path => (path, WatchKinds.Persistent, ZnodeChange.None)));
-                all.AddRange(set.Recursive.Select(path => (path, WatchKinds.Recursive, ZnodeChange.None)));
-                return all.Where(watch => watch.Missed == ZnodeChange.None).Select(watch => (watch.Path, watch.Kind));
-            })
-            .Revision;
-
-        watcher.Send(output, revision);
-        foreach (var watch in all.Where(watch => watch.Missed != ZnodeChange.None))
-        {
-            output.Event(watch.Missed, watch.Path);
-        }
-
-        return WriteReply(xid, revision);
+        var data = ImmutableArray.CreateRange(set.Data, path => Missed(tree.Find(path)?.Stat.Mzxid, ZnodeChange.Data));
+        var exist = ImmutableArray.CreateRange(set.Exist, path => tree.Find(path) is null ? ZnodeChange.None : ZnodeChange.Created);
+        var children = ImmutableArray.CreateRange(set.Children, path => Missed(tree.Find(path)?.Stat.Pzxid, ZnodeChange.Children));
+        Apply(set.Data, WatchKinds.Data, data);
+        Apply(set.Exist, WatchKinds.Data, exist);
+        Apply(set.Children, WatchKinds.Children, children);
+        Apply(set.Persistent, WatchKinds.Persistent, missed: null);
+        Apply(set.Recursive, WatchKinds.Recursive, missed: null);
+        return WriteReply(xid, tree.Revision);
 
         ZnodeChange Missed(long? changedAt, ZnodeChange change) =>
             changedAt switch
@@ -235,5 +238,20 @@ internal sealed class Responder(
                 { } zxid when zxid > set.Zxid => change,
                 _ => ZnodeChange.None,
             };
+
+        void Apply(ImmutableArray<string> paths, WatchKinds kind, ImmutableArray<ZnodeChange>? missed)
+        {
+            foreach (var (i, path) in paths.Index())
+            {
+                if (missed?[i] is { } change and not ZnodeChange.None)
+                {
+                    GetWatcher(tree).Enqueue(revision: -1, change, path);
+                }
+                else
+                {
+                    Watch(tree, path, kind);
+                }
+            }
+        }
     }
 }

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Security.Cryptography;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -11,17 +12,22 @@ namespace PaxosStore.Api.ZooKeeper;
 /// Keeps the session of one connection alive. After each reply, a client assumes that its session and locks will last
 /// for the session timeout. The lease therefore lasts for the timeout plus one tick, and is renewed before a reply if
 /// the last renewal is older than one tick. A member that cannot renew the lease after a partition or a pause does not
-/// reply.
+/// reply. While the API is closed, a new session enters the store only when its client has signed in.
 /// </summary>
 /// <param name="cancellation">Closes the connection. It is cancelled no later than the session can expire.</param>
 internal sealed class SessionLease(
     IKvStore store,
     ZooKeeperOptions options,
     TimeProvider time,
+    IPAddress address,
     CancellationTokenSource cancellation
 )
 {
+    private readonly Author _client = new(ChangeSource.ZooKeeper, address: address.ToString());
     private long _renewed;
+
+    // The command that stores the session, or null once it is stored.
+    private ZnodeConnectCommand? _unstored;
 
     public ZnodeSession Session { get; private set; }
 
@@ -37,16 +43,32 @@ internal sealed class SessionLease(
     public async Task<bool> ConnectAsync(ConnectRequest request, ReadOnlyMemory<byte> password)
     {
         TimeoutMs = Math.Clamp(request.TimeoutMs, options.MinTimeoutMs, options.MaxTimeoutMs);
-        try
+        var command = new ZnodeConnectCommand(request.SessionId, SHA256.HashData(password.Span), LifetimeMs);
+        if (request.SessionId != 0)
         {
-            var command = new ZnodeConnectCommand(request.SessionId, SHA256.HashData(password.Span), LifetimeMs);
-            var result = (ZnodeConnectResult)await ExtendAsync(command);
-            Session = result.Session;
-            return true;
+            return await TryResumeAsync(command);
         }
-        catch (KvException e) when (e.Code == KvErrorCode.SessionNotFound)
+
+        var random = BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long)));
+        Session = new ZnodeSession(ZnodeSession.CreateId(address.GetAddressBytes(), random), Epoch: 0);
+        _unstored = command with { Id = Session.Id, IsNew = true };
+        OnRenewed(time.GetTimestamp());
+        if (store.View.Auth.IsOpen(ClientApi.ZooKeeper))
         {
-            return false;
+            await EnsureStoredAsync();
+        }
+
+        return true;
+    }
+
+    /// <summary>Stores a session that exists only on this connection.</summary>
+    /// <exception cref="KvException">The store is unavailable, or has no room for the session.</exception>
+    public async ValueTask EnsureStoredAsync()
+    {
+        if (_unstored is { } command)
+        {
+            await AttachAsync(command);
+            _unstored = null;
         }
     }
 
@@ -54,6 +76,12 @@ internal sealed class SessionLease(
     /// <exception cref="KvException">The session has expired or moved, or the store is unavailable.</exception>
     public async ValueTask EnsureRenewedAsync()
     {
+        if (_unstored is not null)
+        {
+            OnRenewed(time.GetTimestamp());
+            return;
+        }
+
         // A slow renewal may take a third of the timeout, because clients disconnect after two thirds.
         for (var allowedMs = options.TickMs; AgeMs >= allowedMs; allowedMs = options.TickMs + (TimeoutMs / 3))
         {
@@ -62,16 +90,50 @@ internal sealed class SessionLease(
     }
 
     /// <summary>Ends the session.</summary>
-    public ValueTask<KvResult> CloseAsync(Author client) =>
-        ExecuteAsync(new ZnodeCloseCommand(Session) { Origin = client });
+    public async ValueTask CloseAsync(Author client)
+    {
+        if (_unstored is null)
+        {
+            await ExecuteAsync(new ZnodeCloseCommand(Session) { Origin = client });
+        }
+    }
+
+    /// <summary>A wrong password must not reach the log, or a client without credentials could make members write.</summary>
+    private async Task<bool> TryResumeAsync(ZnodeConnectCommand command)
+    {
+        if (!Matches(store.View) && !Matches(await store.ReadAsync(ReadConsistency.Linearizable, cancellation.Token)))
+        {
+            return false;
+        }
+
+        try
+        {
+            await AttachAsync(command);
+            return true;
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.SessionNotFound)
+        {
+            return false;
+        }
+
+        bool Matches(KvView view) => ZnodeSession.HasSecret(view, command.Id, command.Secret);
+    }
+
+    private async Task AttachAsync(ZnodeConnectCommand command) =>
+        Session = ((ZnodeConnectResult)await ExtendAsync(command)).Session;
 
     private async Task<KvResult> ExtendAsync(KvCommand command)
     {
         var sent = time.GetTimestamp();
-        var result = await ExecuteAsync(command);
+        var result = await ExecuteAsync(command with { Origin = _client });
+        OnRenewed(sent);
+        return result;
+    }
+
+    private void OnRenewed(long sent)
+    {
         _renewed = sent;
         cancellation.CancelAfter(TimeSpan.FromMilliseconds(Math.Max(0, LifetimeMs - AgeMs)));
-        return result;
     }
 
     /// <summary>

@@ -7,122 +7,115 @@ using PaxosStore.Kv.Znodes;
 namespace PaxosStore.Api.ZooKeeper;
 
 /// <summary>
-/// Holds this member's watches by path, and dispatches events from the store's history to them. Invariant: watchers
-/// have received exactly the events up to the table's view. A watch that is registered together with a read of that
-/// view therefore sees every later event and no earlier event.
+/// Indexes this member's watchers by path, and wakes those whose znodes have changed. Each <see cref="Watcher"/> then
+/// reads its events from the history, so the lock covers one path at a time, and no connection waits for another.
+/// Invariant: a watcher has been woken for every change of its paths up to <see cref="Revision"/>.
 /// </summary>
 internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifetime)
 {
-    private const WatchKinds OneShot = WatchKinds.Data | WatchKinds.Children;
+    // More watchers of one path are woken once for all new revisions, so that the work is not events times watchers.
+    private const int MaxWatchersPerEvent = 8;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<string, Dictionary<Watcher, WatchKinds>> _byPath = new(StringComparer.Ordinal);
-    private readonly HashSet<Watcher> _fired = [];
-    private KvView? _view;
-    private int _recursive;
+    private readonly Dictionary<string, Entry> _byPath = new(StringComparer.Ordinal);
+    private readonly HashSet<Watcher> _watchers = [];
+    private volatile KvView? _view;
+    private long _revision;
+    private int _recursiveCount;
     private bool _isFollowing;
 
-    /// <summary>Dispatches all pending events and returns this member's latest view.</summary>
-    public KvView CatchUp()
-    {
-        lock (_gate)
-        {
-            return MoveTo(store.View);
-        }
-    }
+    // The last revision of the changes that the table is dispatching, or else its revision.
+    private long _passEnd;
 
-    /// <summary>
-    /// Registers the watches that <paramref name="selectWatches"/> returns for the latest tree, and returns that tree.
-    /// </summary>
-    public ZnodeTree Register(
-        Watcher watcher,
-        Func<ZnodeTree, IEnumerable<(string Path, WatchKinds Kind)>> selectWatches
-    )
-    {
-        lock (_gate)
-        {
-            _view = MoveTo(store.View);
-            var tree = new ZnodeTree(_view);
-            foreach (var (path, kind) in selectWatches(tree))
-            {
-                Set(watcher, path, GetKinds(watcher, path) | kind);
-            }
+    /// <summary>Gets the revision up to which all changes have been dispatched.</summary>
+    public long Revision => Volatile.Read(ref _revision);
 
-            if (!_isFollowing)
-            {
-                _ = Task.Run(FollowAsync);
-            }
-
-            _isFollowing = true;
-            return tree;
-        }
-    }
-
-    /// <summary>
-    /// Returns whether the watcher has a matching watch at the latest revision, and optionally removes it.
-    /// </summary>
-    public (bool IsHeld, long Revision) Check(Watcher watcher, Request.CheckWatches request)
-    {
-        lock (_gate)
-        {
-            var revision = MoveTo(store.View).Revision;
-            var registeredKinds = GetKinds(watcher, request.Path);
-            if (request.Removes)
-            {
-                Set(watcher, request.Path, registeredKinds & ~request.Kinds);
-            }
-
-            return ((registeredKinds & request.Kinds) != 0, revision);
-        }
-    }
-
-    public void RemoveAll(Watcher watcher)
-    {
-        lock (_gate)
-        {
-            foreach (var path in watcher.Paths.ToArray())
-            {
-                Set(watcher, path, WatchKinds.None);
-            }
-        }
-    }
-
-    /// <summary>Returns all pairs of watched path and session.</summary>
-    public List<(string Path, long SessionId)> List()
-    {
-        lock (_gate)
-        {
-            return
-            [
-                .. _byPath.SelectMany(
-                    watched => watched.Value.Keys,
-                    (watched, watcher) => (watched.Key, watcher.SessionId)
-                ),
-            ];
-        }
-    }
+    /// <summary>Gets this member's latest view. The table can have one a moment before the store shows it.</summary>
+    public KvView View => _view is { } own && store.View is var shown && own.Revision > shown.Revision ? own : store.View;
 
     /// <summary>Gets the number of watches. Each kind of watch on a path counts.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Dispatches new events. Runs only while watches exist, to avoid needless wake-ups on writes.</summary>
-    private async Task FollowAsync()
+    /// <summary>Gets the number of connections that have watches, of watched paths, and of their pairs.</summary>
+    public (int Connections, int Paths, int Pairs) Summarize() =>
+        (GetWatchers().Length, _byPath.Count, GetWatchers().Sum(watcher => watcher.PathCount));
+
+    /// <summary>Returns all pairs of watched path and session.</summary>
+    public IEnumerable<(string Path, long SessionId)> List() =>
+        GetWatchers().SelectMany(watcher => watcher.ListPaths(), (watcher, path) => (path, watcher.SessionId));
+
+    /// <summary>Records the kinds of watches that a watcher has on a path, for changes after a revision.</summary>
+    public void Set(Watcher watcher, string path, WatchKinds kinds, long after)
     {
-        for (var view = store.View; !lifetime.ApplicationStopping.IsCancellationRequested; )
+        lock (_gate)
         {
-            lock (_gate)
+            var before = Replace(watcher, path, kinds);
+            Count += int.PopCount((int)kinds) - int.PopCount((int)before);
+            _recursiveCount += (IsRecursive(kinds) ? 1 : 0) - (IsRecursive(before) ? 1 : 0);
+            _ = watcher.PathCount > 0 ? _watchers.Add(watcher) : _watchers.Remove(watcher);
+            if ((kinds & ~before) == WatchKinds.None)
             {
-                view = MoveTo(view);
-                _isFollowing = Count > 0;
-                if (!_isFollowing)
-                {
-                    return;
-                }
+                return;
             }
 
+            if (!_isFollowing)
+            {
+                _isFollowing = true;
+                _revision = _passEnd = after;
+
+                // The task outlives this request, and must not keep its context.
+                ThreadPool.UnsafeQueueUserWorkItem(static table => _ = table.FollowAsync(), this, preferLocal: false);
+            }
+            else if (after < _passEnd)
+            {
+                watcher.Wake(after + 1, _passEnd);
+            }
+        }
+    }
+
+    private static bool IsRecursive(WatchKinds kinds) => kinds.HasFlag(WatchKinds.Recursive);
+
+    private Watcher[] GetWatchers()
+    {
+        lock (_gate)
+        {
+            return [.. _watchers];
+        }
+    }
+
+    /// <summary>Returns the kinds that the watcher had.</summary>
+    private WatchKinds Replace(Watcher watcher, string path, WatchKinds kinds)
+    {
+        if (!_byPath.TryGetValue(path, out var entry))
+        {
+            _byPath.Add(path, entry = []);
+        }
+
+        entry.Remove(watcher, out var before);
+        if (kinds != WatchKinds.None)
+        {
+            entry.Add(watcher, kinds);
+        }
+        else if (entry.Count == 0)
+        {
+            _byPath.Remove(path);
+        }
+        else if (Watcher.IsOversized(entry.Count, entry.Capacity))
+        {
+            entry.TrimExcess();
+        }
+
+        return before;
+    }
+
+    /// <summary>Dispatches new changes. Runs only while watches exist, to avoid needless wake-ups on writes.</summary>
+    private async Task FollowAsync()
+    {
+        while (!lifetime.ApplicationStopping.IsCancellationRequested && TryKeepFollowing())
+        {
             try
             {
-                view = await store.ReadAsync(view.Revision + 1, lifetime.ApplicationStopping);
+                Dispatch(await store.ReadAsync(Revision + 1, lifetime.ApplicationStopping));
             }
             catch (Exception e) when (e is OperationCanceledException or KvException { Code: KvErrorCode.Timeout })
             {
@@ -131,124 +124,75 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
         }
     }
 
-    private KvView MoveTo(KvView view)
+    private bool TryKeepFollowing()
     {
-        if (_view?.Revision > view.Revision)
+        lock (_gate)
         {
-            return _view;
+            // The table must not keep an old view in memory.
+            _view = _view?.Revision > store.View.Revision ? _view : null;
+            return _isFollowing = Count > 0 || _view is not null;
+        }
+    }
+
+    private void Dispatch(KvView view)
+    {
+        lock (_gate)
+        {
+            _view = view;
+            _passEnd = view.Revision;
         }
 
         try
         {
-            if (Count > 0 && _view!.Revision < view.Revision)
+            foreach (var (revision, path) in ZnodeEvent.PathsAfter(Revision, view))
             {
-                ZnodeEvent.After(_view.Revision, view).ForEach(Fire);
-            }
-        }
-        catch (KvException e)
-        {
-            foreach (var watcher in _byPath.Values.SelectMany(watchers => watchers.Keys))
-            {
-                watcher.Fail(e.Code);
-            }
-        }
-
-        // An empty table is not updated, so it must not keep an old view in memory.
-        _view = Count > 0 || view.Revision > store.View.Revision ? view : null;
-        return view;
-    }
-
-    /// <summary>Dispatches an event once per connection, even if several of its watches match.</summary>
-    private void Fire(ZnodeEvent znodeEvent)
-    {
-        Collect(
-            znodeEvent.Path,
-            WatchKinds.Persistent
-                | znodeEvent.Change switch
+                Wake(path, revision, isAncestor: false);
+                for (var above = path.AsSpan(); _recursiveCount > 0 && above.Length > 1; )
                 {
-                    ZnodeChange.Children => WatchKinds.Children,
-                    ZnodeChange.Deleted => OneShot | WatchKinds.Recursive,
-                    _ => WatchKinds.Data | WatchKinds.Recursive,
+                    above = Watcher.GetParent(above);
+                    Wake(above, revision, isAncestor: true);
                 }
-        );
-        for (
-            var ancestor = znodeEvent.Path.AsSpan();
-            _recursive > 0 && znodeEvent.Change != ZnodeChange.Children && ancestor.Length > 1;
-
-        )
+            }
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.Compacted)
         {
-            ancestor = ancestor[..Math.Max(1, ancestor.LastIndexOf('/'))];
-            Collect(ancestor, WatchKinds.Recursive);
+            // Each watcher finds out whether it has missed events.
+            Array.ForEach(GetWatchers(), watcher => watcher.Wake(Revision + 1, view.Revision));
         }
 
-        foreach (var watcher in _fired)
-        {
-            watcher.Enqueue(znodeEvent);
-        }
-
-        _fired.Clear();
+        Volatile.Write(ref _revision, view.Revision);
     }
 
-    private void Collect(ReadOnlySpan<char> watched, WatchKinds kinds)
+    private void Wake(ReadOnlySpan<char> path, long revision, bool isAncestor)
     {
-        if (!_byPath.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(watched, out var path, out var watchers))
+        lock (_gate)
         {
-            return;
-        }
-
-        // A dictionary allows removing and overwriting entries while it is enumerated.
-        foreach (var (watcher, registeredKinds) in watchers)
-        {
-            if ((registeredKinds & kinds) != 0)
+            if (!_byPath.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(path, out var entry))
             {
-                _fired.Add(watcher);
+                return;
             }
 
-            if ((registeredKinds & kinds & OneShot) != 0)
+            ref var wokenThrough = ref isAncestor ? ref entry.RecursiveWokenThrough : ref entry.WokenThrough;
+            if (revision <= wokenThrough)
             {
-                Set(watcher, path, registeredKinds & ~(kinds & OneShot));
+                return;
+            }
+
+            wokenThrough = entry.Count > MaxWatchersPerEvent ? _passEnd : revision;
+            foreach (var (watcher, kinds) in entry)
+            {
+                if (!isAncestor || IsRecursive(kinds))
+                {
+                    watcher.Wake(revision, wokenThrough);
+                }
             }
         }
     }
 
-    private WatchKinds GetKinds(Watcher watcher, string path) =>
-        _byPath.GetValueOrDefault(path)?.GetValueOrDefault(watcher) ?? WatchKinds.None;
-
-    private void Set(Watcher watcher, string path, WatchKinds kinds)
+    /// <summary>The watchers of one path.</summary>
+    private sealed class Entry : Dictionary<Watcher, WatchKinds>
     {
-        var before = GetKinds(watcher, path);
-        if (kinds == before)
-        {
-            return;
-        }
-
-        // This step can fail, so it comes first.
-        if (before == WatchKinds.None)
-        {
-            watcher.AddPath(path);
-        }
-
-        _recursive += (kinds.HasFlag(WatchKinds.Recursive) ? 1 : 0) - (before.HasFlag(WatchKinds.Recursive) ? 1 : 0);
-        if (!_byPath.TryGetValue(path, out var watchers))
-        {
-            _byPath.Add(path, watchers = []);
-        }
-
-        watchers[watcher] = kinds;
-        Count += int.PopCount((int)kinds) - int.PopCount((int)before);
-        if (kinds == WatchKinds.None)
-        {
-            watcher.RemovePath(path);
-            watchers.Remove(watcher);
-            if (watchers.Count == 0)
-            {
-                _byPath.Remove(path);
-            }
-            else if (Watcher.IsOversized(watchers.Count, watchers.Capacity))
-            {
-                // Trimming would end the enumeration in Collect.
-                _byPath[path] = new(watchers);
-            }
-        }
+        public long WokenThrough;
+        public long RecursiveWokenThrough;
     }
 }

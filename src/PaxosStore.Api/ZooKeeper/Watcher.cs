@@ -1,95 +1,113 @@
 using PaxosStore.Formats.ZooKeeper;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
 
-/// <summary>The watched paths and pending events of one connection in the <see cref="WatchTable"/>.</summary>
-internal sealed class Watcher(long sessionId, ClientIdentity identity, MemoryHolder memory)
+/// <summary>
+/// The watches of one connection, and its position in the history. Invariant: it has queued exactly the events up to
+/// that position. A watch that is set together with a read at the position therefore sees every later event and no
+/// earlier one. Other threads may only wake it and list its paths.
+/// </summary>
+internal sealed class Watcher(
+    WatchTable table,
+    long sessionId,
+    ClientIdentity identity,
+    RequestAccount account,
+    long position
+) : IDisposable
 {
+    private const WatchKinds OneShot = WatchKinds.Data | WatchKinds.Children;
+
     // A watched path has an entry here, and a dictionary of its own in the table.
-    private const int PathBytes = 384;
+    private const int PathBytes = 416;
     private const int EventBytes = 128;
     private const int MinTrimmedCapacity = 64;
 
-    private readonly Lock _gate = new();
-    private readonly HashSet<string> _paths = [];
+    // Guards the changes of the watches. The table never takes it.
+    private readonly Lock _watchesGate = new();
+    private readonly Dictionary<string, WatchKinds> _watches = new(StringComparer.Ordinal);
     private readonly Queue<ZnodeEvent> _events = new();
+    private readonly Lock _wakeGate = new();
+    private (long From, long Through)? _woken;
     private TaskCompletionSource? _ready;
-    private KvErrorCode _failure;
+    private long _position = position;
+    private int _recursiveCount;
 
     public long SessionId => sessionId;
 
-    /// <summary>Gets the watched paths, which change only under the watch table's lock.</summary>
-    public IReadOnlyCollection<string> Paths => _paths;
+    public int PathCount => _watches.Count;
 
+    /// <summary>Only the elements of a collection are charged, so it must not keep its largest size.</summary>
+    public static bool IsOversized(int count, int capacity) => capacity > MinTrimmedCapacity && count < capacity / 4;
+
+    public static ReadOnlySpan<char> GetParent(ReadOnlySpan<char> path) => path[..Math.Max(1, path.LastIndexOf('/'))];
+
+    public string[] ListPaths()
+    {
+        lock (_watchesGate)
+        {
+            return [.. _watches.Keys];
+        }
+    }
+
+    public WatchKinds GetKinds(string path) => _watches.GetValueOrDefault(path);
+
+    /// <summary>Replaces the watches on a path.</summary>
     /// <exception cref="KvException">The member has no memory for the watch.</exception>
-    public void AddPath(string path)
+    public void Set(string path, WatchKinds kinds)
     {
-        if (!memory.TryCharge(GetSize(PathBytes, path)))
-        {
-            throw new KvException(KvErrorCode.Overloaded);
-        }
-
-        _paths.Add(path);
-    }
-
-    public void RemovePath(string path)
-    {
-        _paths.Remove(path);
-        if (IsOversized(_paths.Count, _paths.Capacity))
-        {
-            _paths.TrimExcess();
-        }
-
-        memory.Release(GetSize(PathBytes, path));
-    }
-
-    /// <summary>Queues an event if the connection may read its znode.</summary>
-    public void Enqueue(in ZnodeEvent znodeEvent)
-    {
-        if (!znodeEvent.Acl.Allows(identity.Ids, ZnodeRights.Read))
+        var before = GetKinds(path);
+        if (kinds == before)
         {
             return;
         }
 
-        lock (_gate)
+        // This step can fail, so it comes first.
+        if (before == WatchKinds.None)
         {
-            if (_failure != KvErrorCode.None)
-            {
-                return;
-            }
-
-            if (!memory.TryCharge(GetSize(EventBytes, znodeEvent.Path)))
-            {
-                Fail(KvErrorCode.Overloaded);
-                return;
-            }
-
-            _events.Enqueue(znodeEvent with { Acl = [] });
-            _ready?.TrySetResult();
+            Charge(PathBytes, path);
         }
+
+        lock (_watchesGate)
+        {
+            _watches[path] = kinds;
+            if (kinds == WatchKinds.None)
+            {
+                Remove(path);
+            }
+        }
+
+        _recursiveCount += (kinds.HasFlag(WatchKinds.Recursive) ? 1 : 0) - (before.HasFlag(WatchKinds.Recursive) ? 1 : 0);
+        table.Set(this, path, kinds, _position);
     }
 
-    /// <summary>
-    /// Closes the connection because it would miss events. The client then reconnects and resynchronizes.
-    /// </summary>
-    public void Fail(KvErrorCode reason)
+    /// <summary>Queues an event for the next <see cref="Send"/>.</summary>
+    /// <exception cref="KvException">The member has no memory for the event.</exception>
+    public void Enqueue(long revision, ZnodeChange change, string path)
     {
-        lock (_gate)
+        Charge(EventBytes, path);
+        _events.Enqueue(new ZnodeEvent(revision, change, path, default));
+    }
+
+    /// <summary>Reports that the revisions of a range may have events.</summary>
+    public void Wake(long from, long through)
+    {
+        lock (_wakeGate)
         {
-            _failure = reason;
+            _woken = (Math.Min(from, _woken?.From ?? from), Math.Max(through, _woken?.Through ?? through));
             _ready?.TrySetResult();
         }
     }
 
-    /// <summary>Completes when <see cref="Send"/> has an event or a failure to report.</summary>
+    /// <summary>Completes when <see cref="CatchUp"/> or <see cref="Send"/> may have an event.</summary>
     public Task ReadyAsync()
     {
-        lock (_gate)
+        lock (_wakeGate)
         {
-            if (_events.Count > 0 || _failure != KvErrorCode.None)
+            if (_events.Count > 0 || _woken is not null)
             {
                 return Task.CompletedTask;
             }
@@ -103,32 +121,116 @@ internal sealed class Watcher(long sessionId, ClientIdentity identity, MemoryHol
         }
     }
 
-    /// <summary>Writes the pending events up to a revision.</summary>
-    /// <exception cref="KvException">The connection has missed events.</exception>
-    public void Send(JuteWriter output, long through)
+    /// <summary>Queues the events up to a view. If the budget throws, nothing has changed.</summary>
+    /// <exception cref="KvException">The connection has missed events, and must close.</exception>
+    public void CatchUp(KvView view, IReadBudget budget)
     {
-        lock (_gate)
+        if (_watches.Count > 0 && _position < view.Revision)
         {
-            if (_failure != KvErrorCode.None)
-            {
-                throw new KvException(_failure);
-            }
+            var events = FindEvents(view.WithBudget(budget));
+            budget.Charge(0, events.Sum(found => (long)found.Acl.Count) * identity.Ids.Length * IReadBudget.VisitBytes);
+            events.ForEach(Fire);
+        }
 
-            while (_events.TryPeek(out var next) && next.Revision <= through)
-            {
-                output.Event(next.Change, next.Path, next.Revision);
-                memory.Release(GetSize(EventBytes, _events.Dequeue().Path));
-            }
-
-            if (IsOversized(_events.Count, _events.Capacity))
-            {
-                _events.TrimExcess();
-            }
+        _position = Math.Max(_position, view.Revision);
+        lock (_wakeGate)
+        {
+            _woken = _woken?.Through > _position ? _woken : null;
         }
     }
 
-    /// <summary>Only the elements of a collection are charged, so it must not keep its largest size.</summary>
-    public static bool IsOversized(int count, int capacity) => capacity > MinTrimmedCapacity && count < capacity / 4;
+    /// <summary>Writes the queued events up to a revision.</summary>
+    public void Send(JuteWriter output, long through)
+    {
+        while (_events.TryPeek(out var next) && next.Revision <= through)
+        {
+            output.Event(next.Change, next.Path, next.Revision);
+            account.Release(GetSize(EventBytes, _events.Dequeue().Path));
+        }
+
+        if (IsOversized(_events.Count, _events.Capacity))
+        {
+            _events.TrimExcess();
+        }
+    }
+
+    public void Dispose() => Array.ForEach(ListPaths(), path => Set(path, WatchKinds.None));
 
     private static long GetSize(int overhead, string path) => overhead + (2L * path.Length);
+
+    private void Charge(int overhead, string path)
+    {
+        if (!account.TryCharge(GetSize(overhead, path)))
+        {
+            throw new KvException(KvErrorCode.Overloaded);
+        }
+    }
+
+    private void Remove(string path)
+    {
+        _watches.Remove(path);
+        account.Release(GetSize(PathBytes, path));
+        if (IsOversized(_watches.Count, _watches.Capacity))
+        {
+            _watches.TrimExcess();
+        }
+    }
+
+    /// <summary>Reads the revisions that the table has woken this watcher for, and those that it has not seen yet.</summary>
+    private List<ZnodeEvent> FindEvents(KvView view)
+    {
+        // The table wakes before it advances, so its revision must be read first.
+        var dispatched = table.Revision;
+        (long From, long Through) woken;
+        lock (_wakeGate)
+        {
+            woken = _woken ?? (0, 0);
+        }
+
+        var after = Math.Max(_position, Math.Min(woken.From - 1, dispatched));
+        var events = Read(after, woken.Through);
+        events.AddRange(Read(Math.Max(after, Math.Max(woken.Through, dispatched)), view.Revision));
+        return events;
+
+        List<ZnodeEvent> Read(long from, long through) =>
+            from < Math.Min(through, view.Revision) ? ZnodeEvent.After(from, view, IsWatched, through) : [];
+    }
+
+    private bool IsWatched(string path) => _watches.ContainsKey(path) || HasRecursiveAbove(path);
+
+    private bool HasRecursiveAbove(ReadOnlySpan<char> path)
+    {
+        var watches = _watches.GetAlternateLookup<ReadOnlySpan<char>>();
+        while (_recursiveCount > 0 && path.Length > 1)
+        {
+            path = GetParent(path);
+            if (watches.TryGetValue(path, out var kinds) && kinds.HasFlag(WatchKinds.Recursive))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Queues an event once, even if several watches match, and only if the connection may read its znode.</summary>
+    private void Fire(ZnodeEvent found)
+    {
+        var registered = GetKinds(found.Path);
+        var matching =
+            WatchKinds.Persistent
+            | found.Change switch
+            {
+                ZnodeChange.Children => WatchKinds.Children,
+                ZnodeChange.Deleted => OneShot | WatchKinds.Recursive,
+                _ => WatchKinds.Data | WatchKinds.Recursive,
+            };
+        var isFired =
+            (registered & matching) != 0 || (found.Change != ZnodeChange.Children && HasRecursiveAbove(found.Path));
+        Set(found.Path, registered & ~(matching & OneShot));
+        if (isFired && found.Acl.Allows(identity.Ids, ZnodeRights.Read))
+        {
+            Enqueue(found.Revision, found.Change, found.Path);
+        }
+    }
 }

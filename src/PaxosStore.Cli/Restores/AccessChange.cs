@@ -26,14 +26,30 @@ internal static class AccessChange
     /// <exception cref="CtlException">They would open data, and the operator has not allowed that.</exception>
     internal static ApiSettings Predict(CommandContext context, RestoreSummary cluster, AuthState restored)
     {
-        var settings = context.Get(Allow)
-            ? restored.Apis
-            : GetPresent(cluster).KeepClosed(cluster.AuthEnabled, restored);
-        var reason = restored.Enabled
-            ? $"the open Consul API would get the keys under {restored.Apis.ConsulRoot}. Close it first with "
-                + "'paxosctl auth enable --api consul', or add"
-            : "the source has authentication off, so every client would get full access. To accept that, add";
-        return settings ?? throw new CtlException($"no changes were made: {reason} {Allow.Name}");
+        if (context.Get(Allow))
+        {
+            return restored.Apis;
+        }
+
+        if (GetPresent(cluster).KeepClosed(cluster.AuthEnabled, restored) is not { } settings)
+        {
+            throw Refuse(
+                restored.Enabled
+                    ? $"the open Consul API would get the keys under {restored.Apis.ConsulRoot}. Close it first with "
+                        + "'paxosctl auth enable --api consul', or add"
+                    : "the source has authentication off, so every client would get full access. To accept that, add"
+            );
+        }
+
+        var anonymous = PermissionSet.Decode(cluster.AnonymousPermissions.Memory);
+        return anonymous.Includes(PermissionSet.OfAnonymous(restored.With(settings)))
+            ? settings
+            : throw Refuse(
+                "Consul clients without a token would get more permissions, from the source's anonymous token or its "
+                    + "default-policy. To accept that, add"
+            );
+
+        static CtlException Refuse(string reason) => new($"no changes were made: {reason} {Allow.Name}");
     }
 
     /// <summary>

@@ -6,6 +6,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Access;
@@ -83,18 +84,33 @@ internal sealed class Visitor : ClaimsIdentity
     public async Task<CallerView> ReadAsync(ReadConsistency consistency = ReadConsistency.Serializable) =>
         await TryIdentifyAsync(consistency) ?? throw new KvException(KvErrorCode.AuthFailed);
 
-    /// <summary>Builds a model from a view, and charges the read to the visitor's connection.</summary>
+    /// <summary>Builds a model from a view. The visitor's connection is charged until the model is disposed.</summary>
     /// <exception cref="KvException">The read fails, or the member has no memory for it.</exception>
-    public async Task<T> LoadAsync<T>(CallerView state, Func<CallerView, T> load)
+    public async Task<Charged<T>> LoadAsync<T>(CallerView state, Func<CallerView, T> load)
     {
-        using var account = _connection?.OpenRequest();
-        return account is null
-            ? load(state)
-            : await account.ReadAsync(
-                state,
-                (_, budget) => load(state with { View = state.View.WithBudget(budget) }),
-                _disconnected
-            );
+        if (_connection?.OpenRequest() is not { } account)
+        {
+            return new Charged<T>(load(state), null);
+        }
+
+        try
+        {
+            account.Subject = typeof(T);
+            var model = await account.ReadAsync(state, Read, _disconnected);
+            return new Charged<T>(model, account);
+        }
+        catch
+        {
+            account.Dispose();
+            throw;
+        }
+
+        T Read(CallerView _, IReadBudget budget)
+        {
+            var model = load(state with { View = state.View.WithBudget(budget) });
+            budget.Charge((model as IRendered)?.RenderedBytes ?? 0, 0);
+            return model;
+        }
     }
 
     /// <inheritdoc cref="CallerStore.ExecuteAsync"/>

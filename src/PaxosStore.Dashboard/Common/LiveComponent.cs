@@ -17,6 +17,8 @@ public abstract class LiveComponent<TModel> : ComponentBase, IDisposable
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _disposed = new();
+    private Charged<TModel?>? _model;
+    private bool _isDisposed;
     private StateVersion? _loaded;
     private long _loadedAt;
     private TimeSpan _lastDuration;
@@ -29,7 +31,7 @@ public abstract class LiveComponent<TModel> : ComponentBase, IDisposable
     private protected TimeProvider Time { get; set; } = null!;
 
     /// <summary>Gets the data, or null before the first load and after an error.</summary>
-    private protected TModel? Model { get; private set; }
+    private protected TModel? Model => _model?.Model;
 
     /// <summary>Gets the reason why the last load failed, or null.</summary>
     private protected string? Error { get; private set; }
@@ -40,6 +42,8 @@ public abstract class LiveComponent<TModel> : ComponentBase, IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
+        _isDisposed = true;
+        Show(null);
         _disposed.Cancel();
         _disposed.Dispose();
         GC.SuppressFinalize(this);
@@ -60,6 +64,16 @@ public abstract class LiveComponent<TModel> : ComponentBase, IDisposable
         return RefreshAsync();
     }
 
+    private void Show(Charged<TModel?>? model)
+    {
+        _model?.Dispose();
+        _model = _isDisposed ? null : model;
+        if (_isDisposed)
+        {
+            model?.Dispose();
+        }
+    }
+
     private async Task RefreshAsync()
     {
         try
@@ -73,7 +87,7 @@ public abstract class LiveComponent<TModel> : ComponentBase, IDisposable
             if (isDue || version.Access != _loaded?.Access)
             {
                 var start = Time.GetTimestamp();
-                Model = await Visitor.LoadAsync(state, Load);
+                Show(await Visitor.LoadAsync(state, Load));
                 Error = null;
                 _loaded = version;
                 _loadedAt = Time.GetTimestamp();
@@ -91,7 +105,7 @@ public abstract class LiveComponent<TModel> : ComponentBase, IDisposable
         catch (KvException e)
         {
             _loaded = null;
-            Model = null;
+            Show(null);
             Error = Format.Error(e);
         }
     }

@@ -1,43 +1,46 @@
+using PaxosStore.Kv.Memory;
+
 namespace PaxosStore.Dashboard.Hosting;
 
 /// <summary>Limits the open pages, each of which keeps a Blazor circuit in the member's memory.</summary>
 internal sealed class CircuitLimit
 {
     public const int MaxCircuits = 64;
-    public const int MaxCircuitsPerUser = 16;
+
+    /// <summary>The memory of a circuit and its components, without their models.</summary>
+    public const int CircuitBytes = 512 << 10;
 
     private readonly Lock _lock = new();
-    private readonly List<string?> _users = [];
+    private readonly List<string> _callers = [];
 
-    /// <param name="user">The user, or null while authentication is disabled.</param>
-    public bool HasRoom(string? user)
+    /// <param name="caller">The user, or else the client's address.</param>
+    public bool HasRoom(string caller)
     {
         lock (_lock)
         {
-            return _users.Count < MaxCircuits
-                && (user is null || _users.Count(other => other == user) < MaxCircuitsPerUser);
+            return Fairness.Admits(_callers.Count(other => other == caller), MaxCircuits - _callers.Count);
         }
     }
 
-    public bool TryAcquire(string? user)
+    public bool TryAcquire(string caller)
     {
         lock (_lock)
         {
-            if (!HasRoom(user))
+            if (!HasRoom(caller))
             {
                 return false;
             }
 
-            _users.Add(user);
+            _callers.Add(caller);
             return true;
         }
     }
 
-    public void Release(string? user)
+    public void Release(string caller)
     {
         lock (_lock)
         {
-            _users.Remove(user);
+            _callers.Remove(caller);
         }
     }
 }

@@ -75,7 +75,7 @@ internal sealed class RequestHandler(
         {
             await Assets.WritePageAsync(http, "sign-in.html", StatusCodes.Status200OK);
         }
-        else if (!circuits.HasRoom(state.Caller?.User))
+        else if (!circuits.HasRoom(GetCaller(http, state)))
         {
             await WriteUnavailableAsync(http, "Too many dashboard pages are open on this member. Close some of them.");
         }
@@ -94,8 +94,8 @@ internal sealed class RequestHandler(
             return;
         }
 
-        var user = state.Caller?.User;
-        if (!circuits.TryAcquire(user))
+        var caller = GetCaller(http, state);
+        if (RequestAccount.Current?.TryCharge(CircuitLimit.CircuitBytes) == false || !circuits.TryAcquire(caller))
         {
             await PlainText.WriteAsync(http, StatusCodes.Status503ServiceUnavailable, "Too many pages are open.");
             return;
@@ -110,11 +110,14 @@ internal sealed class RequestHandler(
         }
         finally
         {
-            circuits.Release(user);
+            circuits.Release(caller);
             await end.CancelAsync();
             await watching;
         }
     }
+
+    private static string GetCaller(HttpContext http, CallerView state) =>
+        state.Caller?.User ?? $"{http.Connection.RemoteIpAddress}";
 
     /// <summary>Closes the connection when its credentials become invalid. The browser then shows the form.</summary>
     private async Task DisconnectWhenRejectedAsync(HttpContext http, Visitor visitor, CancellationToken end)

@@ -1,3 +1,4 @@
+using PaxosStore.Dashboard.Access;
 using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv.History;
 
@@ -92,7 +93,20 @@ public readonly record struct Usage(ReadOnlyMemory<byte> Name, bool IsPrefix, lo
 public sealed record UsageReport(IReadOnlyList<Usage> Largest, Usage Total, bool IsPartial);
 
 /// <summary>The entry that a link refers to, or null if it does not exist.</summary>
-public sealed record Selection(Entry? Entry);
+public sealed record Selection(Entry? Entry) : IRendered
+{
+    // A byte can become a coloured token or a line of a comparison. The views limit their number.
+    private const long ElementBytes = 256;
+    private const long MaxViewBytes = 3 << 19;
+
+    // The editor's text of a value in hex.
+    private const long EditorBytesPerByte = 6;
+
+    long IRendered.RenderedBytes =>
+        Entry?.Versions.Max(version => version.Value.Length) is { } length
+            ? Math.Min(ElementBytes * length, MaxViewBytes) + (EditorBytesPerByte * length)
+            : 0;
+}
 
 /// <summary>An edit is invalid. The message tells the visitor what to do.</summary>
 internal sealed class EditException(string message) : Exception(message)

@@ -14,19 +14,25 @@ internal sealed record ValueDiff(IReadOnlyList<DiffPiece> Lines, bool IsPartial)
     // The cost of a diff grows with the square of the lines.
     private const int MaxLines = 1000;
     private const int MaxLineLength = 400;
+    private const int MaxIndentedBytes = 512 << 10;
 
     public static ValueDiff Of(ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> after)
     {
-        var (oldLines, newLines) = ToLines(before, after);
-        var common = oldLines.AsSpan().CommonPrefixLength(newLines);
+        var (oldText, newText) = ToTexts(before, after);
+        var (oldLines, newLines) = (Split(oldText), Split(newText));
+        var common = oldLines.Zip(newLines).TakeWhile(pair => pair.First == pair.Second).Count();
         var skipped = Math.Max(0, common - ContextLines - 1);
-        var lines = InlineDiffBuilder.Diff(Window(oldLines), Window(newLines), ignoreWhiteSpace: false).Lines;
-        return new ValueDiff(Collapse(lines), Math.Max(oldLines.Length, newLines.Length) - skipped > MaxLines);
+        var (oldWindow, newWindow) = (Window(oldLines), Window(newLines));
+        var lines = InlineDiffBuilder.Diff(Join(oldWindow), Join(newWindow), ignoreWhiteSpace: false).Lines;
+        return new ValueDiff(Collapse(lines), Math.Max(oldWindow.Length, newWindow.Length) > MaxLines);
 
-        string Window(string[] all) => string.Join('\n', all.Skip(skipped).Take(MaxLines));
+        // One more line tells that the comparison is partial.
+        string[] Window(IEnumerable<string> all) => [.. all.Skip(skipped).Take(MaxLines + 1)];
+
+        static string Join(string[] window) => string.Join('\n', window.Take(MaxLines));
     }
 
-    private static (string[] Before, string[] After) ToLines(ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> after)
+    private static (string Before, string After) ToTexts(ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> after)
     {
         if (!ValueText.IsText(before.Span) || !ValueText.IsText(after.Span))
         {
@@ -36,27 +42,47 @@ internal sealed record ValueDiff(IReadOnlyList<DiffPiece> Lines, bool IsPartial)
         }
 
         // Indentation would hide a change that only affects the layout.
-        if (ValueText.IndentJson(before) is { } oldJson && ValueText.IndentJson(after) is { } json && oldJson != json)
+        if (IndentWhole(before) is { } oldJson && IndentWhole(after) is { } json && oldJson != json)
         {
-            return (Split(oldJson), Split(json));
+            return (oldJson, json);
         }
 
-        return (Split(Encoding.UTF8.GetString(before.Span)), Split(Encoding.UTF8.GetString(after.Span)));
+        return (Encoding.UTF8.GetString(before.Span), Encoding.UTF8.GetString(after.Span));
     }
 
-    /// <summary>Formats one line more than is compared, which tells that the comparison is partial.</summary>
-    private static string[] HexLines(ReadOnlySpan<byte> value, int offset)
+    private static string? IndentWhole(ReadOnlyMemory<byte> value) =>
+        ValueText.IndentJson(value, MaxIndentedBytes) is { } json && Encoding.UTF8.GetByteCount(json) <= MaxIndentedBytes
+            ? json
+            : null;
+
+    private static string HexLines(ReadOnlySpan<byte> value, int offset)
     {
         var length = Math.Min(value.Length - offset, (MaxLines + 1) * ValueText.HexColumns);
-        return Split(ValueText.HexDump(value.Slice(offset, length), offset));
+        return ValueText.HexDump(value.Slice(offset, length), offset);
     }
 
-    private static string[] Split(string text) => [.. text.Replace('\r', '␍').Split('\n').SelectMany(Wrap)];
+    /// <summary>Returns one line at a time, because a value can have as many lines as bytes.</summary>
+    private static IEnumerable<string> Split(string text)
+    {
+        for (var start = 0; start <= text.Length; )
+        {
+            var end = text.IndexOf('\n', start) is >= 0 and var found ? found : text.Length;
+            var line = text[start..end].Replace('\r', '␍');
+            start = end + 1;
+            if (line.Length == 0)
+            {
+                yield return line;
+            }
 
-    private static IEnumerable<string> Wrap(string line) =>
-        line.Length <= MaxLineLength
-            ? [line]
-            : line.EnumerateRunes().Chunk(MaxLineLength).Select(runes => string.Concat(runes));
+            for (var offset = 0; offset < line.Length; )
+            {
+                var length = Math.Min(MaxLineLength, line.Length - offset);
+                length -= char.IsHighSurrogate(line[offset + length - 1]) ? 1 : 0;
+                yield return line.Substring(offset, length);
+                offset += length;
+            }
+        }
+    }
 
     private static List<DiffPiece> Collapse(List<DiffPiece> lines)
     {

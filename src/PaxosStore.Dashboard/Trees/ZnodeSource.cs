@@ -182,7 +182,7 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
             yield return new("Children", $"{znode.Stat.NumChildren:N0}");
         }
 
-        yield return new("ACL", Format.Clip(string.Join(", ", znode.Acl.Select(Describe)), 1000));
+        yield return new("ACL", Format.Clip(string.Join(", ", znode.Acl.Unpack().Select(Describe)), 1000));
 
         static string Describe(AclEntry entry) =>
             $"{entry.Id.Scheme}:{ClientIdentity.NameOf(entry.Id)}:"
@@ -191,7 +191,7 @@ internal sealed class ZnodeSource(Visitor visitor, IKvStore store, OptionalApis 
 
     /// <summary>Returns the parent's ACL, so that a new znode in a protected subtree is protected too.</summary>
     private static ImmutableArray<AclEntry> InheritedAcl(ZnodeTree tree, string path) =>
-        tree.Find(ParentOf(path))?.Acl ?? throw new EditException(MissingParent);
+        tree.Find(ParentOf(path))?.Acl.Unpack() ?? throw new EditException(MissingParent);
 
     /// <summary>Reads the latest tree. A lagging member could miss the parent's current ACL.</summary>
     private async Task<ZnodeTree> ReadForWriteAsync()

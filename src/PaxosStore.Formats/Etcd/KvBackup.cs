@@ -35,6 +35,15 @@ public sealed class KvBackup : IStoreBackup
     /// <summary>The field number of a role's permissions outside the user key space.</summary>
     internal const int OtherPermission = 15;
 
+    /// <summary>The field numbers of what etcd does not record about a user.</summary>
+    internal const int UserAddedAt = 13;
+
+    /// <inheritdoc cref="UserAddedAt"/>
+    internal const int UserValidFrom = 14;
+
+    /// <inheritdoc cref="UserAddedAt"/>
+    internal const int UserSecretHash = 15;
+
     private const long BufferBytes = 2 << 20;
     private const int CorruptAlarm = 2;
 
@@ -255,6 +264,9 @@ public sealed class KvBackup : IStoreBackup
                     4,
                     Message(options => Protobuf.WriteVarintField(options, 1, user.PasswordHash is null ? 1 : 0))
                 );
+                Protobuf.WriteVarintField(writer, UserAddedAt, user.AddedAt);
+                Protobuf.WriteVarintField(writer, UserValidFrom, user.ValidFrom);
+                Protobuf.WriteVarintField(writer, UserSecretHash, (long)user.SecretHash);
             })
         );
 

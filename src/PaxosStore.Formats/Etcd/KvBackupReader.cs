@@ -347,22 +347,24 @@ public sealed class KvBackupReader
 
     private AuthState ReadAuth()
     {
-        var users = _file.Entries(EtcdBuckets.Users).Select(e => ReadUser(e.Value)).ToArray();
         var roles = _file.Entries(EtcdBuckets.Roles).Select(e => ReadRole(e.Value)).ToArray();
         var enabled = Find(EtcdBuckets.Auth, EtcdBuckets.AuthEnabled) is { Length: 1 } flag && flag.Span[0] == 1;
         var revision = Math.Max(1, Number(EtcdBuckets.Auth, EtcdBuckets.AuthRevision));
+        var users = _file.Entries(EtcdBuckets.Users).Select(e => ReadUser(e.Value, revision)).ToArray();
         var apis = Find(EtcdBuckets.Auth, EtcdBuckets.ApiSettings) is { IsEmpty: false } settings
             ? ByteCodec.Decode(settings, ApiSettings.Read)
             : ApiSettings.Default;
         return AuthState.Restore(enabled, apis, revision, users, roles, AuthTokens.None);
     }
 
-    private static AuthUser ReadUser(ReadOnlyMemory<byte> value)
+    /// <summary>etcd does not record when a user has changed, so it may have been at the latest revision.</summary>
+    private static AuthUser ReadUser(ReadOnlyMemory<byte> value, long revision)
     {
+        var (addedAt, validFrom, secretHash) = (revision, revision, 0UL);
         var name = "";
         var password = "";
         var roles = new List<string>();
-        foreach (var (field, _, bytes) in Protobuf.Read(value))
+        foreach (var (field, number, bytes) in Protobuf.Read(value))
         {
             switch (field)
             {
@@ -375,14 +377,24 @@ public sealed class KvBackupReader
                 case 3:
                     roles.Add(Name(bytes));
                     break;
+                case KvBackup.UserAddedAt:
+                    addedAt = Math.Min(revision, (long)number);
+                    break;
+                case KvBackup.UserValidFrom:
+                    validFrom = Math.Min(revision, (long)number);
+                    break;
+                case KvBackup.UserSecretHash:
+                    secretHash = (ulong)number;
+                    break;
             }
         }
 
-        return new AuthUser(
-            name,
-            password.Length == 0 ? null : password,
-            ImmutableSortedSet.Create(StringComparer.Ordinal, [.. roles])
-        );
+        return new AuthUser(name, password.Length == 0 ? null : password, AuthUser.Sort(roles))
+        {
+            AddedAt = addedAt,
+            ValidFrom = validFrom,
+            SecretHash = secretHash,
+        };
     }
 
     private static AuthRole ReadRole(ReadOnlyMemory<byte> value)

@@ -17,12 +17,23 @@ internal static class AuthHash
         return hash.End();
     }
 
-    /// <summary>Hashes the serialized users and roles.</summary>
-    public static UInt128 Compute(ReadOnlySpan<byte> records)
+    public static UInt128 Compute(AuthUser user) => Compute(5, writer => AuthRecord.Write(writer, user));
+
+    public static UInt128 Compute(AuthRole role) => Compute(6, writer => AuthRecord.Write(writer, role));
+
+    /// <summary>Hashes what belongs to no user, role or token.</summary>
+    public static UInt128 ComputeSwitches(AuthState auth) =>
+        Compute(7, writer => auth.Apis.Write(writer.Flag(auth.Enabled).Signed(auth.Revision)));
+
+    /// <summary>Returns the <see cref="AuthUser.SecretHash"/> for the digest of a secret.</summary>
+    public static ulong ComputeSecret(string digest) => (ulong)Compute(8, writer => writer.Text(digest)) | 1;
+
+    private static UInt128 Compute(ulong kind, Action<ByteWriter> write)
     {
-        var hash = new StateHash(5);
-        hash.Add((ulong)records.Length, 0);
-        hash.Add(records);
+        var writer = new ByteWriter(128);
+        write(writer);
+        var hash = new StateHash(kind);
+        hash.Add(writer.Written);
         return hash.End();
     }
 }

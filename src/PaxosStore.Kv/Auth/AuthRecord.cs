@@ -25,7 +25,7 @@ internal static class AuthRecord
             writer.Text(hash);
         }
 
-        writer.Texts([.. user.Roles]);
+        writer.Texts(user.Roles).Signed(user.AddedAt).Signed(user.ValidFrom).Unsigned(user.SecretHash);
     }
 
     public static AuthUser ReadUser(ref ByteReader reader)
@@ -41,7 +41,12 @@ internal static class AuthRecord
             }
         }
 
-        return new AuthUser(name, hash, ImmutableSortedSet.Create(StringComparer.Ordinal, [.. roles]));
+        return new AuthUser(name, hash, roles)
+        {
+            AddedAt = reader.Signed(),
+            ValidFrom = reader.Signed(),
+            SecretHash = reader.Unsigned(),
+        };
     }
 
     public static void Write(ByteWriter writer, AuthRole role)

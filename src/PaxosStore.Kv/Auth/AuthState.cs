@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using PaxosStore.Kv.Primitives;
 
@@ -8,108 +7,52 @@ namespace PaxosStore.Kv.Auth;
 /// The immutable set of users, roles and tokens in the replicated state. It has its own revision, the auth revision,
 /// which is independent of the key revision.
 /// </summary>
-public sealed class AuthState
+public sealed partial record AuthState
 {
     /// <summary>
     /// The name of the administrator role, and of the user that must exist before authentication can be enabled.
     /// </summary>
     public const string Root = "root";
 
-    /// <summary>The memory of one token.</summary>
-    internal const int TokenBytes = 320;
+    /// <summary>The user of Consul's anonymous token, which stands for every client that sends no token.</summary>
+    public const string Anonymous = "consul-00000000-0000-0000-0000-000000000002";
 
-    internal const int MaxExpiriesPerBatch = 1_000;
+    // The permission keys of the catalog start with their AclResource. These ranges hold all but AclResource.Acl.
+    private static readonly KeyRange[] CatalogWithoutAcls =
+    [
+        new(new byte[] { 1 }, new byte[] { 7 }) { Space = KeySpace.Catalog },
+        new(new byte[] { 8 }, new byte[] { 9 }) { Space = KeySpace.Catalog },
+    ];
 
-    // The quota cost of a user, a role, a permission or a grant, besides its names and keys.
-    internal const long RecordBytes = 256;
-
-    internal static readonly ImmutableSortedSet<string> NoNames = ImmutableSortedSet.Create<string>(
-        StringComparer.Ordinal
-    );
-
-    private static readonly ImmutableSortedDictionary<string, AuthUser> NoUsers = ImmutableSortedDictionary.Create<
-        string,
-        AuthUser
-    >(StringComparer.Ordinal);
-    private static readonly ImmutableSortedDictionary<string, AuthRole> NoRoles = ImmutableSortedDictionary.Create<
-        string,
-        AuthRole
-    >(StringComparer.Ordinal);
-
-    /// <summary>Caches each user's effective permissions. Any change to users or roles resets the cache.</summary>
-    private readonly ConcurrentDictionary<string, Grants> _grants;
-
-    private Grants? _consulGuest;
-
-    private readonly Lazy<UInt128> _hash;
-    private readonly Lazy<long> _bytes;
-
-    private AuthState(
-        bool enabled,
-        ApiSettings apis,
-        long revision,
-        ImmutableSortedDictionary<string, AuthUser> users,
-        ImmutableSortedDictionary<string, AuthRole> roles,
-        ConcurrentDictionary<string, Grants> grants,
-        AuthTokens tokens,
-        Lazy<UInt128>? hash = null,
-        Lazy<long>? bytes = null
-    )
-    {
-        Enabled = enabled;
-        Apis = apis;
-        Revision = revision;
-        Users = users;
-        Roles = roles;
-        _grants = grants;
-        Tokens = tokens;
-        _hash = hash ?? new Lazy<UInt128>(HashUsersAndRoles);
-        _bytes = bytes ?? new Lazy<long>(() => Users.Values.Sum(SizeOf) + Roles.Values.Sum(SizeOf));
-    }
+    private AuthState() => ConsulGuest = CreateConsulGuest(Apis);
 
     /// <summary>Gets the initial state, with authentication disabled and no users or roles.</summary>
-    public static AuthState Initial { get; } =
-        new(enabled: false, ApiSettings.Default, 1, NoUsers, NoRoles, NoGrants(), AuthTokens.None);
+    public static AuthState Initial => field ??= new AuthState();
 
     /// <summary>Gets whether authentication is enabled. See <see cref="IsOpen"/> for its effect on each API.</summary>
-    public bool Enabled { get; }
+    public bool Enabled { get; private init; }
 
     /// <summary>Gets the settings that keep the APIs apart.</summary>
-    public ApiSettings Apis { get; }
+    public ApiSettings Apis { get; private init; } = ApiSettings.Default;
 
     /// <summary>Gets the auth revision, which increases with every change to users or roles.</summary>
-    public long Revision { get; }
+    public long Revision { get; private init; } = 1;
 
     /// <summary>Users by name.</summary>
-    public ImmutableSortedDictionary<string, AuthUser> Users { get; }
+    public ImmutableSortedDictionary<string, AuthUser> Users { get; private init; } =
+        ImmutableSortedDictionary.Create<string, AuthUser>(StringComparer.Ordinal);
 
     /// <summary>Roles by name.</summary>
-    public ImmutableSortedDictionary<string, AuthRole> Roles { get; }
-
-    internal AuthTokens Tokens { get; }
-
-    /// <summary>The quota cost of all users and roles.</summary>
-    internal long Bytes => _bytes.Value;
+    public ImmutableSortedDictionary<string, AuthRole> Roles { get; private init; } =
+        ImmutableSortedDictionary.Create<string, AuthRole>(StringComparer.Ordinal);
 
     /// <summary>The log time at which the next token expires, or null if there is no token.</summary>
     public TimeSpan? NextTokenDeadline => Tokens.NextDeadline;
 
-    /// <summary>Gets whether the auth state was never used, in which case snapshots and checksums omit it.</summary>
-    internal bool IsUntouched =>
-        ReferenceEquals(this, Initial)
-        || (
-            Revision == 1
-            && !Enabled
-            && Apis == ApiSettings.Default
-            && Users.IsEmpty
-            && Roles.IsEmpty
-            && Tokens.Count == 0
-        );
+    internal AuthTokens Tokens { get; private init; } = AuthTokens.None;
 
-    /// <summary>
-    /// Gets this state's contribution to the view's checksum. Users and roles are rehashed after each change.
-    /// </summary>
-    internal UInt128 Sum => IsUntouched ? 0 : _hash.Value + Tokens.Sum;
+    /// <summary>The keys under Consul's root and the catalog without its ACLs, which could create a root user.</summary>
+    internal AuthRole ConsulGuest { get; private init; }
 
     /// <summary>
     /// Returns whether an API serves callers without credentials. The etcd API reaches all keys and administers the
@@ -134,7 +77,10 @@ public sealed class AuthState
             }
             : null;
 
-    /// <summary>Checks that the caller exists and was authenticated at the current auth revision.</summary>
+    /// <summary>
+    /// Checks that the caller exists, and that its credentials were verified after their last change. Other changes
+    /// outdate no caller, because each check uses the present permissions.
+    /// </summary>
     public KvErrorCode CheckUser(Caller? caller)
     {
         if (!Enabled || caller is { IsMember: true })
@@ -152,12 +98,12 @@ public sealed class AuthState
             return IsOpen(api) ? KvErrorCode.None : KvErrorCode.UserEmpty;
         }
 
-        if (knownCaller.AuthRevision < Revision)
+        if (!Users.TryGetValue(knownCaller.User, out var user))
         {
-            return KvErrorCode.AuthOldRevision;
+            return knownCaller.AuthRevision < Revision ? KvErrorCode.AuthOldRevision : KvErrorCode.PermissionDenied;
         }
 
-        return Users.ContainsKey(knownCaller.User) ? KvErrorCode.None : KvErrorCode.PermissionDenied;
+        return knownCaller.AuthRevision < user.ValidFrom ? KvErrorCode.AuthOldRevision : KvErrorCode.None;
     }
 
     /// <summary>Checks that the caller has the root role.</summary>
@@ -181,28 +127,14 @@ public sealed class AuthState
             return error;
         }
 
-        return GrantsOf(caller!.Value).Allow(access, range) ? KvErrorCode.None : KvErrorCode.PermissionDenied;
+        return GrantsOf(caller!.Value).Allows(access, range) ? KvErrorCode.None : KvErrorCode.PermissionDenied;
     }
 
     /// <summary>
     /// Returns whether the caller may read at least one key in a range. Call <see cref="CheckUser"/> first.
     /// </summary>
     internal bool MayReadAny(Caller? caller, in KeyRange range) =>
-        IsRoot(caller) || GrantsOf(caller!.Value).Read.Overlaps(range);
-
-    private Grants GrantsOf(Caller caller) =>
-        caller.GuestOf switch
-        {
-            null => _grants.GetOrAdd(
-                caller.User,
-                static (name, state) => Grants.Of(state.Users[name], state.Roles),
-                this
-            ),
-            ClientApi.Consul => _consulGuest ??= Grants.OfConsulGuest(Apis),
-
-            // Znodes have ACLs of their own.
-            _ => Grants.None,
-        };
+        IsRoot(caller) || GrantsOf(caller!.Value).AllowsReadingAny(range);
 
     /// <summary>Checks that the caller may view a user. Users may always view themselves.</summary>
     public KvErrorCode CheckUserGet(Caller? caller, string user)
@@ -230,70 +162,6 @@ public sealed class AuthState
 
     /// <summary>Returns whether the caller has unrestricted access. Call <see cref="CheckUser"/> first.</summary>
     internal bool IsRoot(Caller? caller) => !Enabled || caller is { IsMember: true } || HasRole(caller!.Value, Root);
-
-    private bool HasRole(Caller caller, string role) =>
-        caller.GuestOf is null && Users[caller.User].Roles.Contains(role);
-
-    /// <summary>Restores a state from its parts.</summary>
-    internal static AuthState Restore(
-        bool enabled,
-        ApiSettings apis,
-        long revision,
-        IEnumerable<AuthUser> users,
-        IEnumerable<AuthRole> roles,
-        AuthTokens tokens
-    )
-    {
-        var byName = users.Select(u => KeyValuePair.Create(u.Name, u));
-        var rolesByName = roles.Select(r => KeyValuePair.Create(r.Name, r));
-        return new AuthState(
-            enabled,
-            apis,
-            revision,
-            NoUsers.AddRange(byName),
-            NoRoles.AddRange(rolesByName),
-            NoGrants(),
-            tokens
-        );
-    }
-
-    /// <summary>
-    /// Returns these users and roles as a replacement for others. Every user counts as new, so each request and stream
-    /// that was authenticated before must authenticate again.
-    /// </summary>
-    internal AuthState Succeed(AuthState replaced)
-    {
-        var revision = Math.Max(Revision, replaced.Revision) + 1;
-        var users = Users.Values.Select(user => user with { AddedAt = revision });
-        return Restore(Enabled, Apis, revision, users, Roles.Values, AuthTokens.None);
-    }
-
-    /// <summary>Removes expired tokens, a bounded number at a time.</summary>
-    internal AuthState Expire(TimeSpan now) => With(Tokens.Expire(now, MaxExpiriesPerBatch));
-
-    /// <summary>Enables or disables authentication. Disabling it revokes all tokens.</summary>
-    internal AuthState Switch(bool on) =>
-        new(on, Apis, on ? Revision : Revision + 1, Users, Roles, _grants, on ? Tokens : AuthTokens.None);
-
-    internal AuthState With(AuthTokens tokens) =>
-        ReferenceEquals(tokens, Tokens)
-            ? this
-            : new AuthState(Enabled, Apis, Revision, Users, Roles, _grants, tokens, _hash, _bytes);
-
-    /// <summary>Keeps the revision, so that the signed tokens of other APIs stay valid.</summary>
-    internal AuthState With(ApiSettings apis) =>
-        new(Enabled, apis, Revision, Users, Roles, _grants, Tokens, bytes: _bytes);
-
-    internal AuthState With(AuthUser user) => Changed(users: Users.SetItem(user.Name, user));
-
-    internal AuthState With(AuthRole role) => Changed(roles: Roles.SetItem(role.Name, role));
-
-    /// <summary>Replaces users or roles and moves to the next revision.</summary>
-    internal AuthState Changed(
-        ImmutableSortedDictionary<string, AuthUser>? users = null,
-        ImmutableSortedDictionary<string, AuthRole>? roles = null,
-        AuthTokens? tokens = null
-    ) => new(Enabled, Apis, Revision + 1, users ?? Users, roles ?? Roles, NoGrants(), tokens ?? Tokens);
 
     /// <summary>
     /// Compares ranges by key space, start and end. For equal starts, a single key sorts first and an unbounded range
@@ -327,35 +195,17 @@ public sealed class AuthState
             };
     }
 
-    internal static long SizeOf(AuthUser user) =>
-        RecordBytes
-        + user.Name.Length
-        + (user.PasswordHash?.Length ?? 0)
-        + user.Roles.Sum(role => RecordBytes + role.Length);
-
-    internal static long SizeOf(AuthRole role) =>
-        RecordBytes
-        + role.Name.Length
-        + role.Permissions.Sum(p => RecordBytes + p.Range.Start.Length + (p.Range.End?.Length ?? 0));
-
-    private UInt128 HashUsersAndRoles()
+    private static AuthRole CreateConsulGuest(ApiSettings apis)
     {
-        var writer = new ByteWriter(1024);
-        writer.Flag(Enabled);
-        writer.Signed(Revision);
-        foreach (var user in Users.Values)
-        {
-            AuthRecord.Write(writer, user);
-        }
-
-        foreach (var role in Roles.Values)
-        {
-            AuthRecord.Write(writer, role);
-        }
-
-        Apis.Write(writer);
-        return AuthHash.Compute(writer.Written);
+        KeyRange[] own = [KeyRange.Prefix(apis.UnderRoot([])), .. CatalogWithoutAcls];
+        return new AuthRole("", [.. own.Select(range => new Permission(Access.ReadWrite, range))]);
     }
 
-    private static ConcurrentDictionary<string, Grants> NoGrants() => new(StringComparer.Ordinal);
+    private bool HasRole(Caller caller, string role) => caller.GuestOf is null && Users[caller.User].Has(role);
+
+    /// <summary>A guest of ZooKeeper has no grants, because znodes have ACLs of their own.</summary>
+    private GrantUnion GrantsOf(Caller caller) =>
+        caller.GuestOf is { } api
+            ? new GrantUnion(Roles, [], api == ClientApi.Consul ? ConsulGuest.Grants : null)
+            : new GrantUnion(Roles, Users[caller.User].Roles, other: null);
 }

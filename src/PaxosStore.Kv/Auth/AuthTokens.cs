@@ -1,21 +1,25 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Auth;
 
-/// <summary>An immutable set of tokens, indexed by ID and by deadline.</summary>
+/// <summary>An immutable set of tokens, indexed by ID, by deadline and by user.</summary>
 internal sealed class AuthTokens
 {
     private readonly ImmutableSortedDictionary<string, AuthToken> _byId;
     private readonly ImmutableSortedSet<(TimeSpan Deadline, string Id)> _byDeadline;
+    private readonly FairIndex<string> _byUser;
 
     private AuthTokens(
         ImmutableSortedDictionary<string, AuthToken> byId,
         ImmutableSortedSet<(TimeSpan Deadline, string Id)> byDeadline,
+        FairIndex<string> byUser,
         UInt128 sum
     )
     {
         _byId = byId;
         _byDeadline = byDeadline;
+        _byUser = byUser;
         Sum = sum;
     }
 
@@ -28,6 +32,7 @@ internal sealed class AuthTokens
                         x.Deadline != y.Deadline ? x.Deadline.CompareTo(y.Deadline) : string.CompareOrdinal(x.Id, y.Id)
                 )
             ),
+            new FairIndex<string>(StringComparer.Ordinal),
             0
         );
 
@@ -42,6 +47,9 @@ internal sealed class AuthTokens
     /// <summary>The earliest deadline, or null if there is no token.</summary>
     public TimeSpan? NextDeadline => _byDeadline.IsEmpty ? null : _byDeadline.Min.Deadline;
 
+    /// <summary>The token that a full table gives up: the first to expire of the user who has the most.</summary>
+    public string Victim => _byUser.Victim;
+
     public AuthToken? Find(string id) => _byId.GetValueOrDefault(id);
 
     public AuthTokens Set(string id, AuthToken token)
@@ -50,6 +58,7 @@ internal sealed class AuthTokens
         return new AuthTokens(
             others._byId.Add(id, token),
             others._byDeadline.Add((token.Deadline, id)),
+            others._byUser.Add(token.User, token.Deadline, id, size: 1),
             others.Sum + AuthHash.Compute(id, token)
         );
     }
@@ -64,36 +73,15 @@ internal sealed class AuthTokens
         return new AuthTokens(
             _byId.Remove(id),
             _byDeadline.Remove((token.Deadline, id)),
+            _byUser.Remove(token.User, token.Deadline, id, size: 1),
             Sum - AuthHash.Compute(id, token)
         );
     }
 
-    public AuthTokens RemoveForUsers(params HashSet<string> users)
-    {
-        var rest = this;
-        foreach (var (id, token) in _byId)
-        {
-            if (users.Contains(token.User))
-            {
-                rest = rest.Remove(id);
-            }
-        }
+    /// <summary>Returns the IDs of a user's tokens.</summary>
+    public IEnumerable<string> Of(string user) => _byUser.Of(user);
 
-        return rest;
-    }
-
-    /// <summary>Removes up to <paramref name="max"/> tokens that have expired by <paramref name="now"/>.</summary>
-    public AuthTokens Expire(TimeSpan now, int max)
-    {
-        var rest = this;
-        for (var i = 0; i < max && rest.Count > 0 && rest._byDeadline.Min.Deadline <= now; i++)
-        {
-            rest = rest.Remove(rest._byDeadline.Min.Id);
-        }
-
-        return rest;
-    }
-
-    /// <summary>Removes the token that expires first.</summary>
-    public AuthTokens RemoveFirst() => Remove(_byDeadline.Min.Id);
+    /// <summary>Returns the IDs of the tokens that have expired by <paramref name="now"/>, oldest first.</summary>
+    public IEnumerable<string> FindExpired(TimeSpan now) =>
+        _byDeadline.TakeWhile(token => token.Deadline <= now).Select(token => token.Id);
 }

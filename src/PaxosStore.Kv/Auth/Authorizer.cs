@@ -10,12 +10,14 @@ namespace PaxosStore.Kv.Auth;
 internal readonly struct Authorizer(AuthState auth, ImmutableSortedDictionary<long, KeyLease> leases, Caller? caller)
 {
     // Caches lease checks, because a command may refer to a large lease many times. Unused without a caller.
-    private readonly Dictionary<(long Lease, Access Access), KvErrorCode>? _checkedLeases = caller is null ? null : [];
+    private readonly SortedDictionary<(long Lease, Access Access), KvErrorCode>? _checkedLeases = caller is null
+        ? null
+        : [];
 
     /// <summary>Gets whether the caller has unrestricted access. Call <see cref="CheckUser"/> first.</summary>
     public bool IsRoot => auth.IsRoot(caller);
 
-    /// <summary>Checks that the caller exists and was authenticated at the current auth revision.</summary>
+    /// <summary>Checks that the caller exists, and that its credentials are not outdated.</summary>
     public KvErrorCode CheckUser() => auth.CheckUser(caller);
 
     /// <summary>Checks that the caller has the root role.</summary>

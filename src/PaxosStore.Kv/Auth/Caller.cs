@@ -8,7 +8,8 @@ namespace PaxosStore.Kv.Auth;
 /// </summary>
 /// <param name="User">Name of the user; empty for <see cref="Member"/>.</param>
 /// <param name="AuthRevision">
-/// The auth revision at which the credentials were verified. They must be verified again when it changes.
+/// The auth revision at which the credentials were verified. They must be verified again if the user has
+/// been given others since.
 /// </param>
 public readonly record struct Caller(string User, long AuthRevision)
 {
@@ -23,6 +24,9 @@ public readonly record struct Caller(string User, long AuthRevision)
 
     /// <summary>Whether the caller is <see cref="Member"/>.</summary>
     public bool IsMember => string.IsNullOrEmpty(User);
+
+    /// <summary>Whether any client can be this caller, without credentials.</summary>
+    public bool IsAnonymous => GuestOf is not null || User == AuthState.Anonymous;
 
     /// <summary>
     /// Returns the caller of an API that is open while authentication is enabled. A guest may use the data of its own

@@ -62,7 +62,7 @@ public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
             return KvErrorCode.RoleNotFound;
         }
 
-        if (acl.Policies.Any(other => other.Id != Policy.Id && CatalogEdit.IsSame(other.Name, Policy.Name)))
+        if (acl.IsNameTaken(CatalogKeys.Policies, Policy.Name, Policy.Id))
         {
             return KvErrorCode.RoleExists;
         }

@@ -1,218 +1,250 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using static PaxosStore.Kv.Consul.CatalogKeys;
 
 namespace PaxosStore.Kv.Consul;
 
 /// <summary>
-/// Stages one command's changes to ACL tokens and policies, and to the users and roles derived from them.
+/// Stages one command's changes to ACL tokens and policies, and to the users and roles derived from them. It finds the
+/// affected records through indexes, so its cost does not depend on the number of the others.
 /// </summary>
 internal sealed class AclEdit
 {
     private const long RuleBytes = 256;
 
+    // A command adds at most one token, so expired tokens cannot pile up.
+    private const int MaxExpiriesPerCommand = 100;
+
     private readonly CatalogEdit _edit;
-    private ImmutableSortedDictionary<string, AuthUser> _users;
-    private ImmutableSortedDictionary<string, AuthRole> _roles;
-    private AuthTokens _signedIn;
+    private AuthState _auth;
     private string _root;
 
     /// <summary>
-    /// Creates the built-in records if they are missing, and removes expired tokens. The APIs reject expired tokens
-    /// even before they are removed.
+    /// Creates the built-in records if they are missing, and removes some expired tokens. The APIs reject expired
+    /// tokens even before they are removed.
     /// </summary>
     public AclEdit(CatalogEdit edit)
     {
         _edit = edit;
-        _users = edit.State.Auth.Users;
-        _roles = edit.State.Auth.Roles;
-        _signedIn = edit.State.Auth.Tokens;
-        _root = edit.State.Auth.Apis.ConsulRoot;
-        var now = edit.State.Store.WallClockUnixMs;
-        Remove([.. Tokens.Where(token => token.HasExpired(now))]);
+        _auth = edit.State.Auth;
+        _root = _auth.Apis.ConsulRoot;
+        RemoveExpired();
         if (IsInUse(edit))
         {
             return;
         }
 
         SetPolicy(AclPolicy.Management.Id, AclPolicy.Management);
-        Put(AclToken.Anonymous with { CreatedUnixMs = now }, []);
+        Put(AclToken.Anonymous with { CreatedUnixMs = NowUnixMs }, []);
     }
 
-    public IEnumerable<AclPolicy> Policies => _edit.All(CatalogKeys.Of(CatalogKeys.Policies), AclPolicy.Read);
+    private long NowUnixMs => _edit.State.Store.WallClockUnixMs;
 
-    public IEnumerable<AclRole> Roles => _edit.All(CatalogKeys.Of(CatalogKeys.Roles), AclRole.Read);
-
-    private IEnumerable<AclToken> Tokens => _edit.All(CatalogKeys.Of(CatalogKeys.Tokens), AclToken.Read);
+    private IEnumerable<AclProfile> AllProfiles => _edit.All(Of(Profiles), AclProfile.Read);
 
     private ImmutableArray<AclRule> Defaults =>
-        Policies.FirstOrDefault(policy => policy.Name == AclPolicy.DefaultName)?.Rules ?? [];
+        Indexed(AclName(Policies, AclPolicy.DefaultName), Policies, AclPolicy.Read)
+            .FirstOrDefault(policy => policy.Name == AclPolicy.DefaultName)
+            ?.Rules
+        ?? [];
 
     /// <summary>Returns whether an ACL command has ever run.</summary>
-    public static bool IsInUse(CatalogEdit edit) =>
-        edit.Keys.Find(CatalogKeys.Of(CatalogKeys.Policies, AclPolicy.Management.Id)) is not null;
+    public static bool IsInUse(CatalogEdit edit) => edit.Keys.Find(Of(Policies, AclPolicy.Management.Id)) is not null;
 
-    public AclPolicy? Policy(string id) => _edit.Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
+    public AclPolicy? Policy(string id) => _edit.Find(Of(Policies, id), AclPolicy.Read);
 
-    public AclRole? Role(string id) => _edit.Find(CatalogKeys.Of(CatalogKeys.Roles, id), AclRole.Read);
+    public AclRole? Role(string id) => _edit.Find(Of(Roles, id), AclRole.Read);
 
-    public AclToken? Token(string accessor) => _edit.Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor), AclToken.Read);
+    /// <summary>Returns a token. Removes it instead if it has expired, so that its IDs are free.</summary>
+    public AclToken? Token(string accessor)
+    {
+        var token = _edit.Find(Of(Tokens, accessor), AclToken.Read);
+        if (token?.HasExpired(NowUnixMs) != true)
+        {
+            return token;
+        }
 
-    public bool HasRole(string name) => name == AuthState.Root || _roles.ContainsKey(name);
+        Remove(token);
+        return null;
+    }
 
-    /// <summary>Returns whether a new token's secret, user name or role name is already in use.</summary>
+    public bool HasRole(string name) => name == AuthState.Root || _auth.Roles.ContainsKey(name);
+
+    /// <summary>Returns whether a new token's secret or user name is already in use.</summary>
     public bool IsTaken(AclToken token) =>
-        _users.ContainsKey(token.User)
-        || HasRole(token.User)
-        || !_edit.Keys.IsEmptyUnder(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest));
+        _auth.Users.ContainsKey(token.User) || AclToken.FindBySecret(_auth, token.Digest, Token) is not null;
 
-    public bool TryBootstrap() => _edit.Write(CatalogKeys.Of(CatalogKeys.Bootstrap), _ => { });
+    /// <summary>Returns whether another record of a table has the name.</summary>
+    public bool IsNameTaken(byte table, string name, string id)
+    {
+        var prefix = AclName(table, name);
+        var own = Append(prefix, id);
+        return _edit.Keys.KeysUnder(prefix).Exists(key => !key.AsSpan().SequenceEqual(own));
+    }
 
-    /// <summary>
-    /// Writes a policy, or deletes it if null. Does not recreate users or roles that an operator has deleted.
-    /// </summary>
+    public bool TryBootstrap() => _edit.Write(Of(Bootstrap), _ => { });
+
+    /// <summary>Writes a policy, or deletes it if null, and updates the store roles that have its rules.</summary>
     public void SetPolicy(string id, AclPolicy? policy)
     {
-        var affectsAllTokens = policy?.Name == AclPolicy.DefaultName || Policy(id)?.Name == AclPolicy.DefaultName;
-        if (policy is null)
+        var before = Policy(id);
+        Replace(before, policy);
+        if (policy?.Name == AclPolicy.DefaultName || before?.Name == AclPolicy.DefaultName)
         {
-            _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Policies, id));
-        }
-        else
-        {
-            _edit.Write(CatalogKeys.Of(CatalogKeys.Policies, id), policy.Write);
+            UpdateRoles(AllProfiles);
+            return;
         }
 
-        var defaults = Defaults;
-
-        // Decode each role once, not once for each of its tokens.
-        var roles = Roles.Where(role => role.Policies.Contains(id)).Select(role => role.Id).ToHashSet();
-        bool IsAffected(AclToken token) =>
-            affectsAllTokens || token.Policies.Contains(id) || token.RoleIds().Any(roles.Contains);
-        foreach (var token in Tokens.Where(token => HasRole(token.User) && IsAffected(token)))
-        {
-            if (!_edit.TryContinue())
-            {
-                return;
-            }
-
-            WriteRole(token, defaults);
-        }
+        var roles = Indexed(Link(id, Roles), Roles, AclRole.Read).Select(role => role.Id);
+        UpdateRoles(roles.Prepend(id).SelectMany(ProfilesWith).DistinctBy(profile => profile.Name));
     }
 
     /// <summary>Writes an ACL role, or deletes it if null, and updates the tokens that have it.</summary>
     public void SetRole(string id, AclRole? role)
     {
-        var changesManagement = IsManagement(Role(id)) != IsManagement(role);
-        if (role is null)
-        {
-            _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Roles, id));
-        }
-        else
-        {
-            _edit.Write(CatalogKeys.Of(CatalogKeys.Roles, id), role.Write);
-        }
-
-        var defaults = Defaults;
-        foreach (var token in Tokens.Where(token => token.RoleIds().Contains(id)))
-        {
-            if (!_edit.TryContinue())
-            {
-                return;
-            }
-
-            if (HasRole(token.User))
-            {
-                WriteRole(token, defaults);
-            }
-
-            if (changesManagement && _users.TryGetValue(token.User, out var user))
-            {
-                var isRoot = PoliciesOf(token).Contains(AclPolicy.Management.Id);
-                var roles = isRoot ? user.Roles.Add(AuthState.Root) : user.Roles.Remove(AuthState.Root);
-                _users = _users.SetItem(user.Name, user with { Roles = roles });
-            }
-        }
-
-        static bool IsManagement(AclRole? role) => role?.Policies.Contains(AclPolicy.Management.Id) == true;
-    }
-
-    /// <summary>Writes the roles of all tokens for another key root.</summary>
-    public void MoveRules(string root)
-    {
-        _root = root;
-        var defaults = Defaults;
-        foreach (var token in Tokens.Where(token => HasRole(token.User)).TakeWhile(_ => _edit.TryContinue()))
-        {
-            WriteRole(token, defaults);
-        }
-    }
-
-    public void Put(AclToken token, ImmutableArray<string> roles)
-    {
-        _edit.Write(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor), token.Write);
-        _edit.Keys.Put(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest, token.Accessor), default);
-        var all = AuthState.NoNames.Union(roles).Add(token.User);
-        if (PoliciesOf(token).Contains(AclPolicy.Management.Id))
-        {
-            all = all.Add(AuthState.Root);
-        }
-
-        var user = _users.GetValueOrDefault(token.User)
-            ?? new AuthUser(token.User, null, all) { AddedAt = _edit.State.Auth.Revision + 1 };
-        _users = _users.SetItem(token.User, user with { Roles = all });
-        WriteRole(token, Defaults);
-    }
-
-    /// <summary>Removes tokens with their users and roles, in one pass over the other users.</summary>
-    public void Remove(params AclToken[] tokens)
-    {
-        if (tokens.Length == 0)
+        var before = Role(id);
+        Replace(before, role);
+        UpdateRoles(ProfilesWith(id));
+        if (IsManagement(before) == IsManagement(role))
         {
             return;
         }
 
-        foreach (var token in tokens)
+        // Only the tokens know all their users: an operator may have revoked the store role of a profile.
+        var tokens = _edit.All(Of(Tokens), AclToken.Read).TakeWhile(_ => _edit.TryContinue());
+        foreach (var token in tokens.Where(token => token.RoleIds().Any(other => CatalogEdit.IsSame(other, id))))
         {
-            _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor));
-            _edit.Keys.Delete(CatalogKeys.Of(CatalogKeys.Secrets, token.Digest, token.Accessor));
-            _users = _users.Remove(token.User);
-            _roles = _roles.Remove(token.User);
+            if (_auth.Users.TryGetValue(token.User, out var user))
+            {
+                Change(_auth.With(user.With(AuthState.Root, IsManagement(AclProfile.Of(token)))));
+            }
+        }
+    }
+
+    /// <summary>Writes the store roles of all tokens for another key root.</summary>
+    public void MoveRules(string root)
+    {
+        _root = root;
+        UpdateRoles(AllProfiles);
+    }
+
+    /// <summary>Writes a token, and gives its user the role of its profile besides <paramref name="roles"/>.</summary>
+    public void Put(AclToken token, ImmutableArray<string> roles)
+    {
+        var before = Token(token.Accessor);
+        var profile = AclProfile.Of(token);
+        Replace(before, token);
+        if (_edit.Keys.Find(profile.Key) is null || !HasRole(profile.Name))
+        {
+            Replace(null, profile);
+            WriteRole(profile, Defaults);
         }
 
-        var names = tokens.Select(token => token.User).ToHashSet(StringComparer.Ordinal);
-        _signedIn = _signedIn.RemoveForUsers(names);
-        foreach (var user in _users.Values.Where(user => names.Overlaps(user.Roles)))
+        var user = _auth.Users.GetValueOrDefault(token.User) ?? _auth.CreateUser(token.User, null);
+        string[] own = IsManagement(profile) ? [profile.Name, AuthState.Root] : [profile.Name];
+        var secretHash = AuthHash.ComputeSecret(token.Digest);
+        Change(_auth.With(user with { Roles = AuthUser.Sort(roles.Concat(own)), SecretHash = secretHash }));
+        if (before is not null)
         {
-            _users = _users.SetItem(
-                user.Name,
-                user with
-                {
-                    Roles = user.Roles.Except(user.Roles.Where(names.Contains)),
-                }
-            );
+            RemoveIfUnused(AclProfile.Of(before));
         }
+    }
+
+    /// <summary>Removes a token with its user.</summary>
+    public void Remove(AclToken token)
+    {
+        Replace(token, null);
+        Change(_auth.WithoutUser(token.User));
+        RemoveIfUnused(AclProfile.Of(token));
     }
 
     /// <summary>Writes users and roles. The <see cref="CatalogEdit"/> writes the records.</summary>
     public void Commit()
     {
         _edit.Mark(CatalogTopic.Acl);
-        _edit.State.Auth = _edit.State.Auth.Changed(_users, _roles, _signedIn);
+        _edit.State.Auth = _auth.Next();
     }
 
-    private IEnumerable<AclRole> RolesOf(AclToken token) => token.RoleIds().Select(Role).OfType<AclRole>();
+    private static bool IsManagement(AclRole? role) => role?.Policies.Contains(AclPolicy.Management.Id) == true;
 
-    private IEnumerable<string> PoliciesOf(AclToken token) =>
-        token.Policies.Union(RolesOf(token).SelectMany(role => role.Policies));
+    private bool IsManagement(AclProfile profile) => PoliciesOf(profile).Contains(AclPolicy.Management.Id);
 
-    /// <summary>
-    /// Merges all policies of a token into one role, because one policy may deny what another allows.
-    /// </summary>
-    private void WriteRole(AclToken token, ImmutableArray<AclRule> defaults)
+    /// <summary>Counts the work at once, because a rejected command never commits.</summary>
+    private void Change(AuthState next)
     {
-        var identities = token.Grants.Union(RolesOf(token).SelectMany(role => role.Identities));
-        var rules = PoliciesOf(token)
+        _edit.State.Budget.Record(next.Work - _auth.Work);
+        _auth = next with { Work = _auth.Work };
+    }
+
+    private void Replace(IAclRecord? before, IAclRecord? after)
+    {
+        var added = new SortedSet<byte[]>(after?.IndexKeys ?? [], ByteOrder.Instance);
+        foreach (var key in before?.IndexKeys.Where(key => !added.Contains(key)) ?? [])
+        {
+            _edit.Keys.Delete(key);
+        }
+
+        foreach (var key in added)
+        {
+            _edit.Keys.Put(key, default);
+        }
+
+        if (after is not null)
+        {
+            _edit.Write(after.Key, after.Write);
+        }
+        else if (before is not null)
+        {
+            _edit.Keys.Delete(before.Key);
+        }
+    }
+
+    private void RemoveExpired()
+    {
+        var prefix = Expiry(NowUnixMs);
+        var due = new KeyRange(Of(Expiries), KeyRange.After(prefix));
+        foreach (var entry in _edit.State.Store.Reader.LiveAt(due, MvccReader.LatestRevision, MaxExpiriesPerCommand))
+        {
+            Remove(_edit.Find(FromIndexKey(entry.Key, prefix, Tokens), AclToken.Read)!);
+        }
+    }
+
+    private void RemoveIfUnused(AclProfile profile)
+    {
+        if (!_auth.UsersOf(profile.Name).Any())
+        {
+            Replace(profile, null);
+            Change(_auth.WithoutRole(profile.Name));
+        }
+    }
+
+    private IEnumerable<T> Indexed<T>(byte[] prefix, byte table, ByteReader.Item<T> read)
+        where T : class => _edit.Keys.KeysUnder(prefix).Select(key => _edit.Find(FromIndexKey(key, prefix, table), read)!);
+
+    private IEnumerable<AclProfile> ProfilesWith(string id) => Indexed(Link(id, Profiles), Profiles, AclProfile.Read);
+
+    private IEnumerable<AclRole> RolesOf(AclProfile profile) => profile.RoleIds.Select(Role).OfType<AclRole>();
+
+    private IEnumerable<string> PoliciesOf(AclProfile profile) =>
+        profile.Policies.Union(RolesOf(profile).SelectMany(role => role.Policies));
+
+    /// <summary>Does not recreate a store role that an operator has deleted.</summary>
+    private void UpdateRoles(IEnumerable<AclProfile> profiles)
+    {
+        var defaults = Defaults;
+        foreach (var profile in profiles.TakeWhile(_ => _edit.TryContinue()).Where(profile => HasRole(profile.Name)))
+        {
+            WriteRole(profile, defaults);
+        }
+    }
+
+    /// <summary>Merges all policies into one store role, because one policy may deny what another allows.</summary>
+    private void WriteRole(AclProfile profile, ImmutableArray<AclRule> defaults)
+    {
+        var identities = profile.Grants.Union(RolesOf(profile).SelectMany(role => role.Identities));
+        var rules = PoliciesOf(profile)
             .SelectMany(id => Policy(id)?.Rules ?? [])
             .Concat(identities.SelectMany(identity => identity.Rules))
             .Select(UnderRoot)
@@ -221,12 +253,12 @@ internal sealed class AclEdit
 
         // The size of the old role is credited, so the budget limits only the growth.
         var budget = _edit.State.Budget;
-        var old = _roles.GetValueOrDefault(token.User)?.Permissions ?? [];
-        budget.AllowChange(old.Sum(permission => RuleBytes + permission.Range.Start.Length));
+        var old = _auth.Roles.GetValueOrDefault(profile.Name);
+        budget.AllowChange(old?.Permissions.Sum(permission => RuleBytes + permission.Range.Start.Length) ?? 0);
         budget.ChargeBytes(rules.Concat(defaults).Sum(rule => RuleBytes + rule.Name.Length));
-        var role = new AuthRole(token.User, AclRule.Permissions(rules, defaults));
-        budget.Stage(AuthState.SizeOf(role) - AuthState.SizeOf(role with { Permissions = old }));
-        _roles = _roles.SetItem(token.User, role);
+        var role = new AuthRole(old?.Name ?? profile.Name, AclRule.Permissions(rules, defaults));
+        budget.Stage(AuthState.SizeOf(role) - (old is null ? 0 : AuthState.SizeOf(old)));
+        Change(_auth.With(role));
     }
 
     private AclRule UnderRoot(AclRule rule) =>

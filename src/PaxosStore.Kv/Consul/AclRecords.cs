@@ -1,7 +1,19 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Consul;
+
+/// <summary>A policy, a role, a token or a profile.</summary>
+internal interface IAclRecord
+{
+    byte[] Key { get; }
+
+    /// <summary>Gets the distinct index keys that exist as long as the record does.</summary>
+    IEnumerable<byte[]> IndexKeys { get; }
+
+    void Write(ByteWriter writer);
+}
 
 /// <summary>A Consul ACL policy: a named set of rules.</summary>
 /// <param name="Id">A UUID in lower case.</param>
@@ -10,6 +22,7 @@ namespace PaxosStore.Kv.Consul;
 /// <param name="Source">The original text of the rules.</param>
 /// <param name="Rules">The parsed rules.</param>
 public sealed record AclPolicy(string Id, string Name, string Description, string Source, ImmutableArray<AclRule> Rules)
+    : IAclRecord
 {
     /// <summary>The name of the policy that applies when none of a token's own rules matches.</summary>
     public const string DefaultName = "default-policy";
@@ -23,6 +36,12 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
             "",
             []
         );
+
+    byte[] IAclRecord.Key => CatalogKeys.Of(CatalogKeys.Policies, Id);
+
+    IEnumerable<byte[]> IAclRecord.IndexKeys => [CatalogKeys.Append(CatalogKeys.AclName(CatalogKeys.Policies, Name), Id)];
+
+    void IAclRecord.Write(ByteWriter writer) => Write(writer);
 
     internal static AclPolicy Read(ref ByteReader reader) =>
         new(
@@ -38,8 +57,7 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
 }
 
 /// <summary>
-/// A Consul ACL token. Each token maps to a store user and a role of the same name, which has the permissions of the
-/// token's policies.
+/// A Consul ACL token. Each token maps to a store user, who has the role of the token's <see cref="AclProfile"/>.
 /// </summary>
 /// <param name="Accessor">The public ID: a UUID in lower case.</param>
 /// <param name="Digest">The hash of the secret. The secret itself is not stored.</param>
@@ -58,8 +76,10 @@ public sealed record AclToken(
     bool IsLocal,
     long CreatedUnixMs,
     long ExpiresUnixMs
-)
+) : IAclRecord
 {
+    private const string UserPrefix = "consul-";
+
     /// <summary>Gets the built-in token for clients that send no token.</summary>
     public static AclToken Anonymous { get; } =
         new(
@@ -72,11 +92,19 @@ public sealed record AclToken(
             ExpiresUnixMs: 0
         );
 
-    /// <summary>Gets the name of the token's user and role.</summary>
-    public string User => "consul-" + Accessor;
+    /// <summary>Gets the name of the token's user.</summary>
+    public string User => UserPrefix + Accessor;
 
     /// <summary>Gets the token's ACL roles and identities.</summary>
     public ImmutableArray<AclGrant> Grants { get; init; } = [];
+
+    byte[] IAclRecord.Key => CatalogKeys.Of(CatalogKeys.Tokens, Accessor);
+
+    IEnumerable<byte[]> IAclRecord.IndexKeys =>
+        ExpiresUnixMs == 0 ? [] : [CatalogKeys.Append(CatalogKeys.Expiry(ExpiresUnixMs), Accessor)];
+
+    /// <summary>Returns the name of the store role that holds the permissions of the token's policies.</summary>
+    public string GetRoleName() => AclProfile.Of(this).Name;
 
     /// <summary>Returns the IDs of the token's ACL roles, which may have been deleted.</summary>
     public IEnumerable<string> RoleIds() =>
@@ -84,6 +112,16 @@ public sealed record AclToken(
 
     /// <summary>Returns whether the token has expired at the given time.</summary>
     public bool HasExpired(long unixMs) => ExpiresUnixMs != 0 && ExpiresUnixMs <= unixMs;
+
+    void IAclRecord.Write(ByteWriter writer) => Write(writer);
+
+    /// <summary>Returns the token whose secret has a digest, unless an operator has deleted its user.</summary>
+    /// <param name="find">Returns the token with an accessor ID, or null.</param>
+    internal static AclToken? FindBySecret(AuthState auth, string digest, Func<string, AclToken?> find) =>
+        auth.UsersOfSecret(digest)
+            .Where(user => user.StartsWith(UserPrefix, StringComparison.Ordinal))
+            .Select(user => find(user[UserPrefix.Length..]))
+            .FirstOrDefault(token => token?.Digest == digest);
 
     internal static AclToken Read(ref ByteReader reader) =>
         new(

@@ -16,8 +16,19 @@ public sealed record AclRole(
     string Description,
     ImmutableArray<string> Policies,
     ImmutableArray<AclGrant> Identities
-)
+) : IAclRecord
 {
+    byte[] IAclRecord.Key => CatalogKeys.Of(CatalogKeys.Roles, Id);
+
+    IEnumerable<byte[]> IAclRecord.IndexKeys =>
+        Policies
+            .DistinctBy(CatalogKeys.Fold)
+            .Select(policy => CatalogKeys.Link(policy, CatalogKeys.Roles))
+            .Append(CatalogKeys.AclName(CatalogKeys.Roles, Name))
+            .Select(prefix => CatalogKeys.Append(prefix, Id));
+
+    void IAclRecord.Write(ByteWriter writer) => Write(writer);
+
     internal static AclRole Read(ref ByteReader reader) =>
         new(
             Id: reader.Text(),
@@ -51,7 +62,7 @@ public sealed record AclRoleCommand(AclRole Role, bool IsNew) : AclCommand
             return KvErrorCode.RoleNotFound;
         }
 
-        if (acl.Roles.Any(other => other.Id != Role.Id && CatalogEdit.IsSame(other.Name, Role.Name)))
+        if (acl.IsNameTaken(CatalogKeys.Roles, Role.Name, Role.Id))
         {
             return KvErrorCode.RoleExists;
         }

@@ -102,6 +102,7 @@ public sealed record CatalogRegisterCommand(
         var createsNodeImplicitly =
             KeepsStatus
             && KeepsNode
+            && rights.Rename(Node)
             && (Service is not null || !Checks.IsEmpty || rights.Write(AclResource.Session, Node.Name));
         return (createsNodeImplicitly || rights.Put(Node, KeepsNode))
             && (Service is null || rights.Put(Service))
@@ -112,6 +113,11 @@ public sealed record CatalogRegisterCommand(
     {
         if (edit.Node(Node.Name) is null || !KeepsNode)
         {
+            if (edit.IsNameReserved(Node))
+            {
+                return new RefusedResult(KvErrorCode.NodeNameReserved);
+            }
+
             edit.Put(Node);
         }
 
@@ -221,6 +227,9 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
 
     /// <summary>The quota must not block the renewal of a check, nor the end of its sessions.</summary>
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;
+
+    /// <inheritdoc/>
+    public override bool IsRenewal() => Definition == 0;
 
     internal static CheckStatusCommand Read(ref ByteReader reader) =>
         new(reader.Text(), reader.Text(), reader.Enum<CheckStatus>(), reader.Text(), reader.Signed());

@@ -127,20 +127,39 @@ internal sealed class CatalogEdit
 
     // Nodes and services.
 
+    /// <summary>Returns the node of another name that has this node's ID, or null. A registration renames it.</summary>
+    public CatalogNode? FindRenamed(CatalogNode node)
+    {
+        var prefix = CatalogKeys.Of(CatalogKeys.NodeIds, node.Id);
+        return Keys.KeysUnder(prefix)
+            .Select(key => Find(CatalogKeys.FromIndexKey(key, prefix, CatalogKeys.Nodes), CatalogNode.Read)!)
+            .FirstOrDefault(other => !IsSame(other.Name, node.Name));
+    }
+
+    /// <summary>As in Consul, a node with a live agent keeps its name from a node with another ID.</summary>
+    public bool IsNameReserved(CatalogNode node) =>
+        node.Id.Length > 0
+        && Node(node.Name) is { } holder
+        && !IsSame(holder.Id, node.Id)
+        && (holder.Id.Length > 0 || FindRenamed(node) is not null)
+        && Check(holder.Name, CatalogCheck.NodeAlive) is { Status: not CheckStatus.Critical };
+
+    /// <summary>Adds or updates a node. As in Consul, a rename removes the services of the old name.</summary>
     public void Put(CatalogNode node)
     {
+        if (FindRenamed(node) is { } renamed)
+        {
+            RemoveNode(renamed.Name);
+        }
+
         var before = Node(node.Name);
         if (!Write(CatalogKeys.Of(CatalogKeys.Nodes, node.Name), node.Write))
         {
             return;
         }
 
-        if (before is not null)
-        {
-            Keys.Delete(CatalogKeys.Of(CatalogKeys.Addresses, before.Address, before.Name));
-        }
-
-        Keys.Put(CatalogKeys.Of(CatalogKeys.Addresses, node.Address, node.Name), default);
+        Array.ForEach(before?.IndexKeys ?? [], Keys.Delete);
+        Array.ForEach(node.IndexKeys, key => Keys.Put(key, default));
         MarkNode(node.Name);
         foreach (var service in ServicesOf(node.Name))
         {
@@ -201,7 +220,7 @@ internal sealed class CatalogEdit
 
         EndSessions(CatalogKeys.Of(CatalogKeys.Bindings, name));
         Keys.Delete(CatalogKeys.Of(CatalogKeys.Nodes, node.Name));
-        Keys.Delete(CatalogKeys.Of(CatalogKeys.Addresses, node.Address, node.Name));
+        Array.ForEach(node.IndexKeys, Keys.Delete);
         MarkNode(name);
     }
 
@@ -484,10 +503,11 @@ internal sealed class CatalogEdit
             return;
         }
 
+        // Expiry cannot be refused, so the record must not grow in a full store.
         var output =
-            check.Output.Length == 0
-                ? "TTL expired"
-                : $"TTL expired (last output before timeout follows): {check.Output}";
+            !State.Quota.HasReserve ? check.Output
+            : check.Output.Length == 0 ? "TTL expired"
+            : $"TTL expired (last output before timeout follows): {check.Output}";
         Put(check with { Status = CheckStatus.Critical, Output = output });
     }
 
@@ -610,6 +630,7 @@ internal sealed class CatalogEdit
         var writer = new ByteWriter(256);
         write(writer);
         _budget.ChargeBytes(writer.Written.Length);
+        _budget.Record(writer.Items);
 
         // A restore refuses a longer list, so no command may write one.
         _isIncomplete |= writer.LongestList > RestoreOffer.MaxItems;

@@ -58,30 +58,34 @@ internal sealed class CatalogInvariants(MvccReader reader, IReadOnlyDictionary<l
         && (check.ServiceId.Length == 0 || Exists(Of(Services, check.Node, check.ServiceId)))
         && IsAt(record, Of(Checks, check.Node, check.Id), Of(ServiceChecks, check.Node, check.ServiceId, check.Id));
 
+    private bool Holds(KeyVersion record, IAclRecord acl) => IsAt(record, acl.Key, acl.IndexKeys);
+
     private bool HoldsWithoutLease(KeyVersion record)
     {
         switch (record.Key[1])
         {
             case Nodes:
                 var node = Decode(record, CatalogNode.Read);
-                return IsAt(record, Of(Nodes, node.Name), Of(Addresses, node.Address, node.Name));
+                return IsAt(record, Of(Nodes, node.Name), node.IndexKeys);
             case Services:
                 var service = Decode(record, CatalogService.Read);
                 var instance = Of(Instances, service.Name, service.Node, service.Id);
                 return IsAt(record, Of(Services, service.Node, service.Id), instance);
             case Tokens:
-                var token = Decode(record, AclToken.Read);
-                return IsAt(record, Of(Tokens, token.Accessor), Of(Secrets, token.Digest, token.Accessor));
+                return Holds(record, Decode(record, AclToken.Read));
             case Policies:
-                return IsAt(record, Of(Policies, Decode(record, AclPolicy.Read).Id));
+                return Holds(record, Decode(record, AclPolicy.Read));
             case Roles:
-                return IsAt(record, Of(Roles, Decode(record, AclRole.Read).Id));
+                return Holds(record, Decode(record, AclRole.Read));
+            case Profiles:
+                return Holds(record, Decode(record, AclProfile.Read));
             case Events:
                 Decode(record, CatalogEvent.Read);
                 return record.Key.Length == NumberedKeyBytes;
             case Suspicions:
                 return record.Value.Length == sizeof(long) && Exists([record.Key[0], Checks, .. record.Key.AsSpan(2)]);
-            case Instances or Addresses or ServiceChecks or Bindings or Secrets or QueryNames or QueryTemplates:
+            case Instances or Addresses or ServiceChecks or Bindings or QueryNames or QueryTemplates:
+            case NodeIds or Expiries or Links or AclNames:
                 _indexKeys++;
                 return true;
             default:

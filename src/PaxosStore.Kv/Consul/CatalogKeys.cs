@@ -24,6 +24,9 @@ internal static class CatalogKeys
     /// <summary>The index of nodes, keyed by address and node name.</summary>
     public const byte Addresses = (byte)'a';
 
+    /// <summary>The index of the nodes that have an ID, keyed by ID and node name.</summary>
+    public const byte NodeIds = (byte)'z';
+
     /// <summary>
     /// The index of checks, keyed by node, service ID and check ID. Node checks have an empty service ID.
     /// </summary>
@@ -50,8 +53,19 @@ internal static class CatalogKeys
     /// <summary>ACL tokens, keyed by accessor ID.</summary>
     public const byte Tokens = (byte)'t';
 
-    /// <summary>The index of ACL tokens, keyed by secret hash and accessor ID.</summary>
-    public const byte Secrets = (byte)'k';
+    /// <summary>The index of the ACL tokens that expire, keyed by time and accessor ID.</summary>
+    public const byte Expiries = (byte)'f';
+
+    /// <summary>The <see cref="AclProfile"/>s, keyed by name.</summary>
+    public const byte Profiles = (byte)'g';
+
+    /// <summary>
+    /// The index of the roles and profiles that refer to a policy or a role, keyed by its ID, their table and their ID.
+    /// </summary>
+    public const byte Links = (byte)'j';
+
+    /// <summary>The index of ACL policies and roles, keyed by their table, name and ID.</summary>
+    public const byte AclNames = (byte)'y';
 
     /// <summary>A single marker key that exists once the bootstrap token has been created.</summary>
     public const byte Bootstrap = (byte)'o';
@@ -75,14 +89,24 @@ internal static class CatalogKeys
 
     public static byte[] Of(byte table, params ReadOnlySpan<string> names)
     {
-        var key = new List<byte> { (byte)KeySpace.Catalog, table };
-        foreach (var name in names)
+        var folded = new string[names.Length];
+        var length = 2;
+        for (var i = 0; i < names.Length; i++)
         {
-            key.AddRange(Encoding.UTF8.GetBytes(Fold(name)));
-            key.Add(0);
+            folded[i] = Fold(names[i]);
+            length += Encoding.UTF8.GetByteCount(folded[i]) + 1;
         }
 
-        return [.. key];
+        var key = new byte[length];
+        key[0] = (byte)KeySpace.Catalog;
+        key[1] = table;
+        var position = 2;
+        foreach (var name in folded)
+        {
+            position += Encoding.UTF8.GetBytes(name, key.AsSpan(position)) + 1;
+        }
+
+        return key;
     }
 
     /// <summary>
@@ -97,6 +121,18 @@ internal static class CatalogKeys
 
     public static byte[] Event(long revision) => Of(Events, revision);
 
+    /// <summary>Returns the start of the <see cref="Expiries"/> of a time. Flipping the sign keeps the order.</summary>
+    public static byte[] Expiry(long unixMs) => Of(Expiries, unixMs ^ long.MinValue);
+
+    /// <summary>Returns the start of the <see cref="AclNames"/> of a name in a table.</summary>
+    public static byte[] AclName(byte table, string name) => Of(AclNames, $"{(char)table}", name);
+
+    /// <summary>Returns the start of the <see cref="Links"/> from the records of a table to a policy or role.</summary>
+    public static byte[] Link(string target, byte table) => Of(Links, target, $"{(char)table}");
+
+    /// <summary>Appends the ID of a record to the start of an index key.</summary>
+    public static byte[] Append(byte[] prefix, string id) => [.. prefix, .. Of(0, id).AsSpan(2)];
+
     public static byte[] Binding(string node, string check, long session) =>
         [.. Of(Bindings, node, check), .. Session(session).AsSpan(2)];
 
@@ -108,7 +144,10 @@ internal static class CatalogKeys
     /// Lowercases the basic Latin, Greek and Cyrillic blocks. Later blocks gain letters with each version of Unicode,
     /// so members on different hosts could fold them differently.
     /// </summary>
-    public static string Fold(string name) => string.Create(name.Length, name, FoldInto);
+    public static string Fold(string name) =>
+        name.AsSpan().ContainsAnyInRange('A', 'Z') || name.AsSpan().ContainsAnyExceptInRange('\u0001', '\u007F')
+            ? string.Create(name.Length, name, FoldInto)
+            : name;
 
     private static void FoldInto(Span<char> folded, string name)
     {

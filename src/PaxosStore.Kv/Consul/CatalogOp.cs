@@ -103,6 +103,11 @@ public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : 
     {
         if (Item is CatalogNode node)
         {
+            if (edit.IsNameReserved(node))
+            {
+                return ConsulError.NodeNameReserved;
+            }
+
             edit.Put(node);
         }
         else if (edit.Node(Item.NodeName) is null)
@@ -148,7 +153,7 @@ public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : 
         {
             CatalogService service => Puts ? rights.Put(service) : rights.ChangeService(service.Node, service.Id),
             CatalogCheck check => Puts ? rights.Put(check) : rights.ChangeCheck(check.Node, check.Id),
-            _ => rights.Write(AclResource.Node, Item.NodeName),
+            _ => rights.Write(AclResource.Node, Item.NodeName) && (!Puts || rights.Rename((CatalogNode)Item)),
         };
 
     private static bool MayRead(CatalogRights rights, CatalogItem item) =>

@@ -55,6 +55,11 @@ public sealed record CatalogNode(
 {
     internal override string NodeName => Name;
 
+    internal byte[][] IndexKeys =>
+        Id.Length == 0
+            ? [CatalogKeys.Of(CatalogKeys.Addresses, Address, Name)]
+            : [CatalogKeys.Of(CatalogKeys.Addresses, Address, Name), CatalogKeys.Of(CatalogKeys.NodeIds, Id, Name)];
+
     internal static CatalogNode Read(ref ByteReader reader) =>
         new(
             Name: reader.Text(),

@@ -19,11 +19,14 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorizer caller)
     /// Returns whether the caller may register a node. No permission is needed if the node is unchanged.
     /// </summary>
     public bool Put(CatalogNode node, bool keepsExisting) =>
-        Write(AclResource.Node, node.Name)
+        (Write(AclResource.Node, node.Name) && Rename(node))
         || (
             edit.Node(node.Name) is { } existing
             && (keepsExisting || ByteCodec.Encode(existing.Write).AsSpan().SequenceEqual(ByteCodec.Encode(node.Write)))
         );
+
+    /// <summary>Returns whether the caller may remove the node whose ID a registration takes.</summary>
+    public bool Rename(CatalogNode node) => edit.FindRenamed(node) is not { } other || Write(AclResource.Node, other.Name);
 
     /// <summary>Returns whether the caller may write a service, and any existing service with the same ID.</summary>
     public bool Put(CatalogService service) =>

@@ -91,14 +91,14 @@ public sealed class CatalogView(KvView view)
 
     /// <summary>Returns the ACL policy with the given name, or null.</summary>
     public Recorded<AclPolicy>? PolicyNamed(string name) =>
-        Policies.FirstOrDefault(policy => CatalogEdit.IsSame(policy.Record.Name, name));
+        FindNamed(CatalogKeys.Policies, name, AclPolicy.Read);
 
     /// <summary>Returns an ACL role, or null.</summary>
     public Recorded<AclRole>? Role(string id) => Find(CatalogKeys.Of(CatalogKeys.Roles, id), AclRole.Read);
 
     /// <summary>Returns the ACL role with the given name, or null.</summary>
     public Recorded<AclRole>? RoleNamed(string name) =>
-        Roles.FirstOrDefault(role => CatalogEdit.IsSame(role.Record.Name, name));
+        FindNamed(CatalogKeys.Roles, name, AclRole.Read);
 
     /// <summary>Returns a prepared query, or null.</summary>
     public Recorded<PreparedQuery>? Query(string id) =>
@@ -129,10 +129,8 @@ public sealed class CatalogView(KvView view)
     /// <summary>The ACL token whose secret has that digest, or null.</summary>
     public Recorded<AclToken>? TokenOf(string digest)
     {
-        var prefix = CatalogKeys.Of(CatalogKeys.Secrets, digest);
-        return view.Under(prefix) is [var version]
-            ? Find(CatalogKeys.FromIndexKey(version.Key, prefix, CatalogKeys.Tokens), AclToken.Read)
-            : null;
+        Recorded<AclToken>? last = null;
+        return AclToken.FindBySecret(view.Auth, digest, accessor => (last = Token(accessor))?.Record) is null ? null : last;
     }
 
     /// <summary>A node, or null.</summary>
@@ -219,6 +217,13 @@ public sealed class CatalogView(KvView view)
 
         // A marker is deleted with its last record. Use its tombstone or, after compaction, the compact revision.
         return topic.Subject is null ? 0 : view.LastChange(topic.Range);
+    }
+
+    private Recorded<T>? FindNamed<T>(byte table, string name, ByteReader.Item<T> read)
+        where T : class
+    {
+        var prefix = CatalogKeys.AclName(table, name);
+        return view.Under(prefix) is [var entry] ? Find(CatalogKeys.FromIndexKey(entry.Key, prefix, table), read) : null;
     }
 
     private long LastChange(byte table) =>

@@ -32,6 +32,7 @@ public sealed record ConsulRootCommand(string Root) : CatalogCommand
         }
 
         // A second session could take the same lock under the new root.
+        edit.State.Budget.Record(edit.State.Store.Leases.Table.Count);
         if (edit.State.Store.Leases.Table.Values.Any(HoldsLock))
         {
             return new RefusedResult(KvErrorCode.LocksHeld);
@@ -47,8 +48,8 @@ public sealed record ConsulRootCommand(string Root) : CatalogCommand
 
         // An API that was closed because it shared all keys must not open as a side effect.
         var closes = auth.Apis.ClosesConsul || !auth.IsOpen(ClientApi.Consul);
-        edit.State.Auth = auth.With(auth.Apis with { ConsulRoot = Root, ClosesConsul = closes });
         acl?.Commit();
+        edit.State.Auth = edit.State.Auth.With(auth.Apis with { ConsulRoot = Root, ClosesConsul = closes });
         edit.Mark(CatalogTopic.KeyRoot);
         return new DoneResult();
     }

@@ -135,6 +135,9 @@ public enum ConsulError : byte
 
     /// <summary>The service of a check does not exist.</summary>
     ServiceMissing = 9,
+
+    /// <summary>A live node with another ID has the name.</summary>
+    NodeNameReserved = 10,
 }
 
 /// <summary>A failed operation.</summary>

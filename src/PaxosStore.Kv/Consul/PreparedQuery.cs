@@ -11,6 +11,9 @@ namespace PaxosStore.Kv.Consul;
 /// <param name="Definition">The lookup as JSON. It is opaque to the state machine.</param>
 public sealed record PreparedQuery(string Id, string Name, bool IsTemplate, long Session, string Definition)
 {
+    /// <summary>Gets the digest of the token whose permissions the query lends to its callers, or nothing.</summary>
+    public string TokenDigest { get; init; } = "";
+
     internal byte[] Key => CatalogKeys.Of(CatalogKeys.Queries, Id);
 
     internal byte[] NameKey =>
@@ -23,10 +26,13 @@ public sealed record PreparedQuery(string Id, string Name, bool IsTemplate, long
             IsTemplate: reader.Flag(),
             Session: reader.Signed(),
             Definition: reader.Text()
-        );
+        )
+        {
+            TokenDigest = reader.Text(),
+        };
 
     internal void Write(ByteWriter writer) =>
-        writer.Text(Id).Text(Name).Flag(IsTemplate).Signed(Session).Text(Definition);
+        writer.Text(Id).Text(Name).Flag(IsTemplate).Signed(Session).Text(Definition).Text(TokenDigest);
 }
 
 /// <summary>Creates or replaces a prepared query.</summary>

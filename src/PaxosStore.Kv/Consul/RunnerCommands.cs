@@ -19,6 +19,9 @@ public sealed record RunnerAliveCommand(ulong Member, TimeSpan Lifetime) : Catal
 
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
+    /// <inheritdoc/>
+    public override bool IsRenewal() => true;
+
     internal static RunnerAliveCommand Read(ref ByteReader reader) =>
         new(reader.Fixed64(), new TimeSpan(reader.Signed()));
 

@@ -55,6 +55,9 @@ public sealed record SessionRenewCommand(long Id) : CatalogCommand
 {
     internal const byte Tag = 44;
 
+    /// <inheritdoc/>
+    public override bool IsRenewal() => true;
+
     internal static SessionRenewCommand Read(ref ByteReader reader) => new(reader.Signed());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Signed(Id);

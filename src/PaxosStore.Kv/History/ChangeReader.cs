@@ -369,7 +369,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
 
         bool Allows(Znode znode)
         {
-            view.Reader.ChargeVisits((long)znode.Acl.Length * ids.Length);
+            view.Reader.ChargeVisits((long)znode.Acl.Count * ids.Length);
             return znode.Acl.Allows(ids, ZnodeRights.Read);
         }
     }
@@ -429,10 +429,10 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         }
 
         var znode = Znode.Decode(version.Value.Read(), new ZnodeTree(view, revision).CountersOf(path));
-        view.Reader.ChargeRecords(znode.Acl.Length - 1);
+        view.Reader.ChargeRecords(znode.Acl.Count - 1);
         var content = new EntryContent(znode.Data)
         {
-            Acl = znode.Acl,
+            Acl = znode.Acl.Unpack(),
             IsContainer = znode.IsContainer,
             NextSequence = znode.Children.Created,
         };

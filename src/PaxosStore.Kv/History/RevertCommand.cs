@@ -141,6 +141,9 @@ public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> St
     private KvErrorCode Stage(ZnodeEdit edit, string path, Znode? present, EntryContent? content)
     {
         var write = new ZnodeWriteCommand(default, Ids, [], EnforcesQuota: !Ids.Contains(AclId.Super));
+
+        // GetOps unpacks the present ACL.
+        edit.ChargeEntries(present);
         foreach (var op in GetOps(path, present, content))
         {
             var error = edit.IsTooCostly ? KvErrorCode.TooCostly : ToCode(op.Run(edit, write).Error);
@@ -183,7 +186,7 @@ public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> St
             yield return new ZnodeSetData(path, content.Value);
         }
 
-        if (!content.HasAcl(present.Acl))
+        if (!content.HasAcl(present.Acl.Unpack()))
         {
             yield return new ZnodeSetAcl(path, content.Acl);
         }

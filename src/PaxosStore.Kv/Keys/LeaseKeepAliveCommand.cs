@@ -16,6 +16,9 @@ public sealed record LeaseKeepAliveCommand(ImmutableArray<long> Ids) : KvCommand
     /// <summary>The other store may still be thawed, and would then expire a lease that was renewed here.</summary>
     internal override bool RunsOnStandby => false;
 
+    /// <inheritdoc/>
+    public override bool IsRenewal() => true;
+
     internal static LeaseKeepAliveCommand Read(ref ByteReader reader) => new(reader.Numbers());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Numbers(Ids);

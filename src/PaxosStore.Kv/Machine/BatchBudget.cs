@@ -1,12 +1,12 @@
-using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Mvcc;
 
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
 /// Limits the work of one batch, as <see cref="KvState.Work"/> counts it. Each caller has a share, and a caller is one
-/// user at one member. A command that starts within the share completes, so a request of any size succeeds.
-/// The batch also ends at a fixed sum of written bytes, whoever wrote them.
+/// user or one address at one member. A command that starts within the share completes, so a request of any size
+/// succeeds. The batch also ends at a fixed sum of written bytes, whoever wrote them. Renewals have smaller shares of
+/// their own, which no other command can spend.
 /// </summary>
 /// <remarks>
 /// These constants decide which commands run, so changing them requires a new <see cref="FeatureLevel"/>.
@@ -19,45 +19,63 @@ internal sealed class BatchBudget(KvState state)
     /// <summary>A batch holds this many shares.</summary>
     public const int Shares = 4;
 
-    private readonly Dictionary<(ulong Session, string? User), long> _spentBy = [];
-    private (ulong Session, string? User) _caller;
-    private long _share;
+    private readonly Pool _writes = new();
+    private readonly Pool _renewals = new();
+    private (ulong Session, string Name) _caller;
+    private bool _isRenewal;
     private long _left;
-    private long _leftToCaller;
     private long _startedAt;
     private long _endsAtWrittenUnits;
 
     /// <summary>Whether the current caller may start another command.</summary>
-    public bool HasRoom =>
-        state.Work - _startedAt < Math.Min(_leftToCaller, _left) && WrittenUnits < _endsAtWrittenUnits;
+    public bool HasRoom => state.Work - _startedAt < _left && (_isRenewal || WrittenUnits < _endsAtWrittenUnits);
+
+    private Pool Current => _isRenewal ? _renewals : _writes;
 
     private long WrittenUnits => state.Store.WrittenUnits + (state.Auth.Bytes / MvccStore.WrittenBytesPerUnit);
 
     public void BeginBatch(long share)
     {
-        _spentBy.Clear();
-        _share = share;
-        _left = Shares * share;
+        _writes.Fill(share);
+        _renewals.Fill(Math.Max(1, share / Shares));
 
         // The sum is more than one caller can write, so no caller alone can keep the others waiting.
         var commandUnits = state.Quota.WriteLimitBytes / MvccStore.WrittenBytesPerUnit;
-        _endsAtWrittenUnits = WrittenUnits + Math.Max(_left, share + commandUnits);
+        _endsAtWrittenUnits = WrittenUnits + Math.Max(Shares * share, share + commandUnits);
     }
 
     /// <summary>Starts a command, or returns false if it must wait for a later batch.</summary>
-    public bool TryBegin(ulong session, Caller? caller)
+    public bool TryBegin(ulong session, KvCommand command)
     {
-        _caller = (session, caller?.User);
-        _leftToCaller = _share - _spentBy.GetValueOrDefault(_caller);
+        _caller = (session, command.GetCallerName());
+        _isRenewal = command.IsRenewal();
+        _left = Current.GetLeft(_caller);
         _startedAt = state.Work;
         return HasRoom;
     }
 
     /// <summary>Charges the current command. Its excess over the share takes nothing from other callers.</summary>
-    public void End()
+    public void End() => Current.Spend(_caller, Math.Min(state.Work - _startedAt, _left));
+
+    private sealed class Pool
     {
-        var spent = Math.Min(state.Work - _startedAt, _leftToCaller);
-        _spentBy[_caller] = _share - _leftToCaller + spent;
-        _left -= spent;
+        private readonly Dictionary<(ulong Session, string Name), long> _spentBy = [];
+        private long _share;
+        private long _left;
+
+        public void Fill(long share)
+        {
+            _spentBy.Clear();
+            _share = share;
+            _left = Shares * share;
+        }
+
+        public long GetLeft((ulong, string) caller) => Math.Min(_left, _share - _spentBy.GetValueOrDefault(caller));
+
+        public void Spend((ulong, string) caller, long units)
+        {
+            _spentBy[caller] = _spentBy.GetValueOrDefault(caller) + units;
+            _left -= units;
+        }
     }
 }

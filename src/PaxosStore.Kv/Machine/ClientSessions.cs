@@ -198,6 +198,9 @@ internal sealed class ClientSession
 internal sealed class ClientSessions
 {
     public const int MaxSessions = 100_000;
+
+    /// <summary>The work of opening a session, which also pays for its expiry.</summary>
+    public const int UnitsPerSession = 16;
     public const int MaxExpiriesPerBatch = 1_000;
     public static readonly TimeSpan IdleTime = TimeSpan.FromHours(1);
 

@@ -35,6 +35,21 @@ public abstract record KvCommand
     /// <summary>Returns whether the command may store a client's data, which a lack of disk refuses.</summary>
     public virtual bool AddsData() => false;
 
+    /// <summary>
+    /// Returns whether the command keeps a lease, a session or a check alive. Renewals have their own place in every
+    /// queue and budget, so that no other work can make them late.
+    /// </summary>
+    public virtual bool IsRenewal() => false;
+
+    /// <summary>Returns whether a client without a user sent the command.</summary>
+    public bool IsAnonymous() => Caller is not { } caller || caller.IsAnonymous || (caller.IsMember && Origin is not null);
+
+    /// <summary>Returns the name under which the caller takes turns: its user, or else its address.</summary>
+    public string GetCallerName() =>
+        !IsAnonymous() ? Caller!.Value.User
+        : Origin is { Address.Length: > 0 } origin ? origin.Address
+        : "unknown";
+
     /// <summary>Gets how the quota treats the bytes that the command writes. The default is always safe.</summary>
     internal virtual QuotaRule QuotaRule => QuotaRule.Limited;
 

@@ -12,6 +12,9 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>The value of <see cref="CommandInBatch"/> during lease expiry.</summary>
     public const int NoCommand = -1;
 
+    // The work of any command: its envelope, its session and its result.
+    private const int UnitsPerCommand = 4;
+
     // More than a store can write. Until the year 2500, revisions stay exact in clients that use doubles.
     private const long RevisionsPerMs = 250;
     private const long MaxUnixMs = (1L << 52) / RevisionsPerMs;
@@ -46,7 +49,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     public BatchBudget BatchBudget => field ??= new BatchBudget(this);
 
     /// <summary>Counts visited records and written bytes. Only its differences are equal on all members.</summary>
-    public long Work => Budget.Total + Store.WrittenUnits;
+    public long Work => Budget.Total + Store.Work + Auth.Work;
 
     public Quota Quota => new(this);
 
@@ -85,6 +88,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>Validates a command, and applies it if it is allowed.</summary>
     public KvResult Run(KvCommand command)
     {
+        Budget.Record(UnitsPerCommand);
         var error = command.Validate(this);
         var result = error == KvErrorCode.None ? Apply(command) : new RefusedResult(error);
         Quota.Reevaluate();
@@ -162,14 +166,13 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         Store = restored.Store;
         Store.Succeed(replaced);
         Store.Leases.Restart(LogTime);
-        Budget.Record(Store.Leases.Table.Count);
         Cluster = Cluster.AfterRestore(offer, restored.Cluster.MovedFrom) with
         {
             HistoryStart = Math.Max(0, Store.CompactRevision),
         };
         if (offer.IsMove)
         {
-            Auth = restored.Auth;
+            Auth = restored.Auth with { Work = Auth.Work };
             return;
         }
 
@@ -205,7 +208,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
                 IndexFloor = options.RevisionBump > 0 ? Store.Revision : 0,
                 HistoryStart = Math.Max(0, Store.CompactRevision),
             },
-            Auth = Auth.With(AuthTokens.None),
+            Auth = Auth.WithoutTokens(),
             Term = Term,
             Slot = options.Slot ?? Slot,
             LogTime = LogTime,
@@ -218,10 +221,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         if (rule == QuotaRule.Exempt)
         {
             Budget.Reset(maxWrittenBytes: long.MaxValue);
-            var auth = Auth;
-            var result = command.Apply(this);
-            RecordAuthChange(auth);
-            return result;
+            return command.Apply(this);
         }
 
         try
@@ -252,7 +252,6 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             return new RefusedResult(KvErrorCode.TooCostly);
         }
 
-        RecordAuthChange(before.Auth);
         var addedLeases = Math.Max(0, Store.Leases.Table.Count - before.Store.Leases.Table.Count);
         var writtenBytes =
             Store.PutBytes + ((long)addedLeases * Quota.LeaseBytes) + Math.Max(0, Auth.Bytes - before.Auth.Bytes);
@@ -276,19 +275,11 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     private void RollBack(in Savepoint saved)
     {
         Store.RollBack(saved.Store);
+        Budget.Record(Auth.Work - saved.Auth.Work);
         Auth = saved.Auth;
         Cluster = saved.Cluster;
         Members = saved.Members;
         Alarms = saved.Alarms;
-    }
-
-    private void RecordAuthChange(AuthState before)
-    {
-        if (Auth.Revision != before.Revision)
-        {
-            // Each change measures and hashes all users and roles again.
-            Budget.RecordBytes(Auth.Bytes);
-        }
     }
 
     private readonly record struct Savepoint(

@@ -26,7 +26,9 @@ public sealed record RegisterClientCommand(long ClientId) : KvCommand
             return new RefusedResult(KvErrorCode.RequestForgotten);
         }
 
-        state.RetryClients.Set(new RetryClient(ClientId, Caller?.User ?? "", state.LogTime), state.Quota.CacheBytes);
+        var client = new RetryClient(ClientId, Caller?.User ?? "", state.LogTime) { Caller = GetCallerName() };
+        state.Budget.Record(RetryClients.UnitsPerChange);
+        state.RetryClients.Set(client, state.Quota.CacheBytes);
         return new DoneResult();
     }
 }

@@ -12,8 +12,11 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
     /// <summary>The maximum size of one client's results. Above this limit, the oldest results are discarded.</summary>
     public const int MaxResultBytes = 1 << 20;
 
-    private const int ClientOverhead = 256;
+    private const int ClientOverhead = 512;
     private const int ResultOverhead = 96;
+
+    /// <summary>The caller that the client's memory counts for; see <see cref="KvCommand.GetCallerName"/>.</summary>
+    public string Caller { get; init; } = "";
 
     /// <summary>Requests up to this number are never applied, because their results may be gone.</summary>
     public long ForgottenThrough { get; private init; }
@@ -23,7 +26,7 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
         ImmutableSortedDictionary<long, byte[]>.Empty;
 
     /// <summary>The approximate memory of the client.</summary>
-    public long Bytes => ClientOverhead + User.Length + ResultBytes;
+    public long Bytes => ClientOverhead + (2L * (User.Length + Caller.Length)) + ResultBytes;
 
     private long ResultBytes { get; init; }
 
@@ -31,6 +34,7 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
     {
         var client = new RetryClient(reader.Signed(), reader.Text(), new TimeSpan(reader.Signed()))
         {
+            Caller = reader.Text(),
             ForgottenThrough = reader.Signed(),
         };
         var previous = client.ForgottenThrough;
@@ -51,7 +55,8 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
 
     public void Write(ByteWriter writer)
     {
-        writer.Signed(Id).Text(User).Signed(LastUsed.Ticks).Signed(ForgottenThrough).Unsigned((uint)Results.Count);
+        writer.Signed(Id).Text(User).Signed(LastUsed.Ticks).Text(Caller);
+        writer.Signed(ForgottenThrough).Unsigned((uint)Results.Count);
         foreach (var (number, result) in Results)
         {
             writer.Signed(number).Bytes(result);

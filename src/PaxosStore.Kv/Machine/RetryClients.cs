@@ -9,25 +9,30 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 internal sealed class RetryClients
 {
+    /// <summary>The work of adding, replacing or removing a client.</summary>
+    public const int UnitsPerChange = 32;
+
     private const int MaxExpiriesPerBatch = 1_000;
     private static readonly TimeSpan IdleTime = TimeSpan.FromHours(1);
 
     private readonly SortedSet<(TimeSpan LastUsed, long Id)> _byUse = [];
+    private FairIndex<long> _byCaller = new(Comparer<long>.Default);
     private long _bytes;
 
     public ImmutableSortedDictionary<long, RetryClient> ById { get; private set; } =
         ImmutableSortedDictionary<long, RetryClient>.Empty;
 
-    /// <summary>Adds or replaces a client, and evicts the least recently used ones above the given size.</summary>
+    /// <summary>Adds or replaces a client, and evicts those of the largest caller above the given size.</summary>
     public void Set(RetryClient client, long maxBytes)
     {
         Remove(client.Id);
         while (_byUse.Count > 0 && _bytes + client.Bytes > maxBytes)
         {
-            Remove(_byUse.Min.Id);
+            Remove(_byCaller.Victim);
         }
 
         ById = ById.Add(client.Id, client);
+        _byCaller = _byCaller.Add(client.Caller, client.LastUsed, client.Id, client.Bytes);
         _byUse.Add((client.LastUsed, client.Id));
         _bytes += client.Bytes;
     }
@@ -37,7 +42,7 @@ internal sealed class RetryClients
     {
         foreach (var client in ById.Values)
         {
-            budget.Record(1 + client.Results.Count);
+            budget.Record(UnitsPerChange + client.Results.Count);
             var kept = client;
             foreach (var (number, encoded) in client.Results.Where(result => result.Value.Length > 0))
             {
@@ -49,10 +54,11 @@ internal sealed class RetryClients
     }
 
     /// <summary>Removes a bounded number of idle clients.</summary>
-    public void Expire(TimeSpan now)
+    public void Expire(TimeSpan now, WorkBudget budget)
     {
         for (var i = 0; i < MaxExpiriesPerBatch && _byUse.Count > 0 && now - _byUse.Min.LastUsed >= IdleTime; i++)
         {
+            budget.Record(UnitsPerChange);
             Remove(_byUse.Min.Id);
         }
     }
@@ -62,6 +68,7 @@ internal sealed class RetryClients
         if (ById.TryGetValue(id, out var client))
         {
             ById = ById.Remove(id);
+            _byCaller = _byCaller.Remove(client.Caller, client.LastUsed, id, client.Bytes);
             _byUse.Remove((client.LastUsed, id));
             _bytes -= client.Bytes;
         }

@@ -142,9 +142,9 @@ public sealed class MemoryAccount
     }
 
     /// <summary>
-    /// Returns the holders in the order of cancellation: large ones that make no progress, then those of the owner and
-    /// the address that hold the most, so that no caller can displace another. The requester counts double, because a
-    /// refusal wastes less work than a cancellation.
+    /// Returns the holders in the order of cancellation: large ones that make no progress, then those without a user
+    /// if they exceed their part, then those of the owner and the address that hold the most, so that no caller can
+    /// displace another. The requester counts double, because a refusal wastes less work than a cancellation.
     /// </summary>
     private MemoryHolder[] Rank(MemoryHolder? requester)
     {
@@ -159,10 +159,12 @@ public sealed class MemoryAccount
         var bytesByAddress = sizes
             .AggregateBy(entry => (entry.Owner, entry.Address), 0L, (sum, entry) => sum + entry.Bytes)
             .ToDictionary();
+        var takesFromAnonymous = Fairness.ExceedsAnonymousPart(bytesByOwner.GetValueOrDefault(""), CapacityBytes);
         return
         [
             .. sizes
                 .OrderByDescending(entry => entry.Bytes > SmallHolderBytes && entry.Holder.IsStalled)
+                .ThenByDescending(entry => takesFromAnonymous && entry.Owner.Length == 0)
                 .ThenByDescending(entry => bytesByOwner[entry.Owner])
                 .ThenByDescending(entry => bytesByAddress[(entry.Owner, entry.Address)])
                 .ThenByDescending(entry =>

@@ -29,7 +29,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     // The keys added and removed by this edit. These sets support rank queries in logarithmic time.
     private readonly ImmutableSortedSet<byte[]>.Builder _added = NewKeySet();
     private readonly ImmutableSortedSet<byte[]>.Builder _removed = NewKeySet();
-    private readonly Dictionary<long, List<byte[]>> _attached = [];
+    private readonly Dictionary<long, List<byte[]>> _attached = new(IdEquality.Instance);
 
     /// <summary>Revision at which the changes will be written.</summary>
     public long Revision => stored.Revision + 1;
@@ -41,6 +41,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     public KeyContent? Find(byte[] key)
     {
         budget.Charge(1);
+        budget.ChargeBytes(key.Length);
         if (_changes.TryGetValue(key, out var changed))
         {
             return changed;
@@ -88,6 +89,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     public bool IsEmptyUnder(byte[] prefix)
     {
         budget.Charge(1);
+        budget.ChargeBytes(prefix.Length);
         return RanksUnder(_added, prefix).Count == 0 && stored.CountUnder(prefix) == RanksUnder(_removed, prefix).Count;
     }
 

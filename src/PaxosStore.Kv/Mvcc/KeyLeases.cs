@@ -44,6 +44,9 @@ internal sealed class KeyLeases
     /// <summary>Sum of the hashes of all leases.</summary>
     public UInt128 Sum { get; private set; }
 
+    /// <summary>The number of times that this member has changed a lease. A rollback does not lower it.</summary>
+    public long Changes { get; private set; }
+
     /// <summary>Gets the earliest deadline, or null if no lease can expire.</summary>
     public TimeSpan? NextDeadline =>
         _deadlines.Count == 0 || _deadlines.Min.Deadline == TimeSpan.MaxValue ? null : _deadlines.Min.Deadline;
@@ -91,6 +94,7 @@ internal sealed class KeyLeases
     /// <summary>Adds a lease without modifying it.</summary>
     public void Restore(KeyLease lease)
     {
+        Changes++;
         Table = Table.Add(lease.Id, lease);
         _deadlines = _deadlines.Add((lease.Deadline, lease.Id));
         Sum += StateHash.Of(lease);
@@ -124,6 +128,7 @@ internal sealed class KeyLeases
             return null;
         }
 
+        Changes++;
         Table = Table.Remove(id);
         Sum -= StateHash.Of(lease);
         _deadlines = _deadlines.Remove((lease.Deadline, id));
@@ -157,6 +162,7 @@ internal sealed class KeyLeases
             return;
         }
 
+        Changes++;
         Table = Table.SetItem(lease.Id, other);
         Sum += StateHash.Of(other) - StateHash.Of(lease);
         _deadlines = _deadlines.Remove((lease.Deadline, lease.Id));

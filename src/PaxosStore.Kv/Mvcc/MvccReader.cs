@@ -50,10 +50,10 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>The live versions of <paramref name="range"/> in the newest state, in key order.</summary>
     public List<KeyVersion> Live(in KeyRange range) => LiveAt(range.ToInternal(), LatestRevision);
 
-    /// <summary>Returns the versions in a range of internal keys that are live at a revision.</summary>
-    public List<KeyVersion> LiveAt(in KeyRange inner, long revision)
+    /// <summary>Returns the first versions in a range of internal keys that are live at a revision.</summary>
+    public List<KeyVersion> LiveAt(in KeyRange inner, long revision, int limit = int.MaxValue)
     {
-        var collector = new LiveCollector(this);
+        var collector = new LiveCollector(this, limit);
         KeyTree.Walk(Root, inner, revision, ref collector);
         return collector.Versions;
     }
@@ -64,7 +64,7 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>Counts the live internal keys with a prefix, in logarithmic time.</summary>
     public long CountUnder(byte[] prefix) => KeyTree.Count(Root, KeyRange.Prefix(prefix), LatestRevision);
 
-    private readonly struct LiveCollector(MvccReader reader) : IKeyVisitor
+    private readonly struct LiveCollector(MvccReader reader, int limit) : IKeyVisitor
     {
         public List<KeyVersion> Versions { get; } = [];
 
@@ -72,7 +72,7 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
         {
             reader.ChargeVisits(1);
             Versions.Add(version);
-            return true;
+            return Versions.Count < limit;
         }
     }
 }

@@ -26,6 +26,9 @@ internal sealed class MvccStore
     /// <summary>The written bytes that count as one unit of <see cref="WorkBudget"/>.</summary>
     public const int WrittenBytesPerUnit = 16;
 
+    // A change copies a path in each of two immutable trees.
+    private const int UnitsPerLeaseChange = 16;
+
     private const int MinTrimPerBatch = 512;
 
     // Less than half of the smallest version, so that trimming is faster than writing.
@@ -34,6 +37,7 @@ internal sealed class MvccStore
     private readonly PinnedVersions _pinned = new();
     private long _writing;
     private long _unitsAtLastTrim;
+    private long _otherUnits;
     private Footprint _supersededVersions;
     private long _maxPutBytes = long.MaxValue;
     private long _savedEnd = -1;
@@ -94,6 +98,9 @@ internal sealed class MvccStore
 
     /// <summary>The size of all versions that this node has added, in the units of <see cref="WorkBudget"/>.</summary>
     public long WrittenUnits { get; private set; }
+
+    /// <summary>The work of all writes, compactions and lease changes, in the same units.</summary>
+    public long Work => WrittenUnits + _otherUnits + (Leases.Changes * UnitsPerLeaseChange);
 
     /// <summary>The size of the versions that were put since <see cref="Save"/>. Tombstones do not count.</summary>
     public long PutBytes { get; private set; }
@@ -288,6 +295,7 @@ internal sealed class MvccStore
         {
             _supersededVersions -= SupersededBy(version);
             Authors.Release(version);
+            _otherUnits++;
         }
 
         CompactedBytes += (before - Superseded).MemoryBytes;
@@ -348,7 +356,7 @@ internal sealed class MvccStore
     /// <summary>Attaches restored keys to their leases. Returns the keys whose lease does not exist.</summary>
     public IReadOnlyList<KeyVersion> AttachKeys()
     {
-        var byLease = new Dictionary<long, ImmutableSortedSet<byte[]>.Builder>();
+        var byLease = new Dictionary<long, ImmutableSortedSet<byte[]>.Builder>(IdEquality.Instance);
         var orphans = new List<KeyVersion>();
         foreach (var head in KeyTree.Heads(Root))
         {
@@ -394,6 +402,7 @@ internal sealed class MvccStore
         Edit = replaced.Edit;
         WallClockUnixMs = replaced.WallClockUnixMs;
         WrittenUnits = replaced.WrittenUnits;
+        _otherUnits += replaced.Work - Work;
         CompactedBytes = replaced.CompactedBytes + (replaced.Data + replaced.Superseded).MemoryBytes;
         Files = replaced.Files;
 

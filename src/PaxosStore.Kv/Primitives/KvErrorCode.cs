@@ -174,6 +174,9 @@ public enum KvErrorCode
     /// <summary>The API cannot be opened, because it reaches the keys of the etcd API.</summary>
     KeysAreShared = 86,
 
+    /// <summary>A live node with another ID has the name.</summary>
+    NodeNameReserved = 87,
+
     // Errors of restores and moves. The data is unchanged.
     /// <summary>The restore was cancelled, has expired, or was replaced by another one.</summary>
     RestoreNotFound = 110,

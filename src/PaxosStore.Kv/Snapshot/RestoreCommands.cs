@@ -177,6 +177,11 @@ public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
             }
 
             restored.Auth = restored.Auth.With(apis);
+            var present = new AnonymousAccess(state.Auth, state.Store.Reader, state.Budget);
+            if (!present.Includes(new AnonymousAccess(restored.Auth, restored.Store.Reader, state.Budget)))
+            {
+                return new RefusedResult(KvErrorCode.RestoreOpensAccess);
+            }
         }
 
         state.ReplaceData(restored, restore.Offer);

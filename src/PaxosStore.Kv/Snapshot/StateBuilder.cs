@@ -49,7 +49,7 @@ internal sealed class StateBuilder(
     public void Take(ReadOnlyMemory<byte> record, IValueWriter? files)
     {
         // The lists of a restore are grants and permissions, and its offer must cover each.
-        var maxItems = Math.Min(offer?.Size.MemoryBytes / AuthState.RecordBytes ?? int.MaxValue, int.MaxValue);
+        var maxItems = Math.Min(offer?.Size.MemoryBytes / AuthState.GrantBytes ?? int.MaxValue, int.MaxValue);
         var reader = new ByteReader(record) { MaxItems = (int)maxItems };
         var tag = (SnapshotTag)reader.Byte();
         var withSpace = tag.HasFlag(SnapshotTag.WithSpace);

@@ -18,7 +18,7 @@ public abstract record AuthCommand : KvCommand
         var error = Change(ref auth, state.LogTime);
         while (auth.Tokens.Count > state.Quota.CacheBytes / AuthState.TokenBytes)
         {
-            auth = auth.With(auth.Tokens.RemoveFirst());
+            auth = auth.WithoutToken(auth.Tokens.Victim);
         }
 
         state.Auth = auth;

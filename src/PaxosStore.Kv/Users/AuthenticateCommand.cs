@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Users;
 /// <summary>Creates a token for a user whose password an API has checked.</summary>
 /// <param name="User">The user.</param>
 /// <param name="SeenRevision">
-/// The auth revision at which the password was verified. The command is rejected if the revision has changed.
+/// The auth revision at which the password was verified. The command is rejected if the password has changed since.
 /// </param>
 /// <param name="TokenId">The hash of the token. The token itself is not stored.</param>
 /// <param name="TtlSeconds">The idle timeout, in seconds of log time.</param>
@@ -31,20 +31,17 @@ public sealed record AuthenticateCommand(string User, long SeenRevision, string 
             return KvErrorCode.AuthNotEnabled;
         }
 
-        // The user may have changed, so the API must verify the password again.
-        if (SeenRevision != auth.Revision)
-        {
-            return KvErrorCode.AuthOldRevision;
-        }
-
         if (!auth.Users.TryGetValue(User, out var user) || user.PasswordHash is null)
         {
             return KvErrorCode.AuthFailed;
         }
 
-        auth = auth.With(
-            auth.Tokens.Set(TokenId, new AuthToken(user.Name, TtlSeconds, KeyLeases.After(now, TtlSeconds)))
-        );
+        if (SeenRevision < user.ValidFrom)
+        {
+            return KvErrorCode.AuthOldRevision;
+        }
+
+        auth = auth.WithToken(TokenId, new AuthToken(user.Name, TtlSeconds, KeyLeases.After(now, TtlSeconds)));
         return KvErrorCode.None;
     }
 }

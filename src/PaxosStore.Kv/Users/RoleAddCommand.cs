@@ -29,7 +29,7 @@ public sealed record RoleAddCommand(string Name) : AuthCommand
             return KvErrorCode.RoleExists;
         }
 
-        auth = auth.With(new AuthRole(Name, []));
+        auth = auth.With(new AuthRole(Name, [])).Next();
         return KvErrorCode.None;
     }
 }

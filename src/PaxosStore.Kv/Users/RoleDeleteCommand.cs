@@ -24,11 +24,7 @@ public sealed record RoleDeleteCommand(string Name) : AuthCommand
             return KvErrorCode.RoleNotFound;
         }
 
-        var affected = auth
-            .Users.Values.Where(user => user.Roles.Contains(Name))
-            .Select(user => user with { Roles = user.Roles.Remove(Name) });
-        var users = auth.Users.SetItems(affected.Select(user => KeyValuePair.Create(user.Name, user)));
-        auth = auth.Changed(users, auth.Roles.Remove(Name));
+        auth = auth.WithoutRole(Name).Next();
         return KvErrorCode.None;
     }
 }

@@ -28,7 +28,7 @@ public sealed record RoleGrantCommand(string Role, Permission Permission) : Auth
         var others = role.Permissions.RemoveAll(p => AuthState.Compare(p.Range, Permission.Range) == 0);
         var index = others.Count(p => AuthState.Compare(p.Range, Permission.Range) < 0);
         var permissions = Permission.Access == Access.None ? others : others.Insert(index, Permission);
-        auth = auth.With(role with { Permissions = permissions });
+        auth = auth.With(new AuthRole(role.Name, permissions)).Next();
         return KvErrorCode.None;
     }
 }

@@ -25,7 +25,7 @@ public sealed record RoleRevokeCommand(string Role, KeyRange Range) : AuthComman
             return KvErrorCode.PermissionNotGranted;
         }
 
-        auth = auth.With(role with { Permissions = others });
+        auth = auth.With(new AuthRole(role.Name, others)).Next();
         return KvErrorCode.None;
     }
 }

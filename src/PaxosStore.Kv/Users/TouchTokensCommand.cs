@@ -10,22 +10,23 @@ public sealed record TouchTokensCommand(ImmutableArray<string> TokenIds) : AuthC
 {
     internal const byte Tag = 22;
 
+    /// <inheritdoc/>
+    public override bool IsRenewal() => true;
+
     internal static TouchTokensCommand Read(ref ByteReader reader) => new(reader.Texts());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Texts(TokenIds);
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
-        var tokens = auth.Tokens;
         foreach (var id in TokenIds)
         {
-            if (tokens.Find(id) is { } token)
+            if (auth.Tokens.Find(id) is { } token)
             {
-                tokens = tokens.Set(id, token with { Deadline = KeyLeases.After(now, token.TtlSeconds) });
+                auth = auth.WithToken(id, token with { Deadline = KeyLeases.After(now, token.TtlSeconds) });
             }
         }
 
-        auth = auth.With(tokens);
         return KvErrorCode.None;
     }
 }

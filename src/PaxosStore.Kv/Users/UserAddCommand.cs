@@ -39,7 +39,7 @@ public sealed record UserAddCommand(string Name, string? PasswordHash) : AuthCom
             return KvErrorCode.UserExists;
         }
 
-        auth = auth.With(new AuthUser(Name, PasswordHash, AuthState.NoNames) { AddedAt = auth.Revision + 1 });
+        auth = auth.With(auth.CreateUser(Name, PasswordHash)).Next();
         return KvErrorCode.None;
     }
 }

@@ -24,7 +24,7 @@ public sealed record UserDeleteCommand(string Name) : AuthCommand
             return KvErrorCode.UserNotFound;
         }
 
-        auth = auth.Changed(users: auth.Users.Remove(Name), tokens: auth.Tokens.RemoveForUsers(Name));
+        auth = auth.WithoutUser(Name).Next();
         return KvErrorCode.None;
     }
 }

@@ -27,7 +27,7 @@ public sealed record UserPasswordCommand(string Name, string PasswordHash) : Aut
 
         // A user that was added without a password never gets one.
         var changed = user.PasswordHash is null ? user : user with { PasswordHash = PasswordHash };
-        auth = auth.Changed(users: auth.Users.SetItem(Name, changed), tokens: auth.Tokens.RemoveForUsers(Name));
+        auth = auth.SignOut(Name).With(changed with { ValidFrom = auth.Revision + 1 }).Next();
         return KvErrorCode.None;
     }
 }

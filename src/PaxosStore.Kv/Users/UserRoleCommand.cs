@@ -29,12 +29,12 @@ public sealed record UserRoleCommand(string User, string Role, bool Grant) : Aut
             return KvErrorCode.RoleNotFound;
         }
 
-        if (user.Roles.Contains(Role) == Grant)
+        if (user.Has(Role) == Grant)
         {
             return Grant ? KvErrorCode.None : KvErrorCode.RoleNotGranted;
         }
 
-        auth = auth.With(user with { Roles = Grant ? user.Roles.Add(Role) : user.Roles.Remove(Role) });
+        auth = auth.With(user.With(Role, Grant)).Next();
         return KvErrorCode.None;
     }
 }

@@ -1,5 +1,6 @@
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Watch;
 
@@ -18,7 +19,7 @@ public sealed class WatchHub
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(30);
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<byte[], WatcherSet> _byKey = new(ByteEquality.Instance);
+    private readonly Dictionary<byte[], WatcherSet> _byKey = new(KeyEquality.Instance);
     private readonly IntervalIndex _byRange = new();
     private readonly HashSet<KvWatcher> _wantProgress = [];
     private readonly List<KvWatcher> _woken = [];
@@ -267,24 +268,6 @@ public sealed class WatchHub
         : TaskCompletionSource<KvView>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public long Revision => revision;
-    }
-
-    private sealed class ByteEquality : IEqualityComparer<byte[]>
-    {
-        public static ByteEquality Instance { get; } = new();
-
-        public bool Equals(byte[]? x, byte[]? y) => x.AsSpan().SequenceEqual(y);
-
-        public int GetHashCode(byte[] obj)
-        {
-            var hash = 2166136261u;
-            foreach (var b in obj)
-            {
-                hash = (hash ^ b) * 16777619u;
-            }
-
-            return (int)hash;
-        }
     }
 }
 

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -125,10 +124,10 @@ public readonly record struct ZnodeStat(
             .Signed(Pzxid);
 }
 
-/// <summary>A node of ZooKeeper's tree.</summary>
+/// <summary>A node of ZooKeeper's tree. Its data and its ACL are slices of the stored record.</summary>
 /// <param name="Data">The data. Null differs from empty.</param>
 /// <param name="Acl">The access control list.</param>
-public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> Acl)
+public sealed record Znode(ReadOnlyMemory<byte>? Data, PackedAcl Acl)
 {
     /// <summary>The metadata reported to clients.</summary>
     public ZnodeStat Stat =>
@@ -178,18 +177,11 @@ public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> 
     /// </summary>
     internal static ZnodeChange ChangeOf(ReadOnlyMemory<byte> record) => (ZnodeChange)record.Span[0];
 
-    /// <summary>Returns the length of a record's data, without decoding its ACL.</summary>
-    internal static int LengthOf(ReadOnlyMemory<byte> record) =>
-        new ByteReader(record[1..]).OptionalBytes()?.Length ?? 0;
-
-    internal static Znode Decode(
-        ReadOnlyMemory<byte> record,
-        ChildCounters children = default,
-        int maxAclEntries = int.MaxValue
-    )
+    /// <summary>Decodes a record in constant time.</summary>
+    internal static Znode Decode(ReadOnlyMemory<byte> record, ChildCounters children = default)
     {
-        var reader = new ByteReader(record[1..]) { MaxItems = maxAclEntries };
-        return new Znode(reader.OptionalBytes(), ZnodeAcl.Read(ref reader))
+        var reader = new ByteReader(record[1..]);
+        return new Znode(reader.OptionalBytes(), new PackedAcl(reader.Bytes()))
         {
             Czxid = reader.Signed(),
             Mzxid = reader.Signed(),
@@ -205,10 +197,10 @@ public sealed record Znode(ReadOnlyMemory<byte>? Data, ImmutableArray<AclEntry> 
     }
 
     internal ReadOnlyMemory<byte> Encode(ZnodeChange change) =>
-        new ByteWriter(Length + 48)
+        new ByteWriter(Length + Acl.Bytes.Length + 48)
             .Byte((byte)change)
             .OptionalBytes(Data)
-            .Acl(Acl)
+            .Bytes(Acl.Bytes.Span)
             .Signed(Czxid)
             .Signed(Mzxid)
             .Signed(Ctime)

@@ -54,7 +54,12 @@ public readonly record struct AclId(string Scheme, string Id)
 }
 
 /// <summary>One entry of an access control list.</summary>
-public readonly record struct AclEntry(ZnodeRights Rights, AclId Id);
+public readonly record struct AclEntry(ZnodeRights Rights, AclId Id)
+{
+    internal static AclEntry Read(ref ByteReader reader) => new((ZnodeRights)reader.Int(), AclId.Read(ref reader));
+
+    internal static void Write(ByteWriter writer, AclEntry entry) => entry.Id.Write(writer.Signed((int)entry.Rights));
+}
 
 /// <summary>ZooKeeper's rules for access control lists.</summary>
 public static class ZnodeAcl
@@ -67,33 +72,6 @@ public static class ZnodeAcl
 
     /// <summary>The ACL that grants all permissions to anyone.</summary>
     public static ImmutableArray<AclEntry> Open { get; } = [new(ZnodeRights.All, AclId.Anyone)];
-
-    /// <summary>Whether the list grants one of <paramref name="rights"/> to one of <paramref name="ids"/>.</summary>
-    public static bool Allows(this ImmutableArray<AclEntry> acl, ImmutableArray<AclId> ids, ZnodeRights rights)
-    {
-        foreach (var (granted, named) in acl)
-        {
-            if ((granted & rights) == 0)
-            {
-                continue;
-            }
-
-            if (named == AclId.Anyone)
-            {
-                return true;
-            }
-
-            foreach (var id in ids)
-            {
-                if (id.Scheme == named.Scheme && Matches(id, named.Id))
-                {
-                    return true;
-                }
-            }
-        }
-
-        return ids.Contains(AclId.Super);
-    }
 
     /// <summary>
     /// Removes duplicates and replaces <c>auth</c> entries with the caller's identities. Returns null if the ACL is
@@ -139,19 +117,16 @@ public static class ZnodeAcl
         return resolved.Count == 0 ? null : [.. resolved];
     }
 
-    /// <summary>Returns the size of a stored ACL.</summary>
-    internal static long Size(ImmutableArray<AclEntry> acl) => IsOpen(acl) ? 0 : acl.Sum(entry => (long)entry.Id.Size);
-
     internal static ImmutableArray<AclEntry> Read(ref ByteReader reader) =>
-        reader.Flag() ? Open : reader.List(static (ref r) => new AclEntry((ZnodeRights)r.Int(), AclId.Read(ref r)));
+        reader.Flag() ? Open : reader.List(AclEntry.Read);
 
     /// <summary>Writes an ACL. The open ACL, which most znodes use, is encoded in one byte.</summary>
     internal static ByteWriter Acl(this ByteWriter writer, ImmutableArray<AclEntry> acl) =>
         IsOpen(acl)
             ? writer.Flag(true)
-            : writer.Flag(false).List(acl, static (w, entry) => entry.Id.Write(w.Signed((int)entry.Rights)));
+            : writer.Flag(false).List(acl, AclEntry.Write);
 
-    private static bool IsOpen(ImmutableArray<AclEntry> acl) => acl is [var only] && only == Open[0];
+    internal static bool IsOpen(ImmutableArray<AclEntry> acl) => acl is [var only] && only == Open[0];
 
     private static bool IsValid(AclId id) =>
         id.Scheme switch
@@ -163,17 +138,18 @@ public static class ZnodeAcl
             _ => id == AclId.Anyone,
         };
 
-    private static bool Matches(AclId id, string named) =>
+    /// <summary>Returns whether an identity matches what an entry of its scheme names.</summary>
+    internal static bool Matches(AclId id, ReadOnlySpan<char> named) =>
         id.Scheme switch
         {
             "ip" => IsInNetwork(id.Id, named),
 
             // As in ZooKeeper, the SASL user "super" matches every entry of its scheme.
             "sasl" when id.Id == "super" => true,
-            _ => id.Id == named,
+            _ => named.SequenceEqual(id.Id),
         };
 
-    private static bool IsInNetwork(string address, string network) =>
+    private static bool IsInNetwork(string address, ReadOnlySpan<char> network) =>
         Network(address) is { } host
         && Network(network) is { } subnet
         && (host.Address ^ subnet.Address) >> (32 - subnet.Bits) == 0;

@@ -16,6 +16,11 @@ internal sealed class ZnodeEdit
     private const long RecountUnits = (WorkBudget.MaxUnits / 9) + 1;
     private const long RecountUnitsPerZnode = 4;
 
+    // The end of a lease writes its steps in slices, because a session may have any number of znodes.
+    private const int MaxStagedZnodes = 256;
+
+    private const long UnitsPerLookup = 2;
+
     // An edit of a view is discarded, so it stops early. The log gives a longer request its answer.
     private const long MaxEvaluatedBytes = 4 << 20;
 
@@ -26,13 +31,13 @@ internal sealed class ZnodeEdit
     private static readonly TimeSpan Linger = TimeSpan.FromSeconds(60);
 
     private readonly KvState? _state;
-    private readonly MvccReader _stored;
     private readonly WorkBudget _budget;
     private readonly Authorizer _caller;
     private readonly long _wallClockUnixMs;
     private readonly Dictionary<string, Znode?> _seen = [];
     private readonly List<Action> _steps = [];
-    private SortedSet<string>? _usages;
+    private MvccReader _stored;
+    private SortedDictionary<string, byte[]>? _usages;
     private int _leasesGenerated;
 
     /// <summary>Creates an edit that can be committed.</summary>
@@ -98,6 +103,13 @@ internal sealed class ZnodeEdit
             {
                 edit._steps.Add(() => edit.Remove(key));
             }
+
+            if (edit._seen.Count >= MaxStagedZnodes)
+            {
+                edit.WriteSteps();
+                edit._seen.Clear();
+                edit._stored = state.Store.Reader;
+            }
         }
 
         edit.Commit();
@@ -108,11 +120,16 @@ internal sealed class ZnodeEdit
     {
         if (!_seen.TryGetValue(path, out var node))
         {
-            _seen[path] = node = Stored.Find(path);
-            _stored.ChargeRecords(2 + (node?.Acl.Length ?? 0));
+            _stored.ChargeRecords(2);
+            _budget.Charge(UnitsPerLookup);
+            _budget.ChargeBytes(path.Length);
+            node = Stored.Find(path);
+            if (node is not null && _usages?.GetValueOrDefault(path) is { } usage)
+            {
+                node = node with { Data = usage };
+            }
 
-            // Only the first lookup decodes the ACL. The end of a session repeats lookups, and has no budget.
-            _budget.ChargeBytes(node is null ? 0 : ZnodeAcl.Size(node.Acl));
+            _seen[path] = node;
         }
 
         return node;
@@ -123,12 +140,15 @@ internal sealed class ZnodeEdit
     /// </summary>
     public bool Allows(Znode node, ImmutableArray<AclId> ids, ZnodeRights rights)
     {
-        var units = (node.Acl.Length - 1L) * (1 + (ids.Length / 8));
+        var units = (node.Acl.Count - 1L) * (1 + (ids.Length / 8));
         _budget.Charge(units);
-        _budget.ChargeBytes(ZnodeAcl.Size(node.Acl));
+        _budget.ChargeBytes(node.Acl.Bytes.Length);
         _stored.ChargeVisits(units);
         return node.Acl.Allows(ids, rights);
     }
+
+    /// <summary>Charges the decoding of a znode's ACL.</summary>
+    public void ChargeEntries(Znode? node) => _budget.Charge(node?.Acl.Count ?? 0);
 
     /// <summary>Adds a znode whose parent exists.</summary>
     public Znode Create(string path, Znode node)
@@ -161,7 +181,7 @@ internal sealed class ZnodeEdit
     public void SetUsage(string path, byte[] usage)
     {
         _seen[path] = Find(path)! with { Data = usage };
-        (_usages ??= new(StringComparer.Ordinal)).Add(path);
+        (_usages ??= new(StringComparer.Ordinal))[path] = usage;
     }
 
     /// <summary>Writes the record of a znode. A change that fires watches also restarts the znode's TTL.</summary>
@@ -200,15 +220,10 @@ internal sealed class ZnodeEdit
     /// <summary>Writes all steps. The revision grows if there are any.</summary>
     public void Commit()
     {
-        Store.Begin(MinZxid);
-        foreach (var step in _steps)
+        WriteSteps();
+        foreach (var path in _usages?.Keys ?? Enumerable.Empty<string>())
         {
-            step();
-        }
-
-        foreach (var path in _usages ?? Enumerable.Empty<string>())
-        {
-            if (_seen[path] is { } stats)
+            if (Find(path) is { } stats)
             {
                 Write(path, stats, ZnodeChange.None);
             }
@@ -233,10 +248,17 @@ internal sealed class ZnodeEdit
         });
     }
 
+    private void WriteSteps()
+    {
+        Store.Begin(MinZxid);
+        _steps.ForEach(static step => step());
+        _steps.Clear();
+    }
+
     /// <summary>Counts what a staged znode keeps in memory. Its data is shared until the commit copies it.</summary>
     private void Stage(string path, Znode node)
     {
-        var aclBytes = ZnodeAcl.Size(node.Acl);
+        var aclBytes = node.Acl.Bytes.Length;
         var bytes = KeyVersion.Overhead + path.Length + aclBytes;
         _budget.ChargeBytes(aclBytes);
         _budget.Stage(bytes);

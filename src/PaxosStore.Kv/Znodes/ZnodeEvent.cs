@@ -1,5 +1,5 @@
-using System.Collections.Immutable;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -10,26 +10,37 @@ namespace PaxosStore.Kv.Znodes;
 /// <param name="Change">The kind of change.</param>
 /// <param name="Path">The znode.</param>
 /// <param name="Acl">The znode's ACL at that time. Only watchers that may read the znode get the event.</param>
-public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, string Path, ImmutableArray<AclEntry> Acl)
+public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, string Path, PackedAcl Acl)
 {
-    /// <summary>Returns the events after a revision, in order.</summary>
+    /// <summary>Returns the revision and the path of each change after a revision. Some of them fire no watch.</summary>
     /// <exception cref="KvException">The history has been compacted.</exception>
-    public static List<ZnodeEvent> After(long revision, KvView view)
+    public static IEnumerable<(long Revision, string Path)> PathsAfter(long revision, KvView view) =>
+        VersionsAfter(revision, view, view.Revision).Select(version => (version.ModRevision, ZnodeKeys.GetPath(version.Key)));
+
+    /// <summary>Returns the events after a revision, in order.</summary>
+    /// <param name="revision">The last revision to skip.</param>
+    /// <param name="view">The view, whose budget is charged.</param>
+    /// <param name="isWatched">Selects the paths; by default all.</param>
+    /// <param name="through">The last revision to include.</param>
+    /// <exception cref="KvException">The history has been compacted.</exception>
+    public static List<ZnodeEvent> After(long revision, KvView view, Predicate<string>? isWatched = null, long through = long.MaxValue)
     {
         var events = new List<ZnodeEvent>();
-        var history = view.History;
         var before = new ZnodeTree(view, revision);
 
         // Track ACLs per event, because a multi may delete a znode and recreate it with another ACL in one revision.
-        var acls = new Dictionary<string, ImmutableArray<AclEntry>>();
-        for (var position = history.Seek(revision + 1); position < history.End; position++)
+        var acls = new Dictionary<string, PackedAcl>();
+        foreach (var version in VersionsAfter(revision, view, Math.Min(through, view.Revision)))
         {
-            if (history[position] is not { Space: KeySpace.Znodes } version || ChangeOf(version) is not { } change)
+            view.Reader.ChargeRecords(0, IReadBudget.VisitBytes + (2L * version.Key.Length));
+            var path = ZnodeKeys.GetPath(version.Key);
+            if (isWatched?.Invoke(path) == false)
             {
                 continue;
             }
 
-            var path = ZnodeKeys.GetPath(version.Key);
+            view.Reader.Budget?.Charge(IReadBudget.RecordBytes + (2L * path.Length), 0);
+            var change = ChangeOf(version);
             if (change is not (ZnodeChange.Deleted or ZnodeChange.Children))
             {
                 acls[path] = Znode.Decode(version.Value.Read()).Acl;
@@ -45,18 +56,32 @@ public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, stri
             }
         }
 
-        view.Trim.ThrowIfTrimmed(revision);
         return events;
     }
 
-    /// <summary>Returns the change type, or null if the version affects neither a znode nor its children.</summary>
-    private static ZnodeChange? ChangeOf(KeyVersion version) =>
-        version.Key[1] switch
+    /// <summary>Returns the versions that affect a znode or its children.</summary>
+    private static IEnumerable<KeyVersion> VersionsAfter(long revision, KvView view, long through)
+    {
+        var history = view.History;
+        var (first, end) = (history.Seek(revision + 1), history.Seek(through + 1));
+        view.Reader.ChargeVisits(Math.Max(0, end - first));
+        for (var position = first; position < end; position++)
         {
-            ZnodeKeys.Nodes or ZnodeKeys.BuiltIn => version.IsTombstone
-                ? ZnodeChange.Deleted
-                : Znode.ChangeOf(version.Value.Read()),
-            ZnodeKeys.Counters when !version.IsTombstone => ZnodeChange.Children,
-            _ => null,
-        };
+            var version = history[position];
+            if (
+                version is { Space: KeySpace.Znodes, Key: [_, ZnodeKeys.Nodes or ZnodeKeys.BuiltIn, ..] }
+                or { Space: KeySpace.Znodes, Key: [_, ZnodeKeys.Counters, ..], IsTombstone: false }
+            )
+            {
+                yield return version;
+            }
+        }
+
+        view.Trim.ThrowIfTrimmed(revision);
+    }
+
+    private static ZnodeChange ChangeOf(KeyVersion version) =>
+        version.Key[1] == ZnodeKeys.Counters ? ZnodeChange.Children
+        : version.IsTombstone ? ZnodeChange.Deleted
+        : Znode.ChangeOf(version.Value.Read());
 }

@@ -53,7 +53,8 @@ internal sealed class ZnodeInvariants(MvccReader reader, IReadOnlyDictionary<lon
             return false;
         }
 
-        var node = Znode.Decode(record.Value.Read(), maxAclEntries: RestoreOffer.MaxItems);
+        var node = Znode.Decode(record.Value.Read());
+        _ = node.Acl.Unpack(RestoreOffer.MaxItems);
         if (record.Lease != node.Owner || node.TtlMs is < 0 or > ZnodeCreate.MaxTtlMs)
         {
             return false;

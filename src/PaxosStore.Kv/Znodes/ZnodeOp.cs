@@ -150,7 +150,7 @@ public sealed record ZnodeCreate(
         var owner = Mode is CreateMode.Ephemeral or CreateMode.EphemeralSequential ? command.Session.Id : 0;
         var node = edit.Create(
             path,
-            new Znode(Data, acl)
+            new Znode(Data, PackedAcl.Of(acl))
             {
                 Owner = owner,
                 TtlMs = Math.Max(0, TtlMs),
@@ -276,7 +276,7 @@ public sealed record ZnodeSetAcl(string Path, ImmutableArray<AclEntry> Acl, int 
             return new(ZnodeError.BadVersion);
         }
 
-        node = node with { Acl = acl, Aversion = node.Aversion + 1 };
+        node = node with { Acl = PackedAcl.Of(acl), Aversion = node.Aversion + 1 };
         edit.Put(Path, node, ZnodeChange.None);
         return new(ZnodeError.None, node.Stat);
     }

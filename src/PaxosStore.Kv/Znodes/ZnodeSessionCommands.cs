@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -8,9 +9,9 @@ namespace PaxosStore.Kv.Znodes;
 /// Opens a ZooKeeper session, or moves an existing session to a new connection. Fails with
 /// <see cref="KvErrorCode.SessionNotFound"/> if the session has ended or the secret is wrong. It may use the quota
 /// reserve, because a client must connect before it can delete data. Fails with <see cref="KvErrorCode.NoSpace"/> if
-/// sessions take an eighth of the quota.
+/// the client's address has its part of the sessions, which together may take an eighth of the quota.
 /// </summary>
-/// <param name="Id">The session to resume; 0 opens a new one.</param>
+/// <param name="Id">The session to resume or to open; 0 opens one with a generated ID.</param>
 /// <param name="Secret">The hash of the session's password.</param>
 /// <param name="LifetimeMs">How long the session lasts unless it is renewed.</param>
 public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, int LifetimeMs) : KvCommand
@@ -19,28 +20,39 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
 
     private const int SessionBytes = 256;
 
+    /// <summary>Gets whether <see cref="Id"/> comes from <see cref="ZnodeSession.CreateId"/> and is to be opened.</summary>
+    public bool IsNew { get; init; }
+
     internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
+    private bool Resumes => Id != 0 && !IsNew;
+
+    /// <inheritdoc/>
+    public override bool IsRenewal() => Resumes;
+
     internal static ZnodeConnectCommand Read(ref ByteReader reader) =>
-        new(reader.Signed(), reader.Bytes(), reader.Int());
+        new(reader.Signed(), reader.Bytes(), reader.Int()) { IsNew = reader.Flag() };
 
     internal override void Write(ByteWriter writer) =>
-        writer.Byte(Tag).Signed(Id).Bytes(Secret.Span).Signed(LifetimeMs);
+        writer.Byte(Tag).Signed(Id).Bytes(Secret.Span).Signed(LifetimeMs).Flag(IsNew);
 
     internal override KvResult Apply(KvState state)
     {
         var store = state.Store;
-        if (Id != 0 && store.Find(ZnodeKeys.Session(Id))?.Value.SequenceEqual(Secret) != true)
+        var id = Id != 0 ? Id : state.GenerateLeaseId();
+        var isValid = Resumes
+            ? store.Find(ZnodeKeys.Session(id))?.Value.SequenceEqual(Secret) == true
+            : !store.Leases.Contains(id);
+        if (!isValid)
         {
             return new RefusedResult(KvErrorCode.SessionNotFound);
         }
 
-        if (Id == 0 && !HasRoomForSession(state))
+        if (!Resumes && !HasRoomForSession(state, id))
         {
             return new RefusedResult(KvErrorCode.NoSpace);
         }
 
-        var id = Id != 0 ? Id : state.GenerateLeaseId();
         ZnodeRenewCommand.Renew(state, id, LifetimeMs);
         store.Begin();
         store.Put(ZnodeKeys.Session(id), Secret, id, null);
@@ -48,10 +60,13 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
         return new ZnodeConnectResult(new ZnodeSession(id, store.Revision));
     }
 
-    private static bool HasRoomForSession(KvState state)
+    /// <summary>A session must not end early, so a full table cannot take one back.</summary>
+    private static bool HasRoomForSession(KvState state, long id)
     {
-        var sessions = state.Store.Reader.CountUnder(ZnodeKeys.Of(ZnodeKeys.Sessions, ""));
-        return sessions * (SessionBytes + Quota.LeaseBytes) < state.Quota.MaxSessionBytes;
+        var reader = state.Store.Reader;
+        var capacity = state.Quota.MaxSessionBytes / (SessionBytes + Quota.LeaseBytes);
+        var free = capacity - reader.CountUnder(ZnodeKeys.Of(ZnodeKeys.Sessions, ""));
+        return Fairness.Admits(reader.CountUnder(ZnodeKeys.SessionsOfAddress(id)), free);
     }
 }
 
@@ -74,6 +89,9 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
     internal const byte Tag = 26;
 
     internal override bool RunsWhenCorrupt => true;
+
+    /// <inheritdoc/>
+    public override bool IsRenewal() => true;
 
     internal static ZnodeRenewCommand Read(ref ByteReader reader) => new(ZnodeSession.Read(ref reader), reader.Int());
 

@@ -12,10 +12,10 @@ namespace PaxosStore.Kv.Znodes;
 /// </summary>
 public readonly struct ZnodeTree
 {
-    private static readonly Znode Empty = new(ReadOnlyMemory<byte>.Empty, ZnodeAcl.Open);
+    private static readonly Znode Empty = new(ReadOnlyMemory<byte>.Empty, Acl: default);
     private static readonly Znode ReadOnly = Empty with
     {
-        Acl = [new AclEntry(ZnodeRights.Read, AclId.Anyone)],
+        Acl = PackedAcl.Of([new AclEntry(ZnodeRights.Read, AclId.Anyone)]),
         Aversion = -1,
     };
 
@@ -52,13 +52,14 @@ public readonly struct ZnodeTree
             return null;
         }
 
+        _reader.ChargeRecords(0, IReadBudget.RecordBytes + (2L * path.Length));
         var record = Live(ZnodeKeys.Node(path));
         if (record is null && !ZnodePaths.IsBuiltIn(path))
         {
             return null;
         }
 
-        _reader.ChargeRecords(0, IReadBudget.RecordBytes + (record?.Value.Length ?? 0));
+        _reader.ChargeRecords(0, record?.Value.Length ?? 0);
         var children = CountersOf(path);
         return record is null
             ? Untouched(path) with
@@ -102,7 +103,7 @@ public readonly struct ZnodeTree
     internal long BytesOfDescendants(string path) =>
         Live(ZnodeKeys.Children(path))
             .Concat(Live(ZnodeKeys.BelowChildren(path)))
-            .Sum(version => (long)Znode.LengthOf(version.Value.Read()));
+            .Sum(version => (long)Znode.Decode(version.Value.Read()).Length);
 
     internal ChildCounters CountersOf(string path) =>
         Live(ZnodeKeys.Of(ZnodeKeys.Counters, path)) is { } counters

@@ -149,12 +149,13 @@ internal sealed class KvFacadeActor : UntypedActor
 
     private void Drain(TimeSpan now)
     {
-        while (_requests.PendingWrites < PaxosKvStore.MaxPendingRequests && _store.Writes.TryRead(out var write))
+        // The limit keeps busy writers from holding the actor here.
+        for (var i = 0; i < PaxosKvStore.MaxPendingRequests && _store.Writes.TryRead(out var write); i++)
         {
             _requests.Write(write, now);
         }
 
-        while (_requests.PendingReads < PaxosKvStore.MaxPendingRequests && _store.Reads.TryRead(out var read))
+        if (_requests.PendingReads < PaxosKvStore.MaxPendingRequests && _store.TakeRead() is { } read)
         {
             _requests.Read(read, now);
         }

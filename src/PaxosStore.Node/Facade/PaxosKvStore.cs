@@ -25,7 +25,7 @@ internal sealed record Submitted : INoSerializationVerificationNeeded
 /// </summary>
 internal sealed class PaxosKvStore : IKvStore
 {
-    /// <summary>The limit for pending writes, and for pending reads. Further requests fail as overloaded.</summary>
+    /// <summary>The limit for the writes on their way to the facade, and for the read barriers that it awaits.</summary>
     public const int MaxPendingRequests = 20_000;
 
     private static readonly TimeSpan StorageSizeMaxAge = TimeSpan.FromSeconds(1);
@@ -35,13 +35,15 @@ internal sealed class PaxosKvStore : IKvStore
     private readonly MemberProgress _progress;
     private readonly Func<long> _storageBytes;
     private readonly Channel<PendingWrite> _writes;
-    private readonly Channel<PendingRead> _reads;
     private volatile ByteString _load = ByteString.Empty;
     private readonly Channel<PendingChange> _changes = Channel.CreateBounded<PendingChange>(
         new BoundedChannelOptions(64) { SingleReader = true }
     );
     private IActorRef _facade = ActorRefs.Nobody;
     private int _signalled;
+
+    // All linearizable reads that the facade has not taken yet share this one, so no caller can fill a queue of reads.
+    private PendingRead? _nextRead;
     private volatile StorageSize? _storageSize;
 
     public PaxosKvStore(MemberContext context, KvStateMachine state, MemberProgress progress, Func<long> storageBytes)
@@ -53,12 +55,9 @@ internal sealed class PaxosKvStore : IKvStore
         _storageBytes = storageBytes;
         var bound = new BoundedChannelOptions(MaxPendingRequests) { SingleReader = true };
         _writes = Channel.CreateBounded<PendingWrite>(bound);
-        _reads = Channel.CreateBounded<PendingRead>(bound);
     }
 
     public ChannelReader<PendingWrite> Writes => _writes.Reader;
-
-    public ChannelReader<PendingRead> Reads => _reads.Reader;
 
     public ChannelReader<PendingChange> Changes => _changes.Reader;
 
@@ -151,6 +150,9 @@ internal sealed class PaxosKvStore : IKvStore
     /// </summary>
     public void ResetSignal() => Volatile.Write(ref _signalled, 0);
 
+    /// <summary>Returns the waiting reads, or null. Later reads wait for a later barrier.</summary>
+    public PendingRead? TakeRead() => Interlocked.Exchange(ref _nextRead, null);
+
     public async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellationToken)
     {
         if (command.WritesRawRecords())
@@ -198,9 +200,10 @@ internal sealed class PaxosKvStore : IKvStore
             return View;
         }
 
-        var read = new PendingRead();
-        Submit(_reads.Writer, read);
-        var view = await read.AnswerAsync(cancellationToken).ConfigureAwait(false);
+        var created = new PendingRead();
+        var read = Interlocked.CompareExchange(ref _nextRead, created, null) ?? created;
+        Signal();
+        var view = await read.Completion.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
         _progress.RecordCaughtUp();
         return view;
     }
@@ -258,6 +261,11 @@ internal sealed class PaxosKvStore : IKvStore
             throw new KvException(KvErrorCode.Overloaded);
         }
 
+        Signal();
+    }
+
+    private void Signal()
+    {
         if (Interlocked.Exchange(ref _signalled, 1) == 0)
         {
             _facade.Tell(Submitted.Instance, ActorRefs.NoSender);

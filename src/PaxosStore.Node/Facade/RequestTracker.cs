@@ -30,6 +30,15 @@ internal sealed class PendingWrite(KvCommand command) : Pending<KvResult>
     /// <summary>The command, or null once its caller has stopped waiting.</summary>
     public KvCommand? Command { get; private set; } = command;
 
+    public string Caller { get; } = command.GetCallerName();
+
+    public bool IsAnonymous { get; } = command.IsAnonymous();
+
+    public bool IsRenewal { get; } = command.IsRenewal();
+
+    /// <summary>The position of the write among all that the tracker has received.</summary>
+    public long Arrival { get; set; }
+
     public long Number { get; set; }
 
     public ReadOnlyMemory<byte> Encoded { get; set; }
@@ -71,6 +80,9 @@ internal sealed class ProposedBatch(long number, TimeSpan queryAt)
 /// </summary>
 internal sealed class RequestTracker
 {
+    /// <summary>The limit for unsent writes. Above it, the largest caller's writes fail as overloaded.</summary>
+    public const int MaxUnsentWrites = 20_000;
+
     // While two messages to the leader are in flight, new requests share the next one.
     private const int BatchesInFlight = 2;
     private const int BatchBytes = 512 << 10;
@@ -80,8 +92,10 @@ internal sealed class RequestTracker
     private readonly Func<ulong> _newClientId;
     private readonly TimeSpan _requestTimeout;
     private readonly TimeSpan _retryAfter;
-    private readonly Queue<PendingWrite> _unsentWrites = new();
+    private readonly WriteQueue _renewals = new();
+    private readonly WriteQueue _otherWrites = new();
     private readonly Dictionary<long, PendingWrite> _pendingWrites = [];
+    private readonly List<(WriteQueue Queue, string Caller)> _served = [];
     private readonly List<ProposedBatch> _batches = [];
     private readonly Queue<(TimeSpan Deadline, PendingWrite Write)> _deadlines = new();
 
@@ -94,6 +108,7 @@ internal sealed class RequestTracker
     private PendingWrite? _opening;
     private TimeSpan _sessionUsedAt;
     private long _lastNumber;
+    private long _lastArrival;
 
     // No lower request number is pending. Each command carries this number as an acknowledgment to the session.
     private long _firstPending = 1;
@@ -124,15 +139,28 @@ internal sealed class RequestTracker
     /// </summary>
     public bool RefusesData { get; set; }
 
-    public int PendingWrites => _pendingWrites.Count + _unsentWrites.Count;
+    public int PendingWrites => _pendingWrites.Count + UnsentCount;
 
     public int PendingReads { get; private set; }
+
+    private int UnsentCount => _renewals.Count + _otherWrites.Count;
+
+    private IEnumerable<PendingWrite> UnsentWrites => _renewals.All.Concat(_otherWrites.All);
 
     public void Write(PendingWrite write, TimeSpan now)
     {
         write.Deadline = now + _requestTimeout;
+        write.Arrival = ++_lastArrival;
         _deadlines.Enqueue((write.Deadline, write));
-        _unsentWrites.Enqueue(write);
+        Enqueue(write);
+        if (UnsentCount > MaxUnsentWrites)
+        {
+            var displaced = (_renewals.Count > _otherWrites.Count ? _renewals : _otherWrites).Displace();
+            RemovePending(displaced);
+            displaced.Completion.TrySetException(
+                new KvException(KvErrorCode.Overloaded, GetOutcome(displaced.Attempts > 0))
+            );
+        }
     }
 
     public void Read(PendingRead read, TimeSpan now)
@@ -241,7 +269,8 @@ internal sealed class RequestTracker
     public void OnApplied(KvView view, IReadOnlyList<AppliedCommand> commands, TimeSpan now)
     {
         _view = view;
-
+        _served.Clear();
+        var hasDeferred = false;
         foreach (var command in commands)
         {
             // Skip duplicates: the write completed when its first copy was applied.
@@ -257,12 +286,20 @@ internal sealed class RequestTracker
 
             if (command.IsDeferred)
             {
+                hasDeferred = true;
                 Defer(write);
             }
             else
             {
+                _served.Add((QueueOf(write), write.Caller));
                 Complete(write, command.Result, now);
             }
+        }
+
+        // A batch has room for few expensive callers, so those who got none go first in the next one.
+        if (hasDeferred)
+        {
+            _served.ForEach(static served => served.Queue.EndTurn(served.Caller));
         }
 
         CompleteReads();
@@ -337,7 +374,7 @@ internal sealed class RequestTracker
     /// <summary>Fails all pending requests when the member stops.</summary>
     public void Stop()
     {
-        foreach (var write in _pendingWrites.Values.Concat(_unsentWrites).ToArray())
+        foreach (var write in _pendingWrites.Values.Concat(UnsentWrites).ToArray())
         {
             write.Completion.TrySetException(new KvException(KvErrorCode.Stopped, GetOutcome(write.Attempts > 0)));
         }
@@ -359,7 +396,7 @@ internal sealed class RequestTracker
     {
         if (!_isSessionOpen)
         {
-            if (_opening is null && _unsentWrites.Count > 0)
+            if (_opening is null && UnsentCount > 0)
             {
                 OpenSession(now);
             }
@@ -372,60 +409,59 @@ internal sealed class RequestTracker
             return;
         }
 
-        while (_unsentWrites.Count > 0 && _batches.Count < BatchesInFlight)
+        while (UnsentCount > 0 && _batches.Count < BatchesInFlight)
         {
+            // Renewals go first, but leave room for the others.
             var writes = new List<PendingWrite>();
-            for (var bytes = 0; bytes < BatchBytes && _unsentWrites.TryDequeue(out var write); )
-            {
-                if (write.Command is not { } command || write.Completion.Task.IsCompleted)
-                {
-                    continue;
-                }
-
-                if (RefusesData && write.Attempts == 0 && command.AddsData())
-                {
-                    write.Completion.TrySetException(new KvException(KvErrorCode.NoSpace));
-                    continue;
-                }
-
-                if (write.Number == 0 && !TryAssignNumber(write, command, _lastNumber + 1))
-                {
-                    write.Completion.TrySetException(new KvException(KvErrorCode.RequestTooLarge));
-                    continue;
-                }
-
-                writes.Add(write);
-                bytes += write.Encoded.Length;
-            }
-
+            var bytes = _renewals.Take(BatchBytes / 2, Add);
+            _otherWrites.Take(Math.Max(1, BatchBytes - bytes), Add);
             if (writes.Count == 0)
             {
                 return;
             }
 
-            if (writes.Exists(static write => write.Attempts > 0))
-            {
-                writes = OldestFirstForEachUser(writes);
-            }
-
             _sessionUsedAt = now;
             Send(leader, writes, now);
+
+            int Add(PendingWrite write)
+            {
+                if (!TryPrepare(write))
+                {
+                    return 0;
+                }
+
+                writes.Add(write);
+                return write.Encoded.Length;
+            }
         }
     }
 
-    /// <summary>
-    /// Newer writes must not spend a user's share before a deferred one, or it could wait for ever. Each user keeps the
-    /// same places, so that deferred writes hold up nobody else.
-    /// </summary>
-    private static List<PendingWrite> OldestFirstForEachUser(List<PendingWrite> writes)
+    /// <summary>Numbers and encodes a write. Returns false if it has completed, or fails now.</summary>
+    private bool TryPrepare(PendingWrite write)
     {
-        var places = writes.ConvertAll(write => (User: write.Command?.Caller?.User ?? "", Write: write));
-        var queues = places
-            .OrderBy(place => place.Write.Number)
-            .GroupBy(place => place.User, place => place.Write)
-            .ToDictionary(user => user.Key, user => new Queue<PendingWrite>(user));
-        return places.ConvertAll(place => queues[place.User].Dequeue());
+        if (write.Command is not { } command || write.Completion.Task.IsCompleted)
+        {
+            return false;
+        }
+
+        if (RefusesData && write.Attempts == 0 && command.AddsData())
+        {
+            write.Completion.TrySetException(new KvException(KvErrorCode.NoSpace));
+            return false;
+        }
+
+        if (write.Number == 0 && !TryAssignNumber(write, command, _lastNumber + 1))
+        {
+            write.Completion.TrySetException(new KvException(KvErrorCode.RequestTooLarge));
+            return false;
+        }
+
+        return true;
     }
+
+    private WriteQueue QueueOf(PendingWrite write) => write.IsRenewal ? _renewals : _otherWrites;
+
+    private void Enqueue(PendingWrite write) => QueueOf(write).Enqueue(write);
 
     private void Send(MemberId leader, List<PendingWrite> writes, TimeSpan now)
     {
@@ -524,7 +560,7 @@ internal sealed class RequestTracker
         write.Completion.TrySetResult(result);
     }
 
-    /// <summary>Queues a deferred write behind the waiting ones, so that it does not hold up other callers.</summary>
+    /// <summary>Queues a deferred write again. It stays ahead of its caller's newer writes.</summary>
     private void Defer(PendingWrite write)
     {
         // An earlier copy was deferred or lost, so the write is already in the queue.
@@ -534,7 +570,7 @@ internal sealed class RequestTracker
         }
 
         write.Batch = null;
-        _unsentWrites.Enqueue(write);
+        Enqueue(write);
         if (--batch.Remaining == 0)
         {
             OnBatchApplied(batch);
@@ -549,12 +585,12 @@ internal sealed class RequestTracker
     {
         var toRetry = _pendingWrites
             .Values.Where(w => w != _opening)
-            .OrderBy(w => w.Number)
-            .Concat(_unsentWrites)
+            .Concat(UnsentWrites)
             .DistinctBy(w => w.Completion)
             .ToArray();
         _pendingWrites.Clear();
-        _unsentWrites.Clear();
+        _renewals.Clear();
+        _otherWrites.Clear();
         _batches.Clear();
         _clientId = _newClientId();
         _isSessionOpen = false;
@@ -565,7 +601,7 @@ internal sealed class RequestTracker
         {
             write.Number = 0;
             write.Batch = null;
-            _unsentWrites.Enqueue(write);
+            Enqueue(write);
         }
 
         OpenSession(now);
@@ -613,7 +649,7 @@ internal sealed class RequestTracker
             write.Batch = null;
             if (write != _opening)
             {
-                _unsentWrites.Enqueue(write);
+                Enqueue(write);
             }
         }
     }

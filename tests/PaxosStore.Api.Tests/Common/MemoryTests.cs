@@ -8,6 +8,7 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
@@ -381,15 +382,13 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public void A_znode_watcher_shrinks_its_collections_when_it_releases_their_charge()
+    public void A_znode_watcher_shrinks_its_queue_when_it_releases_its_charge()
     {
         using var connection = OpenConnection();
-        var watcher = new Watcher(1, new ClientIdentity(IPAddress.Loopback, null, null), connection);
+        using var account = connection.OpenRequest();
+        var table = new WatchTable(_consul.Store, _consul.Services.GetRequiredService<IHostApplicationLifetime>());
+        var watcher = new Watcher(table, 1, new ClientIdentity(IPAddress.Loopback, null, null), account, position: 1);
         var paths = Enumerable.Range(0, 1_000).Select(number => $"/{number}").ToList();
-        paths.ForEach(watcher.AddPath);
-        paths.ForEach(watcher.RemovePath);
-        Assert.InRange(Assert.IsType<HashSet<string>>(watcher.Paths).Capacity, 0, 100);
-
         EnqueueEvents();
         watcher.Send(new JuteWriter(), long.MaxValue);
 
@@ -398,15 +397,14 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         EnqueueEvents();
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 16 * paths.Count, long.MaxValue);
 
-        void EnqueueEvents() =>
-            paths.ForEach(path => watcher.Enqueue(new(1, ZnodeChange.Created, path, ZnodeAcl.Open)));
+        void EnqueueEvents() => paths.ForEach(path => watcher.Enqueue(1, ZnodeChange.Created, path));
     }
 
     [Fact]
     public async Task A_report_of_znode_paths_that_would_not_fit_is_refused()
     {
         using var client = await ZkClient.ConnectAsync(_others.Port);
-        for (var number = 0; number < 3; number++)
+        for (var number = 0; number < 4; number++)
         {
             await client.DoAsync(ZkRequest.Create($"/{number}".PadRight(500_000, 'p'), mode: ZkMode.Ephemeral));
         }

@@ -1,11 +1,14 @@
+using System.Collections.Concurrent;
 using System.Text;
 using Etcdserverpb;
 using Grpc.Core;
+using PaxosStore.Api.Common;
 using PaxosStore.Api.Tests.Consul;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Users;
+using PaxosStore.Kv.Znodes;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using Paxosstorepb;
@@ -251,6 +254,52 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
 
         await Assert.ThrowsAnyAsync<IOException>(() => anonymous.AskAsync(ZkRequest.GetData("/a")));
         Assert.Equal("1", (await user.DoAsync(ZkRequest.GetData("/a"))).Data);
+    }
+
+    [Fact]
+    public async Task A_closed_ZooKeeper_API_stores_a_session_only_after_its_sign_in()
+    {
+        await EnableAuthAsync();
+        await CloseAsync(ApiName.Zookeeper);
+        var commands = new ConcurrentQueue<KvCommand>();
+        _consul.Store.BeforeCommand = commands.Enqueue;
+
+        using var client = await ZkClient.ConnectAsync(_others.Port);
+        await client.DoAsync(ZkRequest.Ping());
+        using var guesser = await ZkClient.ConnectAsync(_others.Port, resume: new ZkSession(1, new byte[16], 0));
+        Assert.Equal(0, guesser.Session.TimeoutMs);
+        Assert.DoesNotContain(commands, command => command is ZnodeConnectCommand);
+
+        await client.DoAsync(ZkRequest.Auth("root:secret"));
+        using var resumed = await ZkClient.ConnectAsync(_others.Port, resume: client.Session);
+        Assert.Equal(client.Session.Id, resumed.Session.Id);
+    }
+
+    [Fact]
+    public async Task A_health_check_cannot_use_the_routes_that_write_with_GET()
+    {
+        await Anonymous.OkAsync("""PUT agent/service/register {"Name":"web"}""");
+
+        var reply = await Anonymous.WithHeader(BrowserPolicy.ProbeHeader, "n1").SendAsync("GET agent/service/deregister/web");
+
+        Assert.Equal(405, reply.Status);
+        await Anonymous.OkAsync("GET agent/service/web");
+    }
+
+    [Fact]
+    public async Task A_node_ID_has_one_node_and_a_live_node_keeps_its_name()
+    {
+        const string alive = """ "Check":{"CheckID":"serfHealth","Name":"s","Status":"passing"} """;
+        const string other = "33333333-0000-4000-8000-000000000000";
+        await Anonymous.OkAsync(Register("a", Secret));
+
+        await Anonymous.OkAsync(Register("b", Secret));
+
+        Assert.Equal("null", (await Anonymous.OkAsync("GET catalog/node/a")).Body.Trim());
+        await Anonymous.FailsAsync(Register("b", other), 500, "failed inserting node: Error while renaming Node ID");
+
+        static string Register(string name, string id) =>
+            $$"""PUT catalog/register {"Node":"{{name}}","ID":"{{id}}","Address":"10.0.0.1",{{alive}}}""";
     }
 
     private ConsulClient WithPassword(string login) =>

@@ -52,6 +52,30 @@ public sealed class MalformedInputTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_connection_that_resets_its_streams_at_once_is_closed()
+    {
+        // The indexed fields of HPACK for GET, http and the root, and a literal authority.
+        byte[] fields = [0x82, 0x86, 0x84, 0x01, 0x01, (byte)'x'];
+        var streams = Enumerable
+            .Range(0, 5_000)
+            .SelectMany(i =>
+                (byte[])
+                    [
+                        .. Frame(fields.Length, type: 1, stream: (2 * i) + 1, flags: 4),
+                        .. fields,
+                        .. Frame(length: 4, type: 3, stream: (2 * i) + 1),
+                        .. new byte[4],
+                    ]
+            );
+        using var socket = await ConnectAsync();
+
+        await TrySendAsync(socket, [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(0, type: 4, stream: 0), .. streams]);
+
+        await DrainAsync(socket);
+        Assert.Contains("resets HTTP/2 streams", Assert.Single(_api.Log.Lines()), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Half_open_connections_do_not_hold_up_others()
     {
         var sockets = new List<Socket>();

@@ -169,6 +169,56 @@ public class AclTests
         Assert.Equal((before.Revision, before.Auth), (_machine.View.Revision, _machine.View.Auth));
     }
 
+    [Fact]
+    public void Tokens_with_the_same_policies_share_a_role_that_ends_with_the_last_one()
+    {
+        var twin = Token with { Accessor = "b", Digest = "other", Policies = ["p1", "p0"] };
+        Run(new AclTokenCommand(AclTokenMode.Create, [], twin));
+        var role = Assert.Single(_machine.View.Auth.Users[Token.User].Roles);
+        Assert.Equal(role, Assert.Single(_machine.View.Auth.Users[twin.User].Roles));
+
+        Run(new AclDeleteCommand(IsToken: true, "b"), Policy("p1", new AclRule(AclResource.Key, "", true, Access.Read)));
+        Assert.Equal(Access.Read, Granted(_machine.View, AclResource.Key, "a"));
+
+        Run(new AclTokenCommand(AclTokenMode.Update, [], Token with { Policies = ["p0"] }));
+        Assert.Equal(Access.None, Granted(_machine.View, AclResource.Key, "a"));
+        Assert.DoesNotContain(role, _machine.View.Auth.Roles.Keys);
+    }
+
+    [Fact]
+    public void A_secret_finds_its_token_after_a_snapshot_and_a_backup()
+    {
+        KvView[] views =
+        [
+            _machine.View,
+            Bytes.Restore(Bytes.Snapshot(_machine.View)).View,
+            BackupTests.Read(BackupTests.Write(_machine.State)).View,
+        ];
+
+        Assert.All(views, view => Assert.Equal("a", new CatalogView(view).TokenOf("digest")?.Record.Accessor));
+        Assert.All(views, view => Assert.Null(new CatalogView(view).TokenOf("other")));
+    }
+
+    [Fact]
+    public void Anonymous_is_the_user_of_the_anonymous_token() => Assert.Equal(AuthState.Anonymous, AclToken.Anonymous.User);
+
+    [Fact]
+    public void Taking_the_ID_of_a_node_needs_the_permission_for_that_node()
+    {
+        var register = ExtremeCommandTests.RegisterNode with { KeepsNode = false };
+        var victim = register.Node with { Name = "victim", Id = "id" };
+        Run(register with { Node = victim }, Policy("p0", new AclRule(AclResource.Node, "own", false, Access.ReadWrite)));
+        var thief = victim with { Name = "own" };
+        var caller = new Caller(Token.User, _machine.View.Auth.Revision);
+
+        _machine.Run(register with { Node = thief, Caller = caller });
+        _machine.Run(new CatalogTxnCommand([new CatalogOp(ConsulVerb.Set, 0, thief)]) { Caller = caller });
+        Assert.Equal(["victim"], new CatalogView(_machine.View).Nodes.Select(node => node.Record.Name));
+
+        Run(register with { Node = thief });
+        Assert.Equal(["own"], new CatalogView(_machine.View).Nodes.Select(node => node.Record.Name));
+    }
+
     private static AclPolicyCommand Policy(string name, params AclRule[] rules) =>
         new(new AclPolicy(name, name, "", "", [.. rules]), IsNew: true);
 

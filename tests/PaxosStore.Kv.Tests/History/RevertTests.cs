@@ -128,7 +128,7 @@ public class RevertTests
 
         Assert.Equal(["/busy/lock=", "/busy=", "/q/n-0000000001=", "/q=d"], Contents(Znodes));
         Assert.Equal(3, plan.Skipped);
-        Assert.Equal(acl, new ZnodeTree(_machine.View).Find("/q")!.Acl.AsEnumerable());
+        Assert.Equal(acl, new ZnodeTree(_machine.View).Find("/q")!.Acl.Unpack().AsEnumerable());
         Write(Create("/q/n-", CreateMode.Sequential));
     }
 

@@ -208,7 +208,7 @@ public class ChecksumTests
             $"{machine.View.HashKv(0).Hash:X8}",
             Bytes.Digest(machine.View)[..32],
             $"{AuthHash.Compute("id", new AuthToken("ann", 300, TimeSpan.FromSeconds(7))):X32}",
-            $"{AuthHash.Compute([1, 2, 3]):X32}",
+            $"{AuthHash.Compute(machine.View.Auth.Users["ann"]):X32}",
         ];
         Assert.Equal(
             [
@@ -242,10 +242,20 @@ public class ChecksumTests
             Assert.True(seen.Add(AuthHash.Compute(id, new AuthToken(user, ttl, TimeSpan.FromTicks(deadline)))));
         }
 
-        foreach (var records in new byte[][] { [], [0], [0, 0], [1], new byte[16], new byte[17] })
-        {
-            Assert.True(seen.Add(AuthHash.Compute(records)));
-        }
+        var ann = new AuthUser("ann", null, []);
+        AuthUser[] users =
+        [
+            ann,
+            ann with { Name = "bob" },
+            ann with { PasswordHash = "" },
+            ann with { Roles = ["r"] },
+            ann with { AddedAt = 1 },
+            ann with { ValidFrom = 1 },
+            ann with { SecretHash = 1 },
+        ];
+        Assert.All(users, user => Assert.True(seen.Add(AuthHash.Compute(user))));
+        Assert.True(seen.Add(AuthHash.Compute(new AuthRole("ann", []))));
+        Assert.True(seen.Add(AuthHash.Compute(new AuthRole("ann", [new Permission(Access.Read, Bytes.AllKeys)]))));
     }
 
     private static (KvErrorCode, long) ErrorOf(StateMachineHarness machine, long revision)

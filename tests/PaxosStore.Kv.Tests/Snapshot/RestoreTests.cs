@@ -7,6 +7,7 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Watch;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -230,6 +231,54 @@ public class RestoreTests
         Assert.Equal(KvErrorCode.RestoreOpensAccess, Assert.IsType<RefusedResult>(RestoreAsMember(false)).Code);
         Assert.Empty(Keys(_store));
         Assert.IsType<DoneResult>(RestoreAsMember(mayOpenAccess: true));
+    }
+
+    [Theory]
+    [InlineData("default policy")]
+    [InlineData("anonymous token")]
+    [InlineData("role of the anonymous user")]
+    [InlineData("query")]
+    [InlineData("token of a query")]
+    [InlineData("znode")]
+    public void A_restore_that_gives_anonymous_callers_more_through_its_data_needs_permission(string way)
+    {
+        var policy = new AclPolicy("p", "p", "", "", [new AclRule(AclResource.Service, "", true, Access.Read)]);
+        var token = new AclToken("a", "digest", "", ["p"], false, 0, 0);
+        var query = new PreparedQuery("q", "q", false, 0, "{}") { TokenDigest = token.Digest };
+        foreach (var store in (StateMachineHarness[])[_source, _store])
+        {
+            var isOpener = store == _source;
+            var session = ((ZnodeConnectResult)store.Run(new ZnodeConnectCommand(0, default, 10_000))).Session;
+            var rights = isOpener && way == "znode" ? ZnodeRights.All : ZnodeRights.Read;
+            var create = new ZnodeCreate("/z", null, [new(rights, AclId.Anyone)], CreateMode.Persistent);
+            store.Run(new ZnodeWriteCommand(session, [], [create]));
+            EnableAuth(store);
+            KvCommand[] commands =
+            [
+                new ApiSwitchCommand(ClientApi.Consul, Close: true),
+                new AclPolicyCommand(policy, IsNew: true),
+                new AclTokenCommand(AclTokenMode.Create, [], token),
+                .. isOpener || way != "query" ? [new QueryPutCommand(query, IsNew: true)] : Array.Empty<KvCommand>(),
+            ];
+            Assert.All(commands, command => Assert.IsType<DoneResult>(store.Run(command with { Caller = Caller.Member })));
+        }
+
+        KvCommand? change = way switch
+        {
+            "default policy" => new AclPolicyCommand(policy with { Id = "d", Name = AclPolicy.DefaultName }, true),
+            "anonymous token" => new AclTokenCommand(AclTokenMode.Update, [], AclToken.Anonymous with { Policies = ["p"] }),
+            "role of the anonymous user" => new UserRoleCommand(AuthState.Anonymous, "root", Grant: true),
+            "token of a query" => new UserRoleCommand(token.User, "root", Grant: true),
+            _ => null,
+        };
+        if (change is not null)
+        {
+            Assert.IsType<DoneResult>(_source.Run(change with { Caller = Caller.Member }));
+        }
+
+        Assert.Equal(KvErrorCode.RestoreOpensAccess, Assert.IsType<RefusedResult>(RestoreAsMember(false)).Code);
+        Assert.IsType<DoneResult>(RestoreAsMember(mayOpenAccess: true));
+        Assert.IsType<DoneResult>(RestoreAsMember(mayOpenAccess: false, Id + 1));
     }
 
     [Fact]
@@ -481,12 +530,12 @@ public class RestoreTests
         Accept(new RestoreCommitCommand(id));
     }
 
-    private KvResult RestoreAsMember(bool mayOpenAccess)
+    private KvResult RestoreAsMember(bool mayOpenAccess, ulong id = Id)
     {
-        var image = ImageOf(_source);
+        var image = ImageOf(_source, id);
         Accept(new RestoreBeginCommand(image.Offer with { MayOpenAccess = mayOpenAccess }) { Caller = Caller.Member });
         Assert.All(image.Pieces(), piece => Accept(piece with { Caller = Caller.Member }));
-        return _store.Run(new RestoreCommitCommand(Id) { Caller = Caller.Member });
+        return _store.Run(new RestoreCommitCommand(id) { Caller = Caller.Member });
     }
 
     private void Upload(RestoreImage image)

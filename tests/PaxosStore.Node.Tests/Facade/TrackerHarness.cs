@@ -38,9 +38,11 @@ internal sealed class TrackerHarness
 
     public Propose ExpectProposal() => Assert.IsType<Propose>(Assert.Single(TakeSent()));
 
-    public PendingWrite Write(string key, string value = "v")
+    public PendingWrite Write(string key, string value = "v") => Write(Commands.Put(key, value));
+
+    public PendingWrite Write(KvCommand command)
     {
-        var write = new PendingWrite(Commands.Put(key, value));
+        var write = new PendingWrite(command);
         Tracker.Write(write, Now);
         return write;
     }

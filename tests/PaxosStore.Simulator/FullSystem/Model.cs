@@ -52,7 +52,7 @@ internal sealed class Model
 
     private readonly List<ModelSlot> _slots = [];
     private readonly Dictionary<ulong, (long Below, Dictionary<long, string> Replies)> _sessions = [];
-    private readonly HashSet<(ulong Client, string? User)> _deferred = [];
+    private readonly HashSet<(ulong Client, string Name, bool IsRenewal)> _deferred = [];
     private ImmutableSortedDictionary<long, ModelLease> _leases = ImmutableSortedDictionary<long, ModelLease>.Empty;
     private ModelAuth _auth = ModelAuth.Initial;
     private TimeSpan _logTime;
@@ -178,8 +178,8 @@ internal sealed class Model
             return new ModelOutcome(asked, cachedReply, true);
         }
 
-        // Each batch runs a command, and no command overtakes a deferred one of its caller.
-        var caller = (asked.Client, asked.Command.Caller?.User);
+        // Each batch runs a command, and no command but a renewal overtakes a deferred one of its caller.
+        var caller = (asked.Client, asked.Command.GetCallerName(), asked.Command.IsRenewal());
         if (_deferred.Contains(caller) || (applied.IsDeferred && _hasRun))
         {
             _deferred.Add(caller);

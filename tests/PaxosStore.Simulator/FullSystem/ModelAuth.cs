@@ -11,7 +11,7 @@ using PaxosStore.Kv.Znodes;
 namespace PaxosStore.Simulator.FullSystem;
 
 /// <summary>
-/// Users, roles and permissions in the model. Immutable, so that the model can keep one forevery slot.
+/// Users, roles and permissions in the model. Immutable, so that the model can keep one for every slot.
 /// </summary>
 internal sealed record ModelAuth
 {
@@ -28,6 +28,9 @@ internal sealed record ModelAuth
         ImmutableDictionary<string, ImmutableHashSet<string>>.Empty;
 
     private ImmutableHashSet<string> Passwords { get; init; } = [];
+
+    /// <summary>Gets the revision before which the sign-ins of each user are outdated.</summary>
+    private ImmutableDictionary<string, long> ValidFrom { get; init; } = ImmutableDictionary<string, long>.Empty;
 
     /// <summary>Gets the permissions of each role.</summary>
     private ImmutableDictionary<string, ImmutableList<Permission>> Roles { get; init; } =
@@ -47,7 +50,7 @@ internal sealed record ModelAuth
             return KvErrorCode.UserEmpty;
         }
 
-        if (known.AuthRevision < Revision)
+        if (known.AuthRevision < ValidFrom.GetValueOrDefault(known.User, Revision))
         {
             return KvErrorCode.AuthOldRevision;
         }
@@ -186,6 +189,7 @@ internal sealed record ModelAuth
                     this with
                     {
                         Users = Users.Add(c.Name, []),
+                        ValidFrom = ValidFrom.Add(c.Name, Revision + 1),
                         Passwords = c.PasswordHash is null ? Passwords : Passwords.Add(c.Name),
                     }
                 ),
@@ -195,10 +199,11 @@ internal sealed record ModelAuth
                 this with
                 {
                     Users = Users.Remove(c.Name),
+                    ValidFrom = ValidFrom.Remove(c.Name),
                     Passwords = Passwords.Remove(c.Name),
                 }
             ),
-            UserPasswordCommand c => Users.ContainsKey(c.Name) ? Yes(this) : No(KvErrorCode.UserNotFound),
+            UserPasswordCommand c => Users.ContainsKey(c.Name) ? Yes(this with { ValidFrom = ValidFrom.SetItem(c.Name, Revision + 1) }) : No(KvErrorCode.UserNotFound),
             UserRoleCommand c => ChangeUser(c),
             RoleAddCommand c => Roles.ContainsKey(c.Name)
                 ? No(KvErrorCode.RoleExists)
@@ -234,8 +239,9 @@ internal sealed record ModelAuth
                 }
             ),
             AuthenticateCommand when !Enabled => No(KvErrorCode.AuthNotEnabled),
-            AuthenticateCommand c when c.SeenRevision != Revision => No(KvErrorCode.AuthOldRevision),
-            AuthenticateCommand c => Passwords.Contains(c.User) ? (this, KvErrorCode.None) : No(KvErrorCode.AuthFailed),
+            AuthenticateCommand c when !Passwords.Contains(c.User) => No(KvErrorCode.AuthFailed),
+            AuthenticateCommand c when c.SeenRevision < ValidFrom[c.User] => No(KvErrorCode.AuthOldRevision),
+            AuthenticateCommand => (this, KvErrorCode.None),
             _ => throw new InvalidOperationException($"the model does not support {command.GetType().Name}"),
         };
 
@@ -248,7 +254,7 @@ internal sealed record ModelAuth
 
         if (!on)
         {
-            return Yes(this with { Enabled = false });
+            return Yes(this with { Enabled = false, ValidFrom = Users.ToImmutableDictionary(u => u.Key, _ => Revision + 1) });
         }
 
         if (!Users.TryGetValue(Root, out var roles))

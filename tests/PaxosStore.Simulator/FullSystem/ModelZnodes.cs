@@ -392,7 +392,7 @@ internal sealed class ModelZnodes(ModelKeys keys)
 
     private void Remove(string path)
     {
-        Events.Add(new ZnodeEvent(Zxid, ZnodeChange.Deleted, path, Nodes[path].Acl));
+        Events.Add(new ZnodeEvent(Zxid, ZnodeChange.Deleted, path, PackedAcl.Of(Nodes[path].Acl)));
         Nodes = Nodes.Remove(path);
         Change(Parent(path), WithoutChild(Nodes[Parent(path)]), ZnodeChange.Children);
     }
@@ -421,7 +421,7 @@ internal sealed class ModelZnodes(ModelKeys keys)
     private void Change(string path, ModelZnode node, ZnodeChange change)
     {
         Nodes = Nodes.SetItem(path, node);
-        Events.Add(new ZnodeEvent(Zxid, change, path, node.Acl));
+        Events.Add(new ZnodeEvent(Zxid, change, path, PackedAcl.Of(node.Acl)));
     }
 
     public static string? Text(ReadOnlyMemory<byte>? data) => data is { } bytes ? ReplyText.Text(bytes) : null;

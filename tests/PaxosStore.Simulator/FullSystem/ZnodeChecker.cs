@@ -50,7 +50,7 @@ internal static class ZnodeChecker
             .Order(StringComparer.Ordinal)
             .Select(p =>
                 tree.Find(p) is { } n
-                    ? (p, ModelZnodes.Text(n.Data) ?? "null", Text(n.Acl), n.Stat, tree.CountDescendants(p))
+                    ? (p, ModelZnodes.Text(n.Data) ?? "null", Text(n.Acl.Unpack()), n.Stat, tree.CountDescendants(p))
                     : default
             );
         Compare(
@@ -88,7 +88,7 @@ internal static class ZnodeChecker
     private static string Owner(long session, IEnumerable<string> paths) =>
         $"session {session} owns {string.Join(' ', paths.Order(StringComparer.Ordinal))}";
 
-    private static string Text(ZnodeEvent e) => $"{e.Change} {e.Path}@{e.Revision} for {Text(e.Acl)}";
+    private static string Text(ZnodeEvent e) => $"{e.Change} {e.Path}@{e.Revision} for {Text(e.Acl.Unpack())}";
 
     private static string Text(ImmutableArray<AclEntry> acl) =>
         string.Join(' ', acl.Select(e => $"{e.Id.Scheme}:{e.Id.Id}:{(int)e.Rights}"));

@@ -17,7 +17,10 @@ internal static class AllocationMeter
     public const int BatchBytes = 64 << 10;
 
     /// <summary>What a request may allocate without a charge.</summary>
-    public const int RequestBytes = 256 << 10;
+    public const int RequestBytes = 128 << 10;
+
+    /// <summary>What an HTTP request may allocate besides: the first one of a host builds its table of routes.</summary>
+    public const int RoutingBytes = 512 << 10;
 
     // Code that runs for the first time initializes its types and fills their caches.
     private const int BytesPerCompiledMethod = 16 << 10;
@@ -89,6 +92,7 @@ internal static class AllocationMeter
             var charged = Interlocked.Exchange(ref _chargedBytes, 0);
             var constant =
                 (_work == MeteredWork.Batch ? BatchBytes : RequestBytes)
+                + (subject is string and ['/', ..] ? RoutingBytes : 0)
                 + (BytesPerCompiledMethod * Interlocked.Exchange(ref _compiledMethods, 0));
             if (Environment.GetEnvironmentVariable("METER_LOG") is { } log) { if (allocated > constant + (6 * charged)) lock (Violations) File.AppendAllText(log, $"{_work}\t{(allocated - constant) / Math.Max(1, charged)}\t{allocated}\t{charged}\t{Describe(subject)}\t{MeteredAttribute.Test}\n"); return; } //SURVEY
             if (allocated <= constant + (Multiple * charged))

@@ -90,6 +90,10 @@ internal static class GrowthSearch
             };
         }
 
+        // Nobody can refuse an expiry, so its work counts for the plan that has prepared it.
+        var beforeExpiry = GC.GetAllocatedBytesForCurrentThread();
+        store.ExpireAll();
+        cost += goal == GrowthGoal.Work ? GC.GetAllocatedBytesForCurrentThread() - beforeExpiry : 0;
         return (cost, builder.Fields);
     }
 }

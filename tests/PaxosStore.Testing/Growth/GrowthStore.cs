@@ -13,12 +13,16 @@ namespace PaxosStore.Testing.Growth;
 internal sealed class GrowthStore
 {
     private const int Members = 3;
+
+    // A check turns critical, its service is deregistered, and the lock delay of its session ends.
+    private const int ExpirySteps = 3;
     private const string Shared = CommandBuilder.Shared;
 
     private static readonly Author Client = new(ChangeSource.Etcd, "mallory", "10.0.0.1");
 
     private readonly KvStateMachine _machine = new();
     private long _number;
+    private TimeSpan _time;
 
     /// <param name="quotaBytes">The quota, or 0 for none.</param>
     /// <param name="callers">The size of the largest batch.</param>
@@ -68,9 +72,22 @@ internal sealed class GrowthStore
     }
 
     public IReadOnlyList<AppliedCommand> Apply(ReadOnlyMemory<byte>[] commands) =>
-        _machine.Apply(new LogBatch(View.AppliedSlot + 1, 1, TimeSpan.Zero, 1_000, commands));
+        _machine.Apply(new LogBatch(View.AppliedSlot + 1, 1, _time, 1_000 + (long)_time.TotalMilliseconds, commands));
 
     public KvResult Run(KvCommand command) => Apply(Encode([command]))[0].Result;
+
+    /// <summary>Lets so much time pass that all leases, sessions, checks and their consequences expire.</summary>
+    public void ExpireAll()
+    {
+        for (var step = 0; step < ExpirySteps; step++)
+        {
+            _time += TimeSpan.FromMinutes(11);
+            do
+            {
+                Apply([]);
+            } while (View.NextLeaseDeadline <= _time);
+        }
+    }
 
     /// <summary>Lets the history give way, and frees it, as a member does in a pause.</summary>
     public void Settle()

@@ -24,8 +24,8 @@ internal readonly record struct CallerView(KvView View, Caller? Caller)
     internal static CallerView Anonymous(KvView view) =>
         new(
             view,
-            view.Auth.Enabled && view.Auth.Users.ContainsKey(AclToken.Anonymous.User)
-                ? new Caller(AclToken.Anonymous.User, view.Auth.Revision)
+            view.Auth.Enabled && view.Auth.Users.ContainsKey(AuthState.Anonymous)
+                ? new Caller(AuthState.Anonymous, view.Auth.Revision)
                 : null
         );
 
@@ -55,15 +55,13 @@ internal sealed class Authenticator(
     TimeProvider time
 )
 {
-    /// <summary>The maximum number of attempts for a request that races with changes to users or roles.</summary>
+    /// <summary>The maximum number of attempts for a request that races with changes to its user.</summary>
     internal const int MaxAttempts = 100;
 
     // Null if simple tokens are used.
     private readonly JwtTokens? _jwt = JwtTokens.Parse(options.Value.AuthToken, time);
 
-    /// <summary>
-    /// Gets whether tokens are signed instead of stored. A signed token is valid for one auth revision.
-    /// </summary>
+    /// <summary>Gets whether tokens are signed instead of stored.</summary>
     internal bool SignsTokens => _jwt is not null;
 
     internal RequestMonitor Monitor => monitor;
@@ -92,8 +90,8 @@ internal sealed class Authenticator(
     }
 
     /// <summary>
-    /// Issues a token for a password. The state machine accepts a simple token only if users and roles have not changed
-    /// since the password was checked. Otherwise the password is checked again.
+    /// Issues a token for a password. The state machine accepts a simple token only if the password has not changed
+    /// since it was checked. Otherwise it is checked again.
     /// </summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.AuthNotEnabled"/>, <see cref="KvErrorCode.AuthFailed"/>, or any error of
@@ -128,7 +126,7 @@ internal sealed class Authenticator(
             }
             catch (KvException e) when (e.Code == KvErrorCode.AuthOldRevision && attempt < MaxAttempts)
             {
-                // Users or roles changed concurrently. Retry.
+                // The password changed concurrently. Retry.
             }
         }
     }

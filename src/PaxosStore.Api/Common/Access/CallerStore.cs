@@ -1,6 +1,5 @@
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
@@ -148,7 +147,7 @@ internal sealed class CallerStore(
             }
             catch (KvException e) when (attempt < Authenticator.MaxAttempts && IsOutdated(e.Code, caller))
             {
-                // The command was rejected because users or roles changed after the credentials were checked.
+                // The command was rejected because its user changed after the credentials were checked.
                 await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
             }
             catch (Exception e) when (e is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })
@@ -330,7 +329,7 @@ internal sealed class CallerStore(
             return callerView;
         }
 
-        if (found.GuestOf is null && found.User != AclToken.Anonymous.User)
+        if (!found.IsAnonymous)
         {
             connection?.SignIn(found.User);
         }
@@ -367,8 +366,8 @@ internal sealed class CallerStore(
     private bool IsOutdated(KvErrorCode code, Caller? caller) =>
         code switch
         {
-            // A signed token is valid for one auth revision. After the revision changes, only a long-lived call that
-            // has already signed in may continue.
+            // A signed token ends with its user's password. Only a long-lived call that has already signed in may
+            // continue.
             KvErrorCode.AuthOldRevision => caller is not null
                 && (!authenticator.SignsTokens || getCredentials().Token is null || _user is not null),
 

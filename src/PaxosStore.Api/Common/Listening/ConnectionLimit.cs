@@ -1,21 +1,21 @@
 using System.Net;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.DependencyInjection;
+using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Common;
 
 /// <summary>
 /// Limits the client connections on all ports, so that the journal and the peers never run out of file descriptors.
 /// </summary>
-internal sealed class ConnectionLimit(ILogger<ConnectionLimit> logger)
+internal sealed class ConnectionLimit(RefusalLog log, IServiceProvider services)
 {
     // The runtime keeps its assemblies open.
     private const int RuntimeFiles = 512;
     private const int MaxReservedFiles = 4_096;
     private const int MinConnections = 64;
 
-    private int _count;
-    private bool _hasWarned;
+    private readonly ConnectionTable _table = new(MaxConnections);
 
     /// <summary>Gets the process's limit of open files, or null if the system does not report one.</summary>
     public static int? MaxOpenFiles { get; } = OpenFiles.GetLimit();
@@ -28,31 +28,29 @@ internal sealed class ConnectionLimit(ILogger<ConnectionLimit> logger)
     /// <summary>Gets the limit for DNS connections, and separately for probes. Both use the reserved files.</summary>
     public static int MaxAuxiliarySockets { get; } = Math.Clamp((MaxOpenFiles ?? int.MaxValue) / 16, 16, 1_024);
 
-    /// <summary>Returns a listener that closes new connections while the limit is reached.</summary>
+    // The store must not be created while the web server is configured.
+    private IKvStore Store => field ??= services.GetRequiredService<IKvStore>();
+
+    /// <summary>Returns a listener whose connections have a <see cref="ConnectionTable.Place"/>.</summary>
     public IConnectionListener Apply(IConnectionListener listener) => new LimitedListener(listener, this);
 
     private bool TryAdmit(ConnectionContext connection)
     {
-        if (Volatile.Read(ref _count) < MaxConnections)
+        var maySignIn = !Store.HasState || Store.View.Auth.Enabled;
+        if (_table.TryAdd(connection.RemoteEndPoint, Displace, maySignIn) is not { } place)
         {
-            Interlocked.Increment(ref _count);
-            connection.ConnectionClosed.Register(Release);
-            return true;
+            log.ConnectionLimitReached(MaxConnections);
+            return false;
         }
 
-        if (!Interlocked.Exchange(ref _hasWarned, true))
-        {
-            logger.ConnectionLimitReached(MaxConnections);
-        }
+        connection.Features.Set(place);
+        connection.ConnectionClosed.Register(place.Dispose);
+        return true;
 
-        return false;
-    }
-
-    private void Release()
-    {
-        if (Interlocked.Decrement(ref _count) < MaxConnections / 2)
+        void Displace()
         {
-            _hasWarned = false;
+            log.ConnectionDisplaced(connection.RemoteEndPoint, MaxConnections);
+            connection.Abort(new ConnectionAbortedException("Another client needs the place of this connection."));
         }
     }
 

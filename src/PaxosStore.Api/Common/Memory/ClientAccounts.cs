@@ -13,13 +13,6 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalLog log)
 {
-    private readonly Lock _gate = new();
-
-    // The connections that have not signed in, oldest first.
-    private readonly LinkedList<ConnectionAccount> _anonymous = [];
-    private readonly Dictionary<ConnectionAccount, LinkedListNode<ConnectionAccount>> _positions = [];
-    private int _openConnections;
-
     public MemoryAccount Memory => store.Memory;
 
     public TimeProvider Time => time;
@@ -35,15 +28,16 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
     {
         using var account = new ConnectionAccount(this, connection.RemoteEndPoint, () =>
             connection.Abort(new ConnectionAbortedException("The member needs the resources of this connection."))
-        );
+        )
+        {
+            Place = connection.Features.Get<ConnectionTable.Place>(),
+        };
         if (!account.TryAdmit(isHttp2))
         {
             account.OnRefused();
             return;
         }
 
-        var open = Interlocked.Increment(ref _openConnections);
-        AddAnonymous(account, isCrowded: open > ConnectionLimit.MaxConnections / 4 * 3);
         var transport = connection.Transport;
         connection.Features.Set(account);
         connection.Transport = new MeteredTransport(transport, account);
@@ -53,38 +47,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
         }
         finally
         {
-            Interlocked.Decrement(ref _openConnections);
             connection.Transport = transport;
-        }
-    }
-
-    public void ForgetAnonymous(ConnectionAccount account)
-    {
-        lock (_gate)
-        {
-            if (_positions.Remove(account, out var position))
-            {
-                _anonymous.Remove(position);
-            }
-        }
-    }
-
-    /// <summary>Keeps room for users while authentication is enabled, if the others hold half of the limit.</summary>
-    private void AddAnonymous(ConnectionAccount account, bool isCrowded)
-    {
-        ConnectionAccount? oldest;
-        lock (_gate)
-        {
-            _positions.Add(account, _anonymous.AddLast(account));
-            oldest =
-                isCrowded && _anonymous.Count > ConnectionLimit.MaxConnections / 2 ? _anonymous.First!.Value : null;
-        }
-
-        if (oldest is not null && (!store.HasState || store.View.Auth.Enabled))
-        {
-            log.AnonymousConnectionClosed(oldest.Remote, ConnectionLimit.MaxConnections / 2);
-            ForgetAnonymous(oldest);
-            oldest.Abort();
         }
     }
 
@@ -94,9 +57,9 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
         private const int RequestBytes = 14 << 10;
 
         public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
-            app => next(app.Use(ServeAsync));
+            app => next(app.Use(FilterAsync));
 
-        private static async Task ServeAsync(HttpContext http, RequestDelegate next)
+        private static async Task FilterAsync(HttpContext http, RequestDelegate next)
         {
             if (http.Features.Get<ConnectionAccount>() is not { } connection)
             {
@@ -104,6 +67,27 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
                 return;
             }
 
+            if (!HttpProtocol.IsHttp2(http.Request.Protocol))
+            {
+                await ServeAsync(http, connection, next);
+                return;
+            }
+
+            var startedAt = connection.Time.GetTimestamp();
+            var aborted = http.RequestAborted;
+            if (!aborted.IsCancellationRequested)
+            {
+                await ServeAsync(http, connection, next);
+            }
+
+            if (aborted.IsCancellationRequested)
+            {
+                connection.OnStreamReset(startedAt);
+            }
+        }
+
+        private static async Task ServeAsync(HttpContext http, ConnectionAccount connection, RequestDelegate next)
+        {
             using var request = connection.OpenRequest();
             request.Subject = http.Request.Path.Value ?? "";
             var headerLength = GetHeaderLength(http);

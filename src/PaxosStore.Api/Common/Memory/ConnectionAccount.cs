@@ -25,6 +25,11 @@ internal sealed class ConnectionAccount : MemoryHolder
 
     private const int UnpacedRequests = 32;
 
+    // A stream that ends this early has cost its client nothing (CVE-2023-44487). A deadline is longer.
+    private const int MaxRapidResets = 200;
+    private static readonly TimeSpan RapidResetTime = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan ResetWindow = TimeSpan.FromSeconds(1);
+
     private static readonly TimeSpan StallTime = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
@@ -37,6 +42,8 @@ internal sealed class ConnectionAccount : MemoryHolder
     private int _waitingRequests;
     private long _waitingSince;
     private long _usedAt;
+    private long _resetWindowStart;
+    private int _rapidResets;
 
     /// <param name="abort">Closes the connection. It must not block.</param>
     public ConnectionAccount(ClientAccounts accounts, EndPoint? remote, Action abort)
@@ -53,6 +60,11 @@ internal sealed class ConnectionAccount : MemoryHolder
     public event Action? Cancelled;
 
     public EndPoint? Remote { get; }
+
+    public TimeProvider Time => _accounts.Time;
+
+    /// <summary>Gets the connection's place among the open files, or null if it has no socket.</summary>
+    public ConnectionTable.Place? Place { get; init; }
 
     /// <summary>Gets the name under which large reads take turns: the user, or else the address.</summary>
     public string Caller => Owner.Length > 0 ? Owner : Address;
@@ -108,12 +120,38 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>Makes the connection's memory count for a user.</summary>
     public void SignIn(string user)
     {
-        if (Owner.Length == 0)
+        if (Owner != user)
         {
-            _accounts.ForgetAnonymous(this);
+            Place?.SignIn(user);
+            Owner = user;
+        }
+    }
+
+    /// <summary>Reports a reset HTTP/2 stream, and closes a connection that resets new streams too fast.</summary>
+    /// <param name="startedAt">The timestamp at which the member began to serve the stream.</param>
+    public void OnStreamReset(long startedAt)
+    {
+        if (Time.GetElapsedTime(startedAt) > RapidResetTime)
+        {
+            return;
         }
 
-        Owner = user;
+        lock (_gate)
+        {
+            if (Time.GetElapsedTime(_resetWindowStart) > ResetWindow)
+            {
+                _resetWindowStart = Time.GetTimestamp();
+                _rapidResets = 0;
+            }
+
+            if (++_rapidResets != MaxRapidResets)
+            {
+                return;
+            }
+        }
+
+        _accounts.Log.StreamsResetTooFast(Remote);
+        Abort();
     }
 
     /// <summary>Charges bytes that have arrived.</summary>
@@ -187,6 +225,4 @@ internal sealed class ConnectionAccount : MemoryHolder
         Abort();
         Cancelled?.Invoke();
     }
-
-    protected override void OnDisposed() => _accounts.ForgetAnonymous(this);
 }

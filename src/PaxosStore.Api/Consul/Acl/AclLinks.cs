@@ -13,6 +13,9 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
 {
     private readonly CatalogView _records = new(view);
 
+    // A list of tokens names the same policies many times, and a policy can have many rules to decode.
+    private readonly Dictionary<string, AclLink?> _policies = [];
+
     internal ImmutableArray<string> ResolvePolicies(AclLink[] links) =>
         [.. links.Select(link => FindPolicy(link)?.Record.Id ?? throw Missing("policy", link)).Distinct()];
 
@@ -56,9 +59,8 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
     internal T Describe<T>(T reply, ImmutableArray<string> policyIds, ImmutableArray<AclGrant> grants)
         where T : AclGrantee
     {
-        var policies = policyIds.Select(id => _records.Policy(id)?.Record).OfType<AclPolicy>();
         var names = grants.ToLookup(grant => grant.Kind, grant => grant.Name);
-        reply.Policies = [.. policies.Select(policy => new AclLink { ID = policy.Id, Name = policy.Name })];
+        reply.Policies = [.. policyIds.Select(DescribePolicy).OfType<AclLink>()];
         reply.ServiceIdentities =
         [
             .. names[AclGrantKind.ServiceIdentity].Select(name => new ServiceIdentity { ServiceName = name }),
@@ -84,7 +86,19 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
         var roles = view.Auth.Users.GetValueOrDefault(token.User)?.Roles ?? [];
         var policies = token.Policies.Concat(RolesOf(token).SelectMany(role => role.Policies));
         var isManagement = policies.Contains(AclPolicy.Management.Id);
-        return [.. roles.Where(role => role != token.User && !(isManagement && role == AuthState.Root))];
+        var own = token.GetRoleName();
+        return [.. roles.Where(role => role != own && !(isManagement && role == AuthState.Root))];
+    }
+
+    private AclLink? DescribePolicy(string id)
+    {
+        if (!_policies.TryGetValue(id, out var link))
+        {
+            var policy = _records.Policy(id)?.Record;
+            _policies[id] = link = policy is null ? null : new AclLink { ID = policy.Id, Name = policy.Name };
+        }
+
+        return link;
     }
 
     private IEnumerable<AclRole> RolesOf(AclToken token) =>

@@ -47,16 +47,20 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
         return Describe(view, token, call.Token);
     }
 
-    private TokenInfo[] List(ConsulCall call, KvView view) =>
+    private TokenInfo[] List(ConsulCall call, KvView view)
+    {
+        var links = new AclLinks(view, options.Datacenter);
+        return
         [
             .. new CatalogView(view)
                 .Tokens.Where(token => !token.Record.HasExpired(NowUnixMs))
-                .Select(token => Describe(view, token, secret: ""))
+                .Select(token => Describe(links, token, secret: ""))
                 .Where(token => call.Selects("policy", token.Policies.Select(policy => policy.ID)))
                 .Where(token => call.Selects("role", token.Roles.Select(role => role.ID)))
                 .Where(token => call.Selects("servicename", token.ServiceIdentities.Select(id => id.ServiceName)))
                 .Where(_ => call.Selects("authmethod", [])),
         ];
+    }
 
     /// <summary>
     /// Consul gives the first token to anybody. Here it opens the data of all APIs, so the caller must be root.
@@ -218,10 +222,12 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
             : throw ConsulException.ServerError($"Invalid Token: {field} is not a valid UUID");
     }
 
-    private TokenInfo Describe(KvView view, Recorded<AclToken> recorded, string secret)
+    private TokenInfo Describe(KvView view, Recorded<AclToken> recorded, string secret) =>
+        Describe(new AclLinks(view, options.Datacenter), recorded, secret);
+
+    private static TokenInfo Describe(AclLinks links, Recorded<AclToken> recorded, string secret)
     {
         var token = recorded.Record;
-        var links = new AclLinks(view, options.Datacenter);
         var info = new TokenInfo
         {
             AccessorID = token.Accessor,

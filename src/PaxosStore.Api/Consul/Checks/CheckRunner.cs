@@ -6,6 +6,7 @@ using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Checks;
@@ -108,11 +109,19 @@ internal sealed class CheckRunner(
             RefreshSchedule();
             _running.RemoveAll(check => check.Probe.IsCompleted);
 
-            // The most overdue check goes first, so that slow targets cannot starve the others.
+            // The most overdue check goes first, and no node takes all probes, so that slow targets starve nobody.
             var now = Now;
             var due = _schedule.Values.Where(check => check.Probe.IsCompleted && check.DueAt <= now);
-            foreach (var check in due.OrderBy(check => check.DueAt).Take(MaxConcurrentProbes - _running.Count))
+            var runningByNode = _running.CountBy(check => check.Node).ToDictionary();
+            foreach (var check in due.OrderBy(check => check.DueAt))
             {
+                var running = runningByNode.GetValueOrDefault(check.Node);
+                if (!Fairness.Admits(running, MaxConcurrentProbes - _running.Count))
+                {
+                    continue;
+                }
+
+                runningByNode[check.Node] = running + 1;
                 check.Probe = ProbeAsync(check, stopping);
                 _running.Add(check);
             }

@@ -11,10 +11,9 @@ namespace PaxosStore.Api.Consul.Dns;
 /// </summary>
 internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientAccounts? accounts) : IServerTransport
 {
-    private static readonly int MaxConnections = ConnectionLimit.MaxAuxiliarySockets;
     private const int AcceptRetryMs = 10;
     private readonly TcpListener _listener = new(address);
-    private int _connections;
+    private readonly ConnectionTable _connections = new(ConnectionLimit.MaxAuxiliarySockets);
 
     public ushort DefaultAllowedResponseSize => ushort.MaxValue;
 
@@ -43,15 +42,13 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
         try
         {
             var socket = await _listener.AcceptSocketAsync(token);
-            if (Volatile.Read(ref _connections) < MaxConnections)
+            var connection = new Connection(this, socket, timeoutMs);
+            if (connection.TryOpen(_connections, accounts))
             {
-                var connection = new Connection(this, socket, timeoutMs);
-                Interlocked.Increment(ref _connections);
-                connection.OpenAccount(accounts);
                 return connection;
             }
 
-            socket.Dispose();
+            connection.Dispose();
         }
         catch (Exception e)
             when (e is SocketException or IOException or InvalidOperationException || token.IsCancellationRequested)
@@ -71,6 +68,7 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
 
         private readonly NetworkStream _stream = new(socket, ownsSocket: true);
         private TaskCompletionSource? _answered;
+        private ConnectionTable.Place? _place;
         private ConnectionAccount? _account;
         private long _largestMessage;
         private int _isClosed;
@@ -83,8 +81,12 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
 
         public bool CanRead => Volatile.Read(ref _isClosed) == 0;
 
-        public void OpenAccount(ClientAccounts? accounts) =>
+        public bool TryOpen(ConnectionTable connections, ClientAccounts? accounts)
+        {
+            _place = connections.TryAdd(RemoteEndPoint, socket.Dispose);
             _account = accounts is null ? null : new ConnectionAccount(accounts, RemoteEndPoint, socket.Dispose);
+            return _place is not null;
+        }
 
         public Task<bool> InitializeAsync(CancellationToken token = default) => Task.FromResult(true);
 
@@ -153,11 +155,8 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
 
         public void Dispose()
         {
-            if (Interlocked.Exchange(ref _isClosed, 1) == 0)
-            {
-                Interlocked.Decrement(ref transport._connections);
-            }
-
+            Volatile.Write(ref _isClosed, 1);
+            _place?.Dispose();
             _stream.Dispose();
             _account?.Dispose();
         }

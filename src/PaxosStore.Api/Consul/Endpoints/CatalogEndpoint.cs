@@ -35,6 +35,13 @@ internal sealed class CatalogEndpoint(ConsulStore store, ClientNodes nodes, Cons
                 $"failed inserting check: Missing service registration on node \"{body.Node}\""
             );
         }
+        catch (KvException e) when (e.Code == KvErrorCode.NodeNameReserved)
+        {
+            throw ConsulException.ServerError(
+                $"failed inserting node: Error while renaming Node ID: \"{body.ID}\": Node name {body.Node} is "
+                    + "reserved by a live node with another ID"
+            );
+        }
 
         await call.WriteJsonAsync(true);
     }

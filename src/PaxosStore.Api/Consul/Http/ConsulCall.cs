@@ -103,6 +103,8 @@ internal sealed partial class ConsulCall
 
     internal bool IsFromBrowser => BrowserPolicy.IsFromBrowser(_http.Request);
 
+    internal bool IsFromProbe => _http.Request.Headers.ContainsKey(BrowserPolicy.ProbeHeader);
+
     internal string RequireArgument(string missingMessage) =>
         Argument is { Length: > 0 } argument ? argument : throw ConsulException.BadRequest(missingMessage);
 

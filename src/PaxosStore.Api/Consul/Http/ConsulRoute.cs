@@ -12,8 +12,8 @@ internal interface IConsulEndpoint
 internal sealed record ConsulRoute(string Method, string Path, Func<ConsulCall, Task> Handler)
 {
     /// <summary>
-    /// Whether the route also accepts GET, which python-consul 0.7 sends. Browsers are excluded, because any web page
-    /// can trigger a GET.
+    /// Whether the route also accepts GET, which python-consul 0.7 sends. Browsers and health checks are
+    /// excluded, because any web page and any client can make them send a GET.
     /// </summary>
     public bool AllowsGet { get; init; }
 
@@ -24,5 +24,5 @@ internal sealed record ConsulRoute(string Method, string Path, Func<ConsulCall, 
     }
 
     internal bool Accepts(ConsulCall call) =>
-        call.Method == Method || (AllowsGet && call.Method == HttpMethods.Get && !call.IsFromBrowser);
+        call.Method == Method || (AllowsGet && call.Method == HttpMethods.Get && !call.IsFromBrowser && !call.IsFromProbe);
 }

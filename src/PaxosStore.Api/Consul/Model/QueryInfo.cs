@@ -53,7 +53,10 @@ internal sealed record QueryInfo : Indexed
 
         var stored = this with { ID = id, Token = Token.Length > 0 ? Tokens.Id(Token) : "" };
         var definition = JsonSerializer.Serialize(stored, ConsulJson.Contract<QueryInfo>());
-        return new PreparedQuery(id, ConsulNames.CheckLength(Name), IsTemplate, session, definition);
+        return new PreparedQuery(id, ConsulNames.CheckLength(Name), IsTemplate, session, definition)
+        {
+            TokenDigest = stored.Token,
+        };
     }
 }
 

@@ -49,6 +49,7 @@ internal sealed record TxnError(long OpIndex, string What)
             ConsulError.PermissionDenied => "Permission denied",
             ConsulError.NodeMissing => "Missing node registration",
             ConsulError.ServiceMissing => "Missing service registration",
+            ConsulError.NodeNameReserved => $"the name of {item} is reserved by a live node with another ID",
             ConsulError.StaleIndex => $"failed to {action} {item}, index is stale",
             _ => $"{item} doesn't exist",
         };

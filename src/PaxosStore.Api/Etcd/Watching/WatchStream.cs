@@ -37,11 +37,11 @@ internal sealed class WatchStream(
     // The collections of a stream do not shrink, so this part of a watcher stays charged for their largest size.
     private const int SlotBytes = 128;
 
-    private readonly Dictionary<long, StreamWatcher> _watchers = [];
+    private readonly Dictionary<long, StreamWatcher> _watchers = new(IdEquality.Instance);
 
     // The IDs of watchers cancelled by a compaction. As in etcd, an ID stays reserved until the client also cancels it,
     // which many clients do.
-    private readonly HashSet<long> _compactedIds = [];
+    private readonly HashSet<long> _compactedIds = new(IdEquality.Instance);
     private readonly ConcurrentQueue<StreamWatcher> _readyWatchers = new();
     private readonly Channel<WatchRequest> _requests = Channel.CreateBounded<WatchRequest>(
         new BoundedChannelOptions(MaxPendingRequests) { SingleReader = true, SingleWriter = true }

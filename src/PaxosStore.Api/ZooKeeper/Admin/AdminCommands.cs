@@ -89,15 +89,16 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         await reply.SendAsync(http.Response.BodyWriter, http.RequestAborted);
     }
 
-    /// <summary>The commands that reveal paths list all watches or all ephemeral znodes, so they take turns.</summary>
+    /// <summary>The commands that reveal paths list all watches or all ephemeral znodes, so they are reads.</summary>
     private async Task<Report> RunAsync(Command command, RequestAccount? account, CancellationToken cancellation)
     {
-        if (command.IsPrivate && account is not null)
+        if (!command.IsPrivate || account is null)
         {
-            await account.Scheduler.WaitForTurnAsync(cancellation);
+            return Run(command);
         }
 
-        return Run(command);
+        RequestAccount.Current = account;
+        return await account.ReadAsync(command, (_, _) => Run(command), cancellation);
     }
 
     private Report Run(Command command)
@@ -115,7 +116,7 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         {
             return Report.Failure("This ZooKeeper instance is not currently serving requests");
         }
-        catch (KvException e) when (e.Code == KvErrorCode.ReplyTooLarge)
+        catch (KvException e) when (e.Code is KvErrorCode.ReplyTooLarge or KvErrorCode.Overloaded)
         {
             return Report.Failure($"{command.Word} is not executed because its report is too large for this member.");
         }

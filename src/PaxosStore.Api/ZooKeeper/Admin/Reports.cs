@@ -191,7 +191,7 @@ internal sealed class Reports(
         var ephemerals = ZnodeSession
             .All(view)
             .SelectMany(id => ZnodeSession.Ephemerals(view, id), (id, path) => (id, path));
-        var owners = Limit(ephemerals, e => e.path).ToLookup(e => e.id, e => e.path);
+        var owners = Charge(ephemerals, e => e.path).ToLookup(e => e.id, e => e.path);
         var report = Groups("session_id_to_ephemeral_paths", owners, id => $"0x{id:x}:", path => path);
         return report with { Text = $"Sessions with Ephemerals ({owners.Count}):\n{report.Text}" };
     }
@@ -199,7 +199,7 @@ internal sealed class Reports(
     public Report WatchesBySession() =>
         Groups(
             "session_id_to_watched_paths",
-            Limit(watches.List(), watch => watch.Path).ToLookup(watch => watch.SessionId, watch => watch.Path),
+            Charge(watches.List(), watch => watch.Path).ToLookup(watch => watch.SessionId, watch => watch.Path),
             id => $"0x{id:x}",
             path => path
         );
@@ -207,23 +207,21 @@ internal sealed class Reports(
     public Report WatchesByPath() =>
         Groups(
             "path_to_session_ids",
-            Limit(watches.List(), watch => watch.Path).ToLookup(watch => watch.Path, watch => watch.SessionId),
+            Charge(watches.List(), watch => watch.Path).ToLookup(watch => watch.Path, watch => watch.SessionId),
             path => path,
             id => $"0x{id:x}"
         );
 
     public Report WatchSummary()
     {
-        var all = watches.List();
-        var connections = all.DistinctBy(watch => watch.SessionId).Count();
-        var paths = all.DistinctBy(watch => watch.Path).Count();
+        var (connections, paths, total) = watches.Summarize();
         return new(
-            $"{connections} connections watching {paths} paths\nTotal watches:{all.Count}\n",
+            $"{connections} connections watching {paths} paths\nTotal watches:{total}\n",
             new()
             {
                 ["num_connections"] = connections,
                 ["num_paths"] = paths,
-                ["num_total_watches"] = all.Count,
+                ["num_total_watches"] = total,
             }
         );
     }
@@ -247,16 +245,14 @@ internal sealed class Reports(
     private static string FormatLines<T>(IEnumerable<T> items, Func<T, string> line) =>
         string.Concat(items.Select(item => line(item) + "\n"));
 
-    /// <summary>Stops a list of paths that would not fit into memory with the copies that a report makes.</summary>
-    private IEnumerable<T> Limit<T>(IEnumerable<T> items, Func<T, string> getPath)
+    /// <summary>Charges a list of paths with the copies that a report makes.</summary>
+    private static IEnumerable<T> Charge<T>(IEnumerable<T> items, Func<T, string> getPath)
     {
-        var bytes = 0L;
+        var account = RequestAccount.Current;
         foreach (var item in items)
         {
-            bytes += 256 + (12L * getPath(item).Length);
-            yield return bytes <= store.Memory.CapacityBytes / 2
-                ? item
-                : throw new KvException(KvErrorCode.ReplyTooLarge);
+            account?.Charge(256 + (12L * getPath(item).Length), 0);
+            yield return item;
         }
     }
 

@@ -1,0 +1,141 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Auth;
+
+/// <summary>The internal keys from <paramref name="Start"/> up to, but not including, <paramref name="End"/>.</summary>
+internal readonly record struct Interval(byte[] Start, byte[] End)
+{
+    public bool IsEmpty => ByteOrder.Instance.Compare(Start, End) >= 0;
+
+    /// <summary>Converts a range. A single key becomes the interval from the key to its immediate successor.</summary>
+    public static Interval Of(in KeyRange range)
+    {
+        var start = KeyRange.InternalKey(range.Space, range.Start.Span);
+        return range.End switch
+        {
+            null => new Interval(start, [.. start, 0]),
+            { IsEmpty: true } => new Interval(start, [(byte)(range.Space + 1)]),
+            { } end => new Interval(start, KeyRange.InternalKey(range.Space, end.Span)),
+        };
+    }
+}
+
+/// <summary>The keys that one role may read and write, as ordered, disjoint intervals.</summary>
+internal sealed class Grants
+{
+    private readonly ImmutableArray<Interval> _read;
+    private readonly ImmutableArray<Interval> _write;
+
+    private Grants(ImmutableArray<Interval> read, ImmutableArray<Interval> write)
+    {
+        _read = read;
+        _write = write;
+    }
+
+    public static Grants Of(ImmutableArray<Permission> permissions)
+    {
+        var sorted = permissions
+            .Select(permission => (permission.Access, Keys: Interval.Of(permission.Range)))
+            .Where(permission => !permission.Keys.IsEmpty)
+            .OrderBy(permission => permission.Keys.Start, ByteOrder.Instance)
+            .ToList();
+        return new Grants(Merge(sorted, Access.Read), Merge(sorted, Access.Write));
+    }
+
+    /// <summary>
+    /// Returns the end of the last interval that starts before <paramref name="key"/>, or at it if
+    /// <paramref name="isInclusive"/>. Returns an empty array if there is none.
+    /// </summary>
+    /// <param name="access">Either read or write.</param>
+    public byte[] FindEnd(Access access, byte[] key, bool isInclusive)
+    {
+        var intervals = access == Access.Read ? _read : _write;
+        var (low, high) = (0, intervals.Length);
+        while (low < high)
+        {
+            var middle = (low + high) / 2;
+            var order = ByteOrder.Instance.Compare(intervals[middle].Start, key);
+            (low, high) = order < 0 || (order == 0 && isInclusive) ? (middle + 1, high) : (low, middle);
+        }
+
+        return low == 0 ? [] : intervals[low - 1].End;
+    }
+
+    private static ImmutableArray<Interval> Merge(List<(Access Access, Interval Keys)> sorted, Access access)
+    {
+        var union = ImmutableArray.CreateBuilder<Interval>();
+        foreach (var (_, next) in sorted.Where(permission => permission.Access.HasFlag(access)))
+        {
+            if (union.Count == 0 || ByteOrder.Instance.Compare(next.Start, union[^1].End) > 0)
+            {
+                union.Add(next);
+            }
+            else if (ByteOrder.Instance.Compare(next.End, union[^1].End) > 0)
+            {
+                union[^1] = union[^1] with { End = next.End };
+            }
+        }
+
+        return union.DrainToImmutable();
+    }
+}
+
+/// <summary>
+/// The union of the grants of some roles. It asks each role and stores nothing, so any number of users can share them.
+/// </summary>
+/// <param name="roles">All roles of the store.</param>
+/// <param name="names">The roles of the caller.</param>
+/// <param name="other">Grants that belong to no role, or null.</param>
+internal readonly struct GrantUnion(
+    ImmutableSortedDictionary<string, AuthRole> roles,
+    ImmutableArray<string> names,
+    Grants? other
+)
+{
+    public bool Allows(Access access, in KeyRange range)
+    {
+        var keys = Interval.Of(range);
+        return (!access.HasFlag(Access.Read) || Covers(Access.Read, keys))
+            && (!access.HasFlag(Access.Write) || Covers(Access.Write, keys));
+    }
+
+    /// <summary>Returns whether at least one key of a non-empty range is readable.</summary>
+    public bool AllowsReadingAny(in KeyRange range)
+    {
+        var keys = Interval.Of(range);
+        return ByteOrder.Instance.Compare(FindEnd(Access.Read, keys.End, isInclusive: false), keys.Start) > 0;
+    }
+
+    /// <summary>As in etcd, an empty range is covered if the union has it inside, with start and end swapped.</summary>
+    private bool Covers(Access access, Interval keys)
+    {
+        var (from, goal) = keys.IsEmpty ? (keys.End, (byte[])[.. keys.Start, 0]) : (keys.Start, keys.End);
+        var reached = FindEnd(access, from, isInclusive: !keys.IsEmpty);
+        while (ByteOrder.Instance.Compare(reached, goal) < 0)
+        {
+            // Another role may go on where this one ends.
+            var next = FindEnd(access, reached, isInclusive: true);
+            if (ByteOrder.Instance.Compare(reached, from) < 0 || ByteOrder.Instance.Compare(next, reached) <= 0)
+            {
+                return false;
+            }
+
+            reached = next;
+        }
+
+        return true;
+    }
+
+    private byte[] FindEnd(Access access, byte[] key, bool isInclusive)
+    {
+        var furthest = other?.FindEnd(access, key, isInclusive) ?? [];
+        foreach (var name in names)
+        {
+            var end = roles.TryGetValue(name, out var role) ? role.Grants.FindEnd(access, key, isInclusive) : [];
+            furthest = ByteOrder.Instance.Compare(end, furthest) > 0 ? end : furthest;
+        }
+
+        return furthest;
+    }
+}

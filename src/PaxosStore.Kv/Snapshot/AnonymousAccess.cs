@@ -1,0 +1,82 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
+
+namespace PaxosStore.Kv.Snapshot;
+
+/// <summary>
+/// What callers without credentials may do in one state. Access is also data: it follows from the anonymous token, from
+/// the tokens of prepared queries and from the ACLs of znodes, and a restore replaces all of them.
+/// </summary>
+internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBudget budget)
+{
+    private static readonly ZnodeRights[] Rights = Array.FindAll(Enum.GetValues<ZnodeRights>(), r => r != ZnodeRights.All);
+
+    private AuthState Auth => auth;
+
+    private MvccReader Reader => reader;
+
+    /// <summary>Returns whether anonymous callers may do nothing in <paramref name="next"/> that they may not here.</summary>
+    public bool Includes(AnonymousAccess next) =>
+        !auth.Enabled
+        || (
+            PermissionSet.OfAnonymous(auth).Includes(PermissionSet.OfAnonymous(next.Auth))
+            && (auth.IsOpen(ClientApi.Consul) || IncludesQueries(next))
+            && (!next.Auth.IsOpen(ClientApi.ZooKeeper) || IncludesZnodes(next))
+        );
+
+    private static T Decode<T>(KeyVersion record, ByteReader.Item<T> read) => ByteCodec.Decode(record.Value.Read(), read);
+
+    /// <summary>Anybody may run a query, and it reads with the permissions of its token.</summary>
+    private bool IncludesQueries(AnonymousAccess next)
+    {
+        var queries = next.Scan(CatalogKeys.Of(CatalogKeys.Queries))
+            .Select(record => (Record: record, Digest: Decode(record, PreparedQuery.Read).TokenDigest))
+            .Where(query => query.Digest.Length > 0);
+        return queries
+            .GroupBy(query => query.Digest, query => query.Record)
+            .All(ofToken =>
+                next.FindPermissions(ofToken.Key) is not { } lent
+                || (FindPermissions(ofToken.Key)?.Includes(lent) == true && ofToken.All(IsUnchanged))
+            );
+
+        bool IsUnchanged(KeyVersion record) => Find(record.Key)?.Value.SequenceEqual(record.Value) == true;
+    }
+
+    /// <summary>Compares the znodes of both states. A built-in znode without a record has its default ACL.</summary>
+    private bool IncludesZnodes(AnonymousAccess next)
+    {
+        var restored = new ZnodeTree(next.Reader, next.Reader.Revision);
+        byte[] tables = [ZnodeKeys.Nodes, ZnodeKeys.BuiltIn];
+        return tables
+            .SelectMany(table => Scan(ZnodeKeys.Of(table, "")))
+            .All(record =>
+                Znode.Decode(record.Value.Read()).Acl is var now
+                && (now == default || restored.Find(ZnodeKeys.GetPath(record.Key))?.Acl is not { } then || !Gains(now, then))
+            );
+
+        static bool Gains(PackedAcl now, PackedAcl then) =>
+            now != then && Array.Exists(Rights, right => then.Allows([], right) && !now.Allows([], right));
+    }
+
+    private PermissionSet? FindPermissions(string digest)
+    {
+        var token = AclToken.FindBySecret(auth, digest, accessor =>
+            Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor)) is { } record ? Decode(record, AclToken.Read) : null
+        );
+        var permissions = token is null ? null : PermissionSet.Of(auth, token.User);
+        budget.Record(permissions?.Permissions.Length ?? 0);
+        return permissions;
+    }
+
+    private KeyVersion? Find(byte[] key) => KeyTree.Find(reader.Root, key) is { IsTombstone: false } live ? live : null;
+
+    private List<KeyVersion> Scan(byte[] prefix)
+    {
+        var records = reader.LiveUnder(prefix);
+        budget.Record(records.Count);
+        return records;
+    }
+}
