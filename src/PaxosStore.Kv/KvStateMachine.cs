@@ -95,12 +95,15 @@ public sealed class KvStateMachine
         }
 
         using var measurement = Metering.Meter?.Invoke(MeteredWork.Batch);
-        var workBefore = _state.Work;
+        var (workBefore, heldBefore) = (_state.Work, Store.Held);
         var envelopes = Decode(batch.Commands);
         var applied = Run(batch, envelopes);
         if (measurement is not null)
         {
             var inputBytes = batch.Commands.Sum(command => (long)command.Length);
+
+            // The writes that the batch has trimmed were charged for that too.
+            measurement.Charge(Math.Max(0, (heldBefore - Store.Held).MemoryBytes));
             measurement.Charge(inputBytes + ((_state.Work - workBefore) * WorkBudget.BytesPerUnit));
             measurement.Check(envelopes.Select(envelope => envelope.Command.GetType().Name));
         }
@@ -246,7 +249,7 @@ public sealed class KvStateMachine
         var recorder = new TimelineRecorder(_state);
         CompactAndExpire();
         recorder.Record(author: null);
-        _state.Sessions.Expire(_state.LogTime);
+        _state.Sessions.Expire(_state.LogTime, _state.Budget);
         _state.RetryClients.Expire(_state.LogTime, _state.Budget);
         _state.Auth = _state.Auth.Expire(_state.LogTime);
 

@@ -206,7 +206,7 @@ public partial class ApplyCostTests
     [MemberData(nameof(ScenarioNames))]
     public void Ten_times_the_records_cost_at_most_fifteen_times_the_work(string scenario)
     {
-        // The first run pays for static initialization. Each ACL command reads all tokens, so their setup is slow.
+        // The first run pays for static initialization.
         // With 100 records, the logarithm of sorting all their keys would exceed the factor by itself.
         Measure(scenario, 2);
         var probe = Scenarios[scenario](new StateMachineHarness(), 2);
@@ -287,11 +287,15 @@ public partial class ApplyCostTests
     private static SessionCreateCommand BoundSession(int n) =>
         new(new CatalogSession(0, "", "n", default, false, "", default, [], Many(n, i => $"s{i}")));
 
+    /// <summary>Each token has an identity of its own, so that no two share a role.</summary>
     private static AclTokenCommand Token(int i) =>
         new(
             AclTokenMode.Create,
             ["r"],
-            new AclToken($"t{i}", $"d{i}", "", ["p"], false, 0, 1_050) { Grants = [new(AclGrantKind.Role, "l")] }
+            new AclToken($"t{i}", $"d{i}", "", ["p"], false, 0, 1_050)
+            {
+                Grants = [new(AclGrantKind.Role, "l"), new(AclGrantKind.NodeIdentity, $"n{i}")],
+            }
         )
         {
             Caller = Caller.Member,

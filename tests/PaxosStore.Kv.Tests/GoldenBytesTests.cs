@@ -210,7 +210,7 @@ public class GoldenBytesTests
             new AclRoleCommand(new("i", "n", "d", ["p"], [new(AclGrantKind.NodeIdentity, "x")]), IsNew: true)
         ),
         ("250169", new AclRoleDeleteCommand("i")),
-        ("260169016E010A016400", new QueryPutCommand(new("i", "n", IsTemplate: true, 5, "d"), IsNew: false)),
+        ("260169016E010A01640000", new QueryPutCommand(new("i", "n", IsTemplate: true, 5, "d"), IsNew: false)),
         ("270169", new QueryDeleteCommand("i")),
         ("23010161", new AclDeleteCommand(true, "a")),
         ("2B0A0178016E06010331357308010161010162", new SessionCreateCommand(Session)),
@@ -235,7 +235,7 @@ public class GoldenBytesTests
             Multi(new ZnodeSetAcl("/a", [new AclEntry(ZnodeRights.Admin, new AclId("ip", "a"))], 3))
         ),
         ("180A0C0001" + "06022F61020406080A0C0E10121416" + "00", Multi(new ZnodeRestore("/a", Stat))),
-        ("190A0173D804", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
+        ("190A0173D80400", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
         ("1A0A0CD804", new ZnodeRenewCommand(Held, 300)),
         ("1B0A0C", new ZnodeCloseCommand(Held)),
         ("FD040A", new LeaseRevokeCommand(5) { Caller = Caller.Member }),

@@ -57,7 +57,9 @@ public class NeighbourTests
         {
             Run(new UserAddCommand($"host{i}", null), new UserRoleCommand($"host{i}", "hosts", Grant: true));
             var put = new WriteCommand(new PutOp(Bytes.Of("/0/seen"), default));
-            Assert.IsType<WriteResult>(_machine.Run(put with { Caller = new($"host{i}", _machine.View.Auth.Revision) }));
+            Assert.IsType<WriteResult>(
+                _machine.Run(put with { Caller = new($"host{i}", _machine.View.Auth.Revision) })
+            );
         }
     }
 
@@ -91,7 +93,10 @@ public class NeighbourTests
         ZnodeOp[] creates =
         [
             .. parents.Select(path => new ZnodeCreate(path, null, ZnodeAcl.Open, CreateMode.Persistent)),
-            .. Enumerable.Repeat(new ZnodeCreate("/q/e", new byte[3], ZnodeAcl.Open, CreateMode.EphemeralSequential), 1_000),
+            .. Enumerable.Repeat(
+                new ZnodeCreate("/q/e", new byte[3], ZnodeAcl.Open, CreateMode.EphemeralSequential),
+                1_000
+            ),
         ];
         var revision = _machine.Run(new ZnodeWriteCommand(session, [], [.. creates])).Revision;
 
@@ -113,7 +118,9 @@ public class NeighbourTests
         Assert.IsType<ZnodeConnectResult>(Open(2, 0));
 
         KvResult Open(byte address, int number) =>
-            _machine.Run(new ZnodeConnectCommand(ZnodeSession.CreateId([address], number), default, 10_000) { IsNew = true });
+            _machine.Run(
+                new ZnodeConnectCommand(ZnodeSession.CreateId([address], number), default, 10_000) { IsNew = true }
+            );
     }
 
     [Fact]
@@ -170,7 +177,10 @@ public class NeighbourTests
 
         var applied = _machine.RunBatch([
             .. "112345".Select(host => large with { Origin = new Author(ChangeSource.Etcd, address: $"{host}") }),
-            renewal with { Origin = new Author(ChangeSource.Etcd, address: "1") },
+            renewal with
+            {
+                Origin = new Author(ChangeSource.Etcd, address: "1"),
+            },
         ]);
 
         Assert.Equal([false, true, false, false, false, true, false], applied.Select(command => command.IsDeferred));

@@ -140,7 +140,7 @@ public class NumberedWriteTests
         var client = new RetryClient(1, "u", new TimeSpan(2)).ForgetThrough(3).Remember(4, [9]);
         var writer = new ByteWriter(16);
         client.Write(writer.Byte((byte)Snapshot.SnapshotTag.RetryClient));
-        Assert.Equal("10020175040601080109", Convert.ToHexString(writer.Written));
+        Assert.Equal("1002017504000601080109", Convert.ToHexString(writer.Written));
     }
 
     private static NumberedWriteCommand Put(long number) =>

@@ -167,7 +167,13 @@ internal sealed class Responder(
         return output.EndOfItems();
     }
 
-    private JuteWriter WriteBody(JuteWriter writer, Request.Read read, Znode node, ZnodeTree tree, IReadBudget budget) =>
+    private JuteWriter WriteBody(
+        JuteWriter writer,
+        Request.Read read,
+        Znode node,
+        ZnodeTree tree,
+        IReadBudget budget
+    ) =>
         read.Type switch
         {
             OpCode.GetData => writer.Buffer(node.Data).Stat(node.Stat),
@@ -219,11 +225,16 @@ internal sealed class Responder(
     /// </summary>
     private JuteWriter Restore(int xid, Request.SetWatches set, ZnodeTree tree, IReadBudget budget)
     {
-        var count = set.Data.Length + set.Exist.Length + set.Children.Length + set.Persistent.Length + set.Recursive.Length;
+        var count =
+            set.Data.Length + set.Exist.Length + set.Children.Length + set.Persistent.Length + set.Recursive.Length;
         budget.Charge(0, (long)count * IReadBudget.RecordBytes);
         var data = ImmutableArray.CreateRange(set.Data, path => Missed(tree.Find(path)?.Stat.Mzxid, ZnodeChange.Data));
-        var exist = ImmutableArray.CreateRange(set.Exist, path => tree.Find(path) is null ? ZnodeChange.None : ZnodeChange.Created);
-        var children = ImmutableArray.CreateRange(set.Children, path => Missed(tree.Find(path)?.Stat.Pzxid, ZnodeChange.Children));
+        var exist = ImmutableArray.CreateRange(set.Exist, path =>
+            tree.Find(path) is null ? ZnodeChange.None : ZnodeChange.Created
+        );
+        var children = ImmutableArray.CreateRange(set.Children, path =>
+            Missed(tree.Find(path)?.Stat.Pzxid, ZnodeChange.Children)
+        );
         Apply(set.Data, WatchKinds.Data, data);
         Apply(set.Exist, WatchKinds.Data, exist);
         Apply(set.Children, WatchKinds.Children, children);

@@ -31,7 +31,8 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     public long Revision => Volatile.Read(ref _revision);
 
     /// <summary>Gets this member's latest view. The table can have one a moment before the store shows it.</summary>
-    public KvView View => _view is { } own && store.View is var shown && own.Revision > shown.Revision ? own : store.View;
+    public KvView View =>
+        _view is { } own && store.View is var shown && own.Revision > shown.Revision ? own : store.View;
 
     /// <summary>Gets the number of watches. Each kind of watch on a path counts.</summary>
     public int Count { get; private set; }

@@ -80,7 +80,8 @@ internal sealed class Watcher(
             }
         }
 
-        _recursiveCount += (kinds.HasFlag(WatchKinds.Recursive) ? 1 : 0) - (before.HasFlag(WatchKinds.Recursive) ? 1 : 0);
+        _recursiveCount +=
+            (kinds.HasFlag(WatchKinds.Recursive) ? 1 : 0) - (before.HasFlag(WatchKinds.Recursive) ? 1 : 0);
         table.Set(this, path, kinds, _position);
     }
 

@@ -51,7 +51,8 @@ internal sealed record ValueDiff(IReadOnlyList<DiffPiece> Lines, bool IsPartial)
     }
 
     private static string? IndentWhole(ReadOnlyMemory<byte> value) =>
-        ValueText.IndentJson(value, MaxIndentedBytes) is { } json && Encoding.UTF8.GetByteCount(json) <= MaxIndentedBytes
+        ValueText.IndentJson(value, MaxIndentedBytes) is { } json
+        && Encoding.UTF8.GetByteCount(json) <= MaxIndentedBytes
             ? json
             : null;
 

@@ -65,7 +65,8 @@ public sealed partial record AuthState
         RoleBytes
         + (2L * role.Name.Length)
         + role.Permissions.Sum(static permission =>
-            PermissionBytes + (2L * (permission.Range.Start.Length + (permission.Range.End ?? permission.Range.Start).Length))
+            PermissionBytes
+            + (2L * (permission.Range.Start.Length + (permission.Range.End ?? permission.Range.Start).Length))
         );
 
     /// <summary>Returns the names of the users who have a role.</summary>
@@ -127,7 +128,8 @@ public sealed partial record AuthState
     /// <summary>Removes a role, and revokes it from its users.</summary>
     internal AuthState WithoutRole(string name)
     {
-        var state = UsersOf(name).Aggregate(this, (state, user) => state.With(Users[user].With(name, isGranted: false)));
+        var state = UsersOf(name)
+            .Aggregate(this, (state, user) => state.With(Users[user].With(name, isGranted: false)));
         return state.Count(Roles.GetValueOrDefault(name), -1) with { Roles = Roles.Remove(name) };
     }
 
@@ -173,7 +175,11 @@ public sealed partial record AuthState
             bySecret = after is { SecretHash: not 0 } ? bySecret.Add(after.SecretHash, after.Name) : bySecret;
         }
 
-        return Count(before, -1).Count(after, 1) with { ByRole = byRole, BySecret = bySecret };
+        return Count(before, -1).Count(after, 1) with
+        {
+            ByRole = byRole,
+            BySecret = bySecret,
+        };
     }
 
     private AuthState Count(AuthUser? user, int sign) =>
@@ -197,7 +203,10 @@ public sealed partial record AuthState
             : this(
                 ImmutableSortedSet<(TKey Key, string User)>.Empty.WithComparer(
                     Comparer<(TKey Key, string User)>.Create(
-                        (x, y) => keys.Compare(x.Key, y.Key) is not 0 and var order ? order : string.CompareOrdinal(x.User, y.User)
+                        (x, y) =>
+                            keys.Compare(x.Key, y.Key) is not 0 and var order
+                                ? order
+                                : string.CompareOrdinal(x.User, y.User)
                     )
                 )
             ) { }

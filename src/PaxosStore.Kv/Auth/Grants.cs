@@ -33,12 +33,12 @@ internal sealed class Grants
         _write = write;
     }
 
-    public static Grants Of(ImmutableArray<Permission> permissions)
+    /// <param name="permissions">Permissions in the order of <see cref="AuthState.Compare"/>.</param>
+    public static Grants Of(IEnumerable<Permission> permissions)
     {
         var sorted = permissions
             .Select(permission => (permission.Access, Keys: Interval.Of(permission.Range)))
             .Where(permission => !permission.Keys.IsEmpty)
-            .OrderBy(permission => permission.Keys.Start, ByteOrder.Instance)
             .ToList();
         return new Grants(Merge(sorted, Access.Read), Merge(sorted, Access.Write));
     }

@@ -180,13 +180,12 @@ internal sealed class AclEdit
 
     private void Replace(IAclRecord? before, IAclRecord? after)
     {
-        var added = new SortedSet<byte[]>(after?.IndexKeys ?? [], ByteOrder.Instance);
-        foreach (var key in before?.IndexKeys.Where(key => !added.Contains(key)) ?? [])
+        foreach (var key in before?.IndexKeys ?? [])
         {
             _edit.Keys.Delete(key);
         }
 
-        foreach (var key in added)
+        foreach (var key in after?.IndexKeys ?? [])
         {
             _edit.Keys.Put(key, default);
         }
@@ -221,7 +220,8 @@ internal sealed class AclEdit
     }
 
     private IEnumerable<T> Indexed<T>(byte[] prefix, byte table, ByteReader.Item<T> read)
-        where T : class => _edit.Keys.KeysUnder(prefix).Select(key => _edit.Find(FromIndexKey(key, prefix, table), read)!);
+        where T : class =>
+        _edit.Keys.KeysUnder(prefix).Select(key => _edit.Find(FromIndexKey(key, prefix, table), read)!);
 
     private IEnumerable<AclProfile> ProfilesWith(string id) => Indexed(Link(id, Profiles), Profiles, AclProfile.Read);
 

@@ -16,7 +16,8 @@ internal sealed record AclProfile(ImmutableArray<string> Policies, ImmutableArra
 
     /// <summary>Gets the name of the profile and of its store role. It derives from the content.</summary>
     public string Name =>
-        field ??= "consul-rules-" + Convert.ToHexStringLower(SHA256.HashData(ByteCodec.Encode(Write)), 0, NameHashBytes);
+        field ??=
+            "consul-rules-" + Convert.ToHexStringLower(SHA256.HashData(ByteCodec.Encode(Write)), 0, NameHashBytes);
 
     public byte[] Key => CatalogKeys.Of(CatalogKeys.Profiles, Name);
 
@@ -32,7 +33,12 @@ internal sealed record AclProfile(ImmutableArray<string> Policies, ImmutableArra
     public static AclProfile Of(AclToken token) =>
         new(
             [.. token.Policies.Distinct().Order(StringComparer.Ordinal)],
-            [.. token.Grants.Distinct().OrderBy(grant => grant.Kind).ThenBy(grant => grant.Name, StringComparer.Ordinal)]
+            [
+                .. token
+                    .Grants.Distinct()
+                    .OrderBy(grant => grant.Kind)
+                    .ThenBy(grant => grant.Name, StringComparer.Ordinal),
+            ]
         );
 
     public static AclProfile Read(ref ByteReader reader) => new(reader.Texts(), reader.List(AclGrant.Read));

@@ -39,7 +39,8 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
 
     byte[] IAclRecord.Key => CatalogKeys.Of(CatalogKeys.Policies, Id);
 
-    IEnumerable<byte[]> IAclRecord.IndexKeys => [CatalogKeys.Append(CatalogKeys.AclName(CatalogKeys.Policies, Name), Id)];
+    IEnumerable<byte[]> IAclRecord.IndexKeys =>
+        [CatalogKeys.Append(CatalogKeys.AclName(CatalogKeys.Policies, Name), Id)];
 
     void IAclRecord.Write(ByteWriter writer) => Write(writer);
 

@@ -26,7 +26,8 @@ internal sealed class CatalogRights(CatalogEdit edit, Authorizer caller)
         );
 
     /// <summary>Returns whether the caller may remove the node whose ID a registration takes.</summary>
-    public bool Rename(CatalogNode node) => edit.FindRenamed(node) is not { } other || Write(AclResource.Node, other.Name);
+    public bool Rename(CatalogNode node) =>
+        edit.FindRenamed(node) is not { } other || Write(AclResource.Node, other.Name);
 
     /// <summary>Returns whether the caller may write a service, and any existing service with the same ID.</summary>
     public bool Put(CatalogService service) =>

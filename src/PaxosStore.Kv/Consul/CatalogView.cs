@@ -90,15 +90,13 @@ public sealed class CatalogView(KvView view)
     public Recorded<AclPolicy>? Policy(string id) => Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
 
     /// <summary>Returns the ACL policy with the given name, or null.</summary>
-    public Recorded<AclPolicy>? PolicyNamed(string name) =>
-        FindNamed(CatalogKeys.Policies, name, AclPolicy.Read);
+    public Recorded<AclPolicy>? PolicyNamed(string name) => FindNamed(CatalogKeys.Policies, name, AclPolicy.Read);
 
     /// <summary>Returns an ACL role, or null.</summary>
     public Recorded<AclRole>? Role(string id) => Find(CatalogKeys.Of(CatalogKeys.Roles, id), AclRole.Read);
 
     /// <summary>Returns the ACL role with the given name, or null.</summary>
-    public Recorded<AclRole>? RoleNamed(string name) =>
-        FindNamed(CatalogKeys.Roles, name, AclRole.Read);
+    public Recorded<AclRole>? RoleNamed(string name) => FindNamed(CatalogKeys.Roles, name, AclRole.Read);
 
     /// <summary>Returns a prepared query, or null.</summary>
     public Recorded<PreparedQuery>? Query(string id) =>
@@ -130,7 +128,9 @@ public sealed class CatalogView(KvView view)
     public Recorded<AclToken>? TokenOf(string digest)
     {
         Recorded<AclToken>? last = null;
-        return AclToken.FindBySecret(view.Auth, digest, accessor => (last = Token(accessor))?.Record) is null ? null : last;
+        return AclToken.FindBySecret(view.Auth, digest, accessor => (last = Token(accessor))?.Record) is null
+            ? null
+            : last;
     }
 
     /// <summary>A node, or null.</summary>
@@ -223,7 +223,9 @@ public sealed class CatalogView(KvView view)
         where T : class
     {
         var prefix = CatalogKeys.AclName(table, name);
-        return view.Under(prefix) is [var entry] ? Find(CatalogKeys.FromIndexKey(entry.Key, prefix, table), read) : null;
+        return view.Under(prefix) is [var entry]
+            ? Find(CatalogKeys.FromIndexKey(entry.Key, prefix, table), read)
+            : null;
     }
 
     private long LastChange(byte table) =>

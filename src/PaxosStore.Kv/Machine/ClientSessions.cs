@@ -199,7 +199,7 @@ internal sealed class ClientSessions
 {
     public const int MaxSessions = 100_000;
 
-    /// <summary>The work of opening a session, which also pays for its expiry.</summary>
+    /// <summary>The work of opening or expiring a session.</summary>
     public const int UnitsPerSession = 16;
     public const int MaxExpiriesPerBatch = 1_000;
     public static readonly TimeSpan IdleTime = TimeSpan.FromHours(1);
@@ -262,10 +262,11 @@ internal sealed class ClientSessions
     /// <summary>
     /// Removes a limited number of sessions that have been idle for <see cref="IdleTime"/>, oldest first.
     /// </summary>
-    public void Expire(TimeSpan now)
+    public void Expire(TimeSpan now, WorkBudget budget)
     {
         for (var i = 0; i < MaxExpiriesPerBatch && _byUse.Count > 0 && now - _byUse.Min.LastUsed >= IdleTime; i++)
         {
+            budget.Record(UnitsPerSession);
             Remove(_byUse.Min.Id);
         }
     }

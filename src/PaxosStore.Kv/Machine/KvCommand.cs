@@ -42,7 +42,8 @@ public abstract record KvCommand
     public virtual bool IsRenewal() => false;
 
     /// <summary>Returns whether a client without a user sent the command.</summary>
-    public bool IsAnonymous() => Caller is not { } caller || caller.IsAnonymous || (caller.IsMember && Origin is not null);
+    public bool IsAnonymous() =>
+        Caller is not { } caller || caller.IsAnonymous || (caller.IsMember && Origin is not null);
 
     /// <summary>Returns the name under which the caller takes turns: its user, or else its address.</summary>
     public string GetCallerName() =>

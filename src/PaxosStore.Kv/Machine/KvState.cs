@@ -166,6 +166,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         Store = restored.Store;
         Store.Succeed(replaced);
         Store.Leases.Restart(LogTime);
+        Budget.Record(Store.Leases.Table.Count);
         Cluster = Cluster.AfterRestore(offer, restored.Cluster.MovedFrom) with
         {
             HistoryStart = Math.Max(0, Store.CompactRevision),

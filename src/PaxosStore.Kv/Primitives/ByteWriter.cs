@@ -149,7 +149,20 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
         return this;
     }
 
-    public ByteWriter Text(string value) => Bytes(StrictUtf8.GetBytes(value));
+    public ByteWriter Text(string value)
+    {
+        var length = StrictUtf8.GetByteCount(value);
+        Unsigned((uint)length);
+        if (onlyCounts)
+        {
+            _discarded += length;
+            return this;
+        }
+
+        Reserve(length);
+        _length += StrictUtf8.GetBytes(value, _buffer.AsSpan(_length));
+        return this;
+    }
 
     /// <summary>
     /// Writes the start key, a descriptor byte, and any end key. The descriptor is the key space times 4, plus 0

@@ -12,7 +12,9 @@ namespace PaxosStore.Kv.Snapshot;
 /// </summary>
 internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBudget budget)
 {
-    private static readonly ZnodeRights[] Rights = Array.FindAll(Enum.GetValues<ZnodeRights>(), r => r != ZnodeRights.All);
+    private static readonly ZnodeRights[] Rights = Array.FindAll(Enum.GetValues<ZnodeRights>(), r =>
+        r != ZnodeRights.All
+    );
 
     private AuthState Auth => auth;
 
@@ -27,7 +29,11 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
             && (!next.Auth.IsOpen(ClientApi.ZooKeeper) || IncludesZnodes(next))
         );
 
-    private static T Decode<T>(KeyVersion record, ByteReader.Item<T> read) => ByteCodec.Decode(record.Value.Read(), read);
+    private static T Decode<T>(KeyVersion record, ByteReader.Item<T> read)
+    {
+        var bytes = new ByteReader(record.Value.Read());
+        return read(ref bytes);
+    }
 
     /// <summary>Anybody may run a query, and it reads with the permissions of its token.</summary>
     private bool IncludesQueries(AnonymousAccess next)
@@ -54,7 +60,11 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
             .SelectMany(table => Scan(ZnodeKeys.Of(table, "")))
             .All(record =>
                 Znode.Decode(record.Value.Read()).Acl is var now
-                && (now == default || restored.Find(ZnodeKeys.GetPath(record.Key))?.Acl is not { } then || !Gains(now, then))
+                && (
+                    now == default
+                    || restored.Find(ZnodeKeys.GetPath(record.Key))?.Acl is not { } then
+                    || !Gains(now, then)
+                )
             );
 
         static bool Gains(PackedAcl now, PackedAcl then) =>

@@ -21,7 +21,11 @@ public readonly record struct PackedAcl
 
     /// <summary>Encodes a list.</summary>
     public static PackedAcl Of(ImmutableArray<AclEntry> acl) =>
-        ZnodeAcl.IsOpen(acl) ? default : new PackedAcl(new ByteWriter(64).List(acl, AclEntry.Write).WrittenMemory);
+        ZnodeAcl.IsOpen(acl)
+            ? default
+            : new PackedAcl(
+                new ByteWriter(4 + acl.Sum(entry => entry.Id.Size)).List(acl, AclEntry.Write).WrittenMemory
+            );
 
     /// <summary>Decodes the list.</summary>
     /// <exception cref="FormatException">It is malformed or too long, which only data from outside can be.</exception>

@@ -122,9 +122,7 @@ public static class ZnodeAcl
 
     /// <summary>Writes an ACL. The open ACL, which most znodes use, is encoded in one byte.</summary>
     internal static ByteWriter Acl(this ByteWriter writer, ImmutableArray<AclEntry> acl) =>
-        IsOpen(acl)
-            ? writer.Flag(true)
-            : writer.Flag(false).List(acl, AclEntry.Write);
+        IsOpen(acl) ? writer.Flag(true) : writer.Flag(false).List(acl, AclEntry.Write);
 
     internal static bool IsOpen(ImmutableArray<AclEntry> acl) => acl is [var only] && only == Open[0];
 

@@ -15,7 +15,8 @@ public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, stri
     /// <summary>Returns the revision and the path of each change after a revision. Some of them fire no watch.</summary>
     /// <exception cref="KvException">The history has been compacted.</exception>
     public static IEnumerable<(long Revision, string Path)> PathsAfter(long revision, KvView view) =>
-        VersionsAfter(revision, view, view.Revision).Select(version => (version.ModRevision, ZnodeKeys.GetPath(version.Key)));
+        VersionsAfter(revision, view, view.Revision)
+            .Select(version => (version.ModRevision, ZnodeKeys.GetPath(version.Key)));
 
     /// <summary>Returns the events after a revision, in order.</summary>
     /// <param name="revision">The last revision to skip.</param>
@@ -23,7 +24,12 @@ public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, stri
     /// <param name="isWatched">Selects the paths; by default all.</param>
     /// <param name="through">The last revision to include.</param>
     /// <exception cref="KvException">The history has been compacted.</exception>
-    public static List<ZnodeEvent> After(long revision, KvView view, Predicate<string>? isWatched = null, long through = long.MaxValue)
+    public static List<ZnodeEvent> After(
+        long revision,
+        KvView view,
+        Predicate<string>? isWatched = null,
+        long through = long.MaxValue
+    )
     {
         var events = new List<ZnodeEvent>();
         var before = new ZnodeTree(view, revision);
@@ -69,8 +75,9 @@ public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, stri
         {
             var version = history[position];
             if (
-                version is { Space: KeySpace.Znodes, Key: [_, ZnodeKeys.Nodes or ZnodeKeys.BuiltIn, ..] }
-                or { Space: KeySpace.Znodes, Key: [_, ZnodeKeys.Counters, ..], IsTombstone: false }
+                version
+                is { Space: KeySpace.Znodes, Key: [_, ZnodeKeys.Nodes or ZnodeKeys.BuiltIn, ..] }
+                    or { Space: KeySpace.Znodes, Key: [_, ZnodeKeys.Counters, ..], IsTombstone: false }
             )
             {
                 yield return version;

@@ -25,6 +25,9 @@ public sealed record ZnodeWriteCommand(
 {
     internal const byte Tag = 24;
 
+    // Each operation has an object and an outcome, even if an earlier one fails.
+    private const int UnitsPerOp = 2;
+
     /// <summary>A delete also writes the counters of its parent.</summary>
     internal override QuotaRule QuotaRule =>
         Ops.All(static op => op is ZnodeDelete or ZnodeCheck) ? QuotaRule.Exempt : QuotaRule.Limited;
@@ -52,6 +55,7 @@ public sealed record ZnodeWriteCommand(
             return new RefusedResult(KvErrorCode.SessionNotFound);
         }
 
+        state.Budget.Record((long)UnitsPerOp * Ops.Length);
         var edit = new ZnodeEdit(state, Caller);
         var result = Stage(edit);
         if (result.Error == ZnodeError.None)

@@ -13,7 +13,8 @@ internal sealed class WriteQueue
 
     public int Count { get; private set; }
 
-    public IEnumerable<PendingWrite> All => _turns.SelectMany(queue => queue.Writes.UnorderedItems, (_, item) => item.Element);
+    public IEnumerable<PendingWrite> All =>
+        _turns.SelectMany(queue => queue.Writes.UnorderedItems, (_, item) => item.Element);
 
     public void Enqueue(PendingWrite write)
     {

@@ -280,7 +280,9 @@ public sealed class SeparateApisTests : IAsyncLifetime, IDisposable
     {
         await Anonymous.OkAsync("""PUT agent/service/register {"Name":"web"}""");
 
-        var reply = await Anonymous.WithHeader(BrowserPolicy.ProbeHeader, "n1").SendAsync("GET agent/service/deregister/web");
+        var reply = await Anonymous
+            .WithHeader(BrowserPolicy.ProbeHeader, "n1")
+            .SendAsync("GET agent/service/deregister/web");
 
         Assert.Equal(405, reply.Status);
         await Anonymous.OkAsync("GET agent/service/web");

@@ -69,7 +69,10 @@ public sealed class MalformedInputTests : IAsyncLifetime
             );
         using var socket = await ConnectAsync();
 
-        await TrySendAsync(socket, [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(0, type: 4, stream: 0), .. streams]);
+        await TrySendAsync(
+            socket,
+            [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(0, type: 4, stream: 0), .. streams]
+        );
 
         await DrainAsync(socket);
         Assert.Contains("resets HTTP/2 streams", Assert.Single(_api.Log.Lines()), StringComparison.Ordinal);

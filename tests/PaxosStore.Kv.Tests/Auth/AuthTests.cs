@@ -89,7 +89,7 @@ public class AuthTests
         var machine = CreateWithAuth(("ann", Access.Write, Bytes.Range("a", "b")));
         var now = machine.View.Auth.Revision;
         Assert.Equal(KvErrorCode.UserEmpty, ErrorOf(machine, Put("a", null)));
-        Assert.Equal(KvErrorCode.AuthOldRevision, ErrorOf(machine, Put("a", new Caller("ann", now - 1))));
+        Assert.Equal(KvErrorCode.AuthOldRevision, ErrorOf(machine, Put("a", new Caller("ann", 1))));
         Assert.Equal(KvErrorCode.None, ErrorOf(machine, Put("a", new Caller("ann", now))));
         Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, Put("b", As("ann"))));
         Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, Put("a", As("nobody"))));
@@ -106,8 +106,8 @@ public class AuthTests
         Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, new TouchTokensCommand([]) { Caller = As("ann") }));
         Assert.Equal(KvErrorCode.UserEmpty, ErrorOf(machine, new TouchTokensCommand([])));
 
-        // After any change of users and roles, every caller must authenticate again.
-        AssertSucceeds(machine, new RoleAddCommand("new"));
+        // After a change of its password, a caller must authenticate again.
+        AssertSucceeds(machine, new UserPasswordCommand("ann", "new"));
         Assert.Equal(KvErrorCode.AuthOldRevision, ErrorOf(machine, Put("a", new Caller("ann", now))));
         AssertSucceeds(machine, new UserDeleteCommand("ann"));
         Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, Put("a", As("ann"))));
@@ -205,10 +205,7 @@ public class AuthTests
     {
         var machine = CreateWithAuth(("ann", Access.Read, Bytes.Range("a", "b")));
         var revision = machine.View.Auth.Revision;
-        Assert.Equal(
-            KvErrorCode.AuthOldRevision,
-            ErrorOf(machine, new AuthenticateCommand("ann", revision - 1, "t", 10))
-        );
+        Assert.Equal(KvErrorCode.AuthOldRevision, ErrorOf(machine, new AuthenticateCommand("ann", 1, "t", 10)));
         Assert.Equal(KvErrorCode.AuthFailed, ErrorOf(machine, new AuthenticateCommand("nobody", revision, "t", 10)));
         foreach (var id in (string[])["t1", "t2"])
         {

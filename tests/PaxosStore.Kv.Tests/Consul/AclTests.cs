@@ -177,7 +177,10 @@ public class AclTests
         var role = Assert.Single(_machine.View.Auth.Users[Token.User].Roles);
         Assert.Equal(role, Assert.Single(_machine.View.Auth.Users[twin.User].Roles));
 
-        Run(new AclDeleteCommand(IsToken: true, "b"), Policy("p1", new AclRule(AclResource.Key, "", true, Access.Read)));
+        Run(
+            new AclDeleteCommand(IsToken: true, "b"),
+            Policy("p1", new AclRule(AclResource.Key, "", true, Access.Read))
+        );
         Assert.Equal(Access.Read, Granted(_machine.View, AclResource.Key, "a"));
 
         Run(new AclTokenCommand(AclTokenMode.Update, [], Token with { Policies = ["p0"] }));
@@ -200,14 +203,21 @@ public class AclTests
     }
 
     [Fact]
-    public void Anonymous_is_the_user_of_the_anonymous_token() => Assert.Equal(AuthState.Anonymous, AclToken.Anonymous.User);
+    public void Anonymous_is_the_user_of_the_anonymous_token() =>
+        Assert.Equal(AuthState.Anonymous, AclToken.Anonymous.User);
 
     [Fact]
     public void Taking_the_ID_of_a_node_needs_the_permission_for_that_node()
     {
         var register = ExtremeCommandTests.RegisterNode with { KeepsNode = false };
         var victim = register.Node with { Name = "victim", Id = "id" };
-        Run(register with { Node = victim }, Policy("p0", new AclRule(AclResource.Node, "own", false, Access.ReadWrite)));
+        Run(
+            register with
+            {
+                Node = victim,
+            },
+            Policy("p0", new AclRule(AclResource.Node, "own", false, Access.ReadWrite))
+        );
         var thief = victim with { Name = "own" };
         var caller = new Caller(Token.User, _machine.View.Auth.Revision);
 

@@ -110,7 +110,7 @@ public class BackupTests
         Assert.Equal((old.Enabled, old.Revision), (auth.Enabled, auth.Revision));
         Assert.Equal(["nobody", "root"], auth.Users.Keys);
         Assert.Equal(("$2a$10$hash", null), (auth.Users["root"].PasswordHash, auth.Users["nobody"].PasswordHash));
-        Assert.Equal(["r", "root"], auth.Users["root"].Roles);
+        Assert.Equal(["r", "root"], auth.Users["root"].Roles.AsEnumerable());
         Assert.Equal(old.Roles["r"].Permissions.Select(Show), auth.Roles["r"].Permissions.Select(Show));
 
         static string Show(Permission p) =>

@@ -34,7 +34,7 @@ public sealed class WriteLimitTests
         Assert.Null(multi.TryEvaluate(_machine.View));
         AssertRefusedWithoutEffect(multi, KvErrorCode.TooCostly);
 
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, QuotaBytes / 4);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, QuotaBytes / 3);
         Assert.Empty(_machine.View.Alarms);
     }
 

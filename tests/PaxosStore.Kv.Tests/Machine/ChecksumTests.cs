@@ -212,11 +212,11 @@ public class ChecksumTests
         ];
         Assert.Equal(
             [
-                "47C26F38C6E96B74BACAAAFC2F009112",
+                "93A8A4B14D537866FA156F4596B38D58",
                 "F377DA3C",
-                "5226236BE4E5997451FAAF83E06551A6",
+                "764DF407539FBC978941A8702623FAB3",
                 "1F2E1FBFA7603172730976F83055D1B5",
-                "9C473ACA543CB65D9615D00CB5DC1052",
+                "D0D74B272CBFCD0CBCCB93FBA72D1D0D",
             ],
             hashes
         );
@@ -246,12 +246,30 @@ public class ChecksumTests
         AuthUser[] users =
         [
             ann,
-            ann with { Name = "bob" },
-            ann with { PasswordHash = "" },
-            ann with { Roles = ["r"] },
-            ann with { AddedAt = 1 },
-            ann with { ValidFrom = 1 },
-            ann with { SecretHash = 1 },
+            ann with
+            {
+                Name = "bob",
+            },
+            ann with
+            {
+                PasswordHash = "",
+            },
+            ann with
+            {
+                Roles = ["r"],
+            },
+            ann with
+            {
+                AddedAt = 1,
+            },
+            ann with
+            {
+                ValidFrom = 1,
+            },
+            ann with
+            {
+                SecretHash = 1,
+            },
         ];
         Assert.All(users, user => Assert.True(seen.Add(AuthHash.Compute(user))));
         Assert.True(seen.Add(AuthHash.Compute(new AuthRole("ann", []))));

@@ -260,13 +260,22 @@ public class RestoreTests
                 new AclTokenCommand(AclTokenMode.Create, [], token),
                 .. isOpener || way != "query" ? [new QueryPutCommand(query, IsNew: true)] : Array.Empty<KvCommand>(),
             ];
-            Assert.All(commands, command => Assert.IsType<DoneResult>(store.Run(command with { Caller = Caller.Member })));
+            Assert.All(commands, command =>
+                Assert.IsType<DoneResult>(store.Run(command with { Caller = Caller.Member }))
+            );
         }
 
         KvCommand? change = way switch
         {
             "default policy" => new AclPolicyCommand(policy with { Id = "d", Name = AclPolicy.DefaultName }, true),
-            "anonymous token" => new AclTokenCommand(AclTokenMode.Update, [], AclToken.Anonymous with { Policies = ["p"] }),
+            "anonymous token" => new AclTokenCommand(
+                AclTokenMode.Update,
+                [],
+                AclToken.Anonymous with
+                {
+                    Policies = ["p"],
+                }
+            ),
             "role of the anonymous user" => new UserRoleCommand(AuthState.Anonymous, "root", Grant: true),
             "token of a query" => new UserRoleCommand(token.User, "root", Grant: true),
             _ => null,

@@ -427,5 +427,6 @@ public class SnapshotRefusalTests
         writer.Flag(true);
         writer.Text("h");
         writer.Texts([.. roles]);
+        writer.Signed(5).Signed(5).Unsigned(0);
     }
 }

@@ -9,13 +9,16 @@ internal sealed class HeapLimit : IDisposable
     private readonly long _previousBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
     /// <param name="bytes">What may be added to the present heap.</param>
-    public HeapLimit(long bytes)
+    public HeapLimit(long bytes) => Set(Shrink() + bytes);
+
+    public void Dispose() => Set(Math.Max(_previousBytes, 2 * Shrink()));
+
+    /// <summary>Returns the size of the heap without garbage. A limit cannot be lower.</summary>
+    private static long Shrink()
     {
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-        Set(GC.GetGCMemoryInfo().TotalCommittedBytes + bytes);
+        return GC.GetGCMemoryInfo().TotalCommittedBytes;
     }
-
-    public void Dispose() => Set(_previousBytes);
 
     private static void Set(long bytes)
     {

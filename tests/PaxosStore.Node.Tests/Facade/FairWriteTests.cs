@@ -81,7 +81,11 @@ public sealed class FairWriteTests
         Assert.Equal((capacity / 8) + 100, CountRefused(large));
 
         PendingWrite[] Fill(Caller? caller, int count) =>
-            [.. Enumerable.Range(0, count).Select(_ => _harness.Write(Commands.Put("k", "v") with { Caller = caller }))];
+            [
+                .. Enumerable
+                    .Range(0, count)
+                    .Select(_ => _harness.Write(Commands.Put("k", "v") with { Caller = caller })),
+            ];
 
         static int CountRefused(PendingWrite[] writes) => writes.Count(write => write.Completion.Task.IsFaulted);
     }

@@ -203,7 +203,9 @@ internal sealed record ModelAuth
                     Passwords = Passwords.Remove(c.Name),
                 }
             ),
-            UserPasswordCommand c => Users.ContainsKey(c.Name) ? Yes(this with { ValidFrom = ValidFrom.SetItem(c.Name, Revision + 1) }) : No(KvErrorCode.UserNotFound),
+            UserPasswordCommand c => Users.ContainsKey(c.Name)
+                ? Yes(this with { ValidFrom = ValidFrom.SetItem(c.Name, Revision + 1) })
+                : No(KvErrorCode.UserNotFound),
             UserRoleCommand c => ChangeUser(c),
             RoleAddCommand c => Roles.ContainsKey(c.Name)
                 ? No(KvErrorCode.RoleExists)
@@ -254,7 +256,13 @@ internal sealed record ModelAuth
 
         if (!on)
         {
-            return Yes(this with { Enabled = false, ValidFrom = Users.ToImmutableDictionary(u => u.Key, _ => Revision + 1) });
+            return Yes(
+                this with
+                {
+                    Enabled = false,
+                    ValidFrom = Users.ToImmutableDictionary(u => u.Key, _ => Revision + 1),
+                }
+            );
         }
 
         if (!Users.TryGetValue(Root, out var roles))

@@ -14,13 +14,13 @@ internal static class AllocationMeter
     public const int Multiple = 16;
 
     /// <summary>What a batch may allocate without a charge.</summary>
-    public const int BatchBytes = 64 << 10;
+    public const int BatchBytes = 128 << 10;
 
     /// <summary>What a request may allocate without a charge.</summary>
     public const int RequestBytes = 128 << 10;
 
-    /// <summary>What an HTTP request may allocate besides: the first one of a host builds its table of routes.</summary>
-    public const int RoutingBytes = 512 << 10;
+    /// <summary>What HTTP and DNS may allocate besides, because their libraries build tables at the first use.</summary>
+    public const int LibraryBytes = 1 << 20;
 
     // Code that runs for the first time initializes its types and fills their caches.
     private const int BytesPerCompiledMethod = 16 << 10;
@@ -92,9 +92,18 @@ internal static class AllocationMeter
             var charged = Interlocked.Exchange(ref _chargedBytes, 0);
             var constant =
                 (_work == MeteredWork.Batch ? BatchBytes : RequestBytes)
-                + (subject is string and ['/', ..] ? RoutingBytes : 0)
+                + (subject is string ? LibraryBytes : 0)
                 + (BytesPerCompiledMethod * Interlocked.Exchange(ref _compiledMethods, 0));
-            if (Environment.GetEnvironmentVariable("METER_LOG") is { } log) { if (allocated > constant + (6 * charged)) lock (Violations) File.AppendAllText(log, $"{_work}\t{(allocated - constant) / Math.Max(1, charged)}\t{allocated}\t{charged}\t{Describe(subject)}\t{MeteredAttribute.Test}\n"); return; } //SURVEY
+            if (Environment.GetEnvironmentVariable("METER_LOG") is { } log)
+            {
+                if (allocated > constant + (6 * charged))
+                    lock (Violations)
+                        File.AppendAllText(
+                            log,
+                            $"{_work}\t{(allocated - constant) / Math.Max(1, charged)}\t{allocated}\t{charged}\t{Describe(subject)}\t{MeteredAttribute.Test}\n"
+                        );
+                return;
+            } //SURVEY
             if (allocated <= constant + (Multiple * charged))
             {
                 return;

@@ -11,8 +11,13 @@ namespace PaxosStore.Testing.Growth;
 public sealed class MeteredAttribute : BeforeAfterTestAttribute
 {
     public static string Test = ""; //SURVEY
+
     /// <inheritdoc/>
-    public override void Before(MethodInfo methodUnderTest) { Test = methodUnderTest.Name; AllocationMeter.Install(); } //SURVEY2
+    public override void Before(MethodInfo methodUnderTest)
+    {
+        Test = methodUnderTest.Name;
+        AllocationMeter.Install();
+    } //SURVEY2
 
     /// <inheritdoc/>
     public override void After(MethodInfo methodUnderTest)

@@ -42,7 +42,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     public ConnectionAccount Connection => connection;
 
     /// <summary>Gets or sets what names the request for <see cref="Metering"/>.</summary>
-    public object Subject { get; set; } = "a request";
+    public object Subject { get; set; } = typeof(RequestAccount);
 
     public RequestScheduler Scheduler { get; } = new(connection, largeReads);
 
@@ -65,6 +65,8 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
 
     public void Release(long bytes)
     {
+        // Taking an entry out of a table is as much work as putting it in.
+        _measurement?.Charge(bytes);
         Interlocked.Add(ref _chargedBytes, -bytes);
         connection.Release(bytes);
     }

@@ -7,6 +7,7 @@ using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Api.Consul.Endpoints;
@@ -19,6 +20,9 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
 
     // The file, and the state in it. A version takes at least 45 bytes in the file and 200 more in memory.
     private const int MemoryPerFileByte = 7;
+
+    // The buffers that convert the state into pieces.
+    private const int BufferBytes = 2 << 20;
 
     public IEnumerable<ConsulRoute> Routes => [new("PUT", "/v1/snapshot", RestoreAsync)];
 
@@ -37,7 +41,18 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
 
         await AuthorizeAsync(call);
         call.SpareConnection();
-        await store.ExecuteAsync(call, new RestoreCommitCommand(image.Offer.Id));
+        try
+        {
+            await store.ExecuteAsync(call, new RestoreCommitCommand(image.Offer.Id));
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.RestoreOpensAccess)
+        {
+            throw ConsulException.Forbidden(
+                "Permission denied: the snapshot would open data to callers without credentials. Extract "
+                    + $"{SnapshotEndpoint.StateFile} and run 'paxosctl restore --allow-open-access'"
+            );
+        }
+
         await call.WriteEmptyAsync();
     }
 
@@ -53,14 +68,6 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
                 "Permission denied: a restore replaces the data of the other APIs too. Extract "
                     + $"{SnapshotEndpoint.StateFile} and run 'paxosctl restore', or enable authentication and sign "
                     + "in as root"
-            );
-        }
-
-        if (restored is not null && view.Auth.Apis.KeepClosed(view.Auth.Enabled, restored.Auth) is null)
-        {
-            throw ConsulException.Forbidden(
-                "Permission denied: the snapshot would open data to callers without credentials. Extract "
-                    + $"{SnapshotEndpoint.StateFile} and run 'paxosctl restore --allow-open-access'"
             );
         }
 
@@ -101,7 +108,7 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
         var blocks = (metadataBytes + TarBlockBytes - 1) / TarBlockBytes;
         await archive.ReadExactlyAsync(new byte[blocks * TarBlockBytes], call.Aborted);
         var length = await ReadTarHeaderAsync(archive, SnapshotEndpoint.StateFile, call.Aborted);
-        if (length > Array.MaxLength || call.Account?.TryCharge(length * MemoryPerFileByte) == false)
+        if (length > Array.MaxLength || call.Account?.TryCharge(BufferBytes + (length * MemoryPerFileByte)) == false)
         {
             throw ConsulException.TooLarge(
                 $"The member has too little memory to convert the snapshot. Extract {SnapshotEndpoint.StateFile} "

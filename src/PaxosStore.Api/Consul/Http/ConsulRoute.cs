@@ -24,5 +24,6 @@ internal sealed record ConsulRoute(string Method, string Path, Func<ConsulCall, 
     }
 
     internal bool Accepts(ConsulCall call) =>
-        call.Method == Method || (AllowsGet && call.Method == HttpMethods.Get && !call.IsFromBrowser && !call.IsFromProbe);
+        call.Method == Method
+        || (AllowsGet && call.Method == HttpMethods.Get && !call.IsFromBrowser && !call.IsFromProbe);
 }

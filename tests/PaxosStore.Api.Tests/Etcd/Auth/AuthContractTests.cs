@@ -172,11 +172,10 @@ public sealed class AuthContractTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// The API retries a command that a concurrent user or role change rejected, if the caller still has the
-    /// permission.
+    /// A change to another user or role does not make the API send a command again.
     /// </summary>
     [Fact]
-    public async Task A_command_is_retried_after_a_concurrent_auth_change()
+    public async Task A_command_is_not_outdated_by_a_concurrent_change_of_another_role()
     {
         var writer = await _fixture.CredentialsForAsync("writer");
         var changes = 0;
@@ -195,10 +194,10 @@ public sealed class AuthContractTests : IAsyncLifetime
             Assert.True(change.IsCompletedSuccessfully);
         };
         await _fixture.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k/1") }, writer);
-        Assert.Equal(3, changes);
+        Assert.Equal(1, changes);
         changes = 0;
         Assert.NotEmpty((await SignInAsync("reader")).Token);
-        Assert.Equal(3, changes);
+        Assert.Equal(1, changes);
     }
 
     [Fact]

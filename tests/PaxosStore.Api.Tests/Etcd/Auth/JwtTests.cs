@@ -40,7 +40,7 @@ public sealed class JwtTests : IDisposable
     [InlineData("PS512")]
     [InlineData("ES256")]
     [InlineData("HS256")]
-    public async Task A_token_is_valid_until_the_auth_revision_changes(string method)
+    public async Task A_token_is_valid_until_the_password_of_its_user_changes(string method)
     {
         await using var api = await OpenAsync(Option(method));
         var token = (
@@ -52,6 +52,9 @@ public sealed class JwtTests : IDisposable
         await api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("k") }, metadata);
 
         await api.Store.ExecuteAsync(new RoleAddCommand("r") { Caller = Caller.Member }, default);
+        await api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }, metadata);
+
+        await api.Store.ExecuteAsync(new UserPasswordCommand("root", "x") { Caller = Caller.Member }, default);
         const string old = "etcdserver: revision of auth store is old";
         await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
@@ -80,7 +83,7 @@ public sealed class JwtTests : IDisposable
             await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 7 });
             Assert.True(await stream.ResponseStream.MoveNext(default));
             Assert.Equal(60, stream.ResponseStream.Current.TTL);
-            await api.Store.ExecuteAsync(new RoleAddCommand($"r{i}") { Caller = Caller.Member }, default);
+            await api.Store.ExecuteAsync(new UserPasswordCommand("root", $"p{i}") { Caller = Caller.Member }, default);
         }
 
         using var late = api.Client.Lease.LeaseKeepAlive(metadata);
