@@ -40,8 +40,8 @@ internal static partial class Log
     [LoggerMessage(
         EventId = 2031,
         Level = LogLevel.Warning,
-        Message = "closed the connection of {Client} for another one: all {Count} places are taken, and this caller has "
-            + "not signed in or holds the most; give the clients credentials, or raise the open file limit"
+        Message = "closed the connection of {Client} for another one: all {Count} places are taken, and this caller "
+            + "has not signed in or holds the most; give the clients credentials, or raise the open file limit"
     )]
     internal static partial void ConnectionDisplaced(this ILogger logger, EndPoint? client, int count);
 

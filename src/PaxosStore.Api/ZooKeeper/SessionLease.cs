@@ -98,7 +98,9 @@ internal sealed class SessionLease(
         }
     }
 
-    /// <summary>A wrong password must not reach the log, or a client without credentials could make members write.</summary>
+    /// <summary>
+    /// A wrong password must not reach the log, or a client without credentials could make members write.
+    /// </summary>
     private async Task<bool> TryResumeAsync(ZnodeConnectCommand command)
     {
         if (!Matches(store.View) && !Matches(await store.ReadAsync(ReadConsistency.Linearizable, cancellation.Token)))

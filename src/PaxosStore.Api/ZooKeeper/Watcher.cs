@@ -177,7 +177,9 @@ internal sealed class Watcher(
         }
     }
 
-    /// <summary>Reads the revisions that the table has woken this watcher for, and those that it has not seen yet.</summary>
+    /// <summary>
+    /// Reads the revisions that the table has woken this watcher for, and those that it has not seen yet.
+    /// </summary>
     private List<ZnodeEvent> FindEvents(KvView view)
     {
         // The table wakes before it advances, so its revision must be read first.
@@ -214,7 +216,9 @@ internal sealed class Watcher(
         return false;
     }
 
-    /// <summary>Queues an event once, even if several watches match, and only if the connection may read its znode.</summary>
+    /// <summary>
+    /// Queues an event once, even if several watches match, and only if the connection may read its znode.
+    /// </summary>
     private void Fire(ZnodeEvent found)
     {
         var registered = GetKinds(found.Path);

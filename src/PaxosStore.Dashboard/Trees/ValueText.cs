@@ -68,7 +68,9 @@ internal static partial class ValueText
         }
     }
 
-    /// <summary>Splits indented JSON, which may be cut off, into tokens for syntax colouring. The rest is plain.</summary>
+    /// <summary>
+    /// Splits indented JSON, which may be cut off, into tokens for syntax colouring. The rest is plain.
+    /// </summary>
     public static IEnumerable<(string Kind, string Text)> Tokenize(string json)
     {
         var token = JsonToken().Match(json);

@@ -51,7 +51,9 @@ public sealed partial record AuthState
 
     internal AuthTokens Tokens { get; private init; } = AuthTokens.None;
 
-    /// <summary>The keys under Consul's root and the catalog without its ACLs, which could create a root user.</summary>
+    /// <summary>
+    /// The keys under Consul's root and the catalog without its ACLs, which could create a root user.
+    /// </summary>
     internal AuthRole ConsulGuest { get; private init; }
 
     /// <summary>

@@ -20,7 +20,9 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
 
     private MvccReader Reader => reader;
 
-    /// <summary>Returns whether anonymous callers may do nothing in <paramref name="next"/> that they may not here.</summary>
+    /// <summary>
+    /// Returns whether anonymous callers may do nothing in <paramref name="next"/> that they may not here.
+    /// </summary>
     public bool Includes(AnonymousAccess next) =>
         !auth.Enabled
         || (

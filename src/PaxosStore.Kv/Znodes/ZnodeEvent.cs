@@ -12,7 +12,9 @@ namespace PaxosStore.Kv.Znodes;
 /// <param name="Acl">The znode's ACL at that time. Only watchers that may read the znode get the event.</param>
 public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, string Path, PackedAcl Acl)
 {
-    /// <summary>Returns the revision and the path of each change after a revision. Some of them fire no watch.</summary>
+    /// <summary>
+    /// Returns the revision and the path of each change after a revision. Some of them fire no watch.
+    /// </summary>
     /// <exception cref="KvException">The history has been compacted.</exception>
     public static IEnumerable<(long Revision, string Path)> PathsAfter(long revision, KvView view) =>
         VersionsAfter(revision, view, view.Revision)

@@ -62,7 +62,9 @@ internal static class ZnodeKeys
         return key;
     }
 
-    /// <summary>Returns the prefix of the sessions that one address has opened; see <see cref="ZnodeSession.CreateId"/>.</summary>
+    /// <summary>
+    /// Returns the prefix of the sessions that one address has opened; see <see cref="ZnodeSession.CreateId"/>.
+    /// </summary>
     public static byte[] SessionsOfAddress(long id) => Session(id)[..4];
 
     public static string GetPath(byte[] key) => Encoding.UTF8.GetString(key.AsSpan(2)).Replace('\0', '/');

@@ -20,7 +20,9 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
 
     private const int SessionBytes = 256;
 
-    /// <summary>Gets whether <see cref="Id"/> comes from <see cref="ZnodeSession.CreateId"/> and is to be opened.</summary>
+    /// <summary>
+    /// Gets whether <see cref="Id"/> comes from <see cref="ZnodeSession.CreateId"/> and is to be opened.
+    /// </summary>
     public bool IsNew { get; init; }
 
     internal override QuotaRule QuotaRule => QuotaRule.Reserve;

@@ -25,7 +25,9 @@ internal sealed record Submitted : INoSerializationVerificationNeeded
 /// </summary>
 internal sealed class PaxosKvStore : IKvStore
 {
-    /// <summary>The limit for the writes on their way to the facade, and for the read barriers that it awaits.</summary>
+    /// <summary>
+    /// The limit for the writes on their way to the facade, and for the read barriers that it awaits.
+    /// </summary>
     public const int MaxPendingRequests = 20_000;
 
     private static readonly TimeSpan StorageSizeMaxAge = TimeSpan.FromSeconds(1);

@@ -56,7 +56,9 @@ internal sealed class WriteQueue
         }
     }
 
-    /// <summary>Removes the oldest write of the largest caller, of an anonymous one if they exceed their part.</summary>
+    /// <summary>
+    /// Removes the oldest write of the largest caller, of an anonymous one if they exceed their part.
+    /// </summary>
     public PendingWrite Displace()
     {
         var anonymousCount = _turns.Sum(queue => queue.IsAnonymous ? queue.Writes.Count : 0);

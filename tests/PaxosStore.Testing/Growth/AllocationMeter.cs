@@ -19,7 +19,9 @@ internal static class AllocationMeter
     /// <summary>What a request may allocate without a charge.</summary>
     public const int RequestBytes = 128 << 10;
 
-    /// <summary>What HTTP and DNS may allocate besides, because their libraries build tables at the first use.</summary>
+    /// <summary>
+    /// What HTTP and DNS may allocate besides, because their libraries build tables at the first use.
+    /// </summary>
     public const int LibraryBytes = 1 << 20;
 
     // Code that runs for the first time initializes its types and fills their caches.
