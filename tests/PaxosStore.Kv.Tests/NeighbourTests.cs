@@ -64,6 +64,32 @@ public class NeighbourTests
     }
 
     [Fact]
+    public void The_merged_roles_of_a_user_follow_each_change_of_a_role_or_of_the_user()
+    {
+        EnableAuth();
+        Run(new UserAddCommand("ann", null));
+        foreach (var letter in "abcdefghijkl")
+        {
+            var permission = new Permission(Access.Read, KeyRange.Prefix(Bytes.Of($"{letter}")));
+            Run(new RoleAddCommand($"{letter}"), new RoleGrantCommand($"{letter}", permission));
+            Run(new UserRoleCommand("ann", $"{letter}", Grant: true));
+        }
+
+        Assert.Equal((true, false), (MayRead("a", "m"), MayRead("a", "n")));
+        Run(new RoleRevokeCommand("l", KeyRange.Prefix(Bytes.Of("l"))));
+        Assert.Equal((true, false), (MayRead("a", "l"), MayRead("a", "m")));
+        Run(new UserRoleCommand("ann", "k", Grant: false));
+        Assert.Equal((true, false), (MayRead("a", "k"), MayRead("a", "l")));
+
+        bool MayRead(string start, string end) =>
+            _machine.View.Auth.Check(
+                new Caller("ann", _machine.View.Auth.Revision),
+                Access.Read,
+                Bytes.Range(start, end)
+            ) == KvErrorCode.None;
+    }
+
+    [Fact]
     public void Expiries_of_a_check_add_no_bytes_to_a_full_store()
     {
         _machine.Configure(quotaBytes: 1 << 20, Retention.Default);

@@ -59,11 +59,6 @@ internal sealed class CallInterceptor(
 
         try
         {
-            if (kind != MethodType.Unary && RequestAccount.Current is { } stream)
-            {
-                await stream.Connection.PaceStreamAsync(context.CancellationToken);
-            }
-
             // Lock and election calls are unary, but can wait for days.
             await authenticator.AdmitAsync(
                 context,

@@ -173,8 +173,11 @@ internal sealed class Connection(
         try
         {
             await store.AdmitAsync(AccessRule.User);
-            await client.Lease.EnsureStoredAsync();
-            _isAdmitted = true;
+            _isAdmitted = !options.RequireSasl || _sasl.IsAuthenticated;
+            if (_isAdmitted)
+            {
+                await client.Lease.EnsureStoredAsync();
+            }
         }
         catch (KvException e)
             when (!_isAdmitted

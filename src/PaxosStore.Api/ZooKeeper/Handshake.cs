@@ -67,6 +67,7 @@ internal sealed class Handshake(
     private async Task HandleAsync(ConnectionContext connection)
     {
         using var account = connection.Features.GetRequiredFeature<ConnectionAccount>().OpenRequest();
+        RequestAccount.Current = account;
         using var cancellation = new CancellationTokenSource(ConnectTimeout, time);
         try
         {

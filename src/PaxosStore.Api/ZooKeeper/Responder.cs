@@ -221,7 +221,7 @@ internal sealed class Responder(
 
     /// <summary>
     /// Fires the watches whose znodes changed while the client was disconnected, and sets the rest. All reads come
-    /// before the first effect, because the budget may make the request start again.
+    /// before the first effect, after which the request must not start again.
     /// </summary>
     private JuteWriter Restore(int xid, Request.SetWatches set, ZnodeTree tree, IReadBudget budget)
     {
@@ -235,6 +235,7 @@ internal sealed class Responder(
         var children = ImmutableArray.CreateRange(set.Children, path =>
             Missed(tree.Find(path)?.Stat.Pzxid, ZnodeChange.Children)
         );
+        account.Scheduler.OnWrite();
         Apply(set.Data, WatchKinds.Data, data);
         Apply(set.Exist, WatchKinds.Data, exist);
         Apply(set.Children, WatchKinds.Children, children);

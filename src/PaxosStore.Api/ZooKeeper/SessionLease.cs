@@ -12,7 +12,7 @@ namespace PaxosStore.Api.ZooKeeper;
 /// Keeps the session of one connection alive. After each reply, a client assumes that its session and locks will last
 /// for the session timeout. The lease therefore lasts for the timeout plus one tick, and is renewed before a reply if
 /// the last renewal is older than one tick. A member that cannot renew the lease after a partition or a pause does not
-/// reply. While the API is closed, a new session enters the store only when its client has signed in.
+/// reply. While the API needs credentials, a new session enters the store only when its client has signed in.
 /// </summary>
 /// <param name="cancellation">Closes the connection. It is cancelled no later than the session can expire.</param>
 internal sealed class SessionLease(
@@ -53,7 +53,7 @@ internal sealed class SessionLease(
         Session = new ZnodeSession(ZnodeSession.CreateId(address.GetAddressBytes(), random), Epoch: 0);
         _unstored = command with { Id = Session.Id, IsNew = true };
         OnRenewed(time.GetTimestamp());
-        if (store.View.Auth.IsOpen(ClientApi.ZooKeeper))
+        if (store.View.Auth.IsOpen(ClientApi.ZooKeeper) && !options.RequireSasl)
         {
             await EnsureStoredAsync();
         }

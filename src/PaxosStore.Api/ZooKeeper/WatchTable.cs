@@ -148,10 +148,9 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
             foreach (var (revision, path) in ZnodeEvent.PathsAfter(Revision, view))
             {
                 Wake(path, revision, isAncestor: false);
-                for (var above = path.AsSpan(); _recursiveCount > 0 && above.Length > 1; )
+                foreach (var length in _recursiveCount > 0 ? Watcher.GetAncestorLengths(path) : [])
                 {
-                    above = Watcher.GetParent(above);
-                    Wake(above, revision, isAncestor: true);
+                    Wake(path.AsSpan(0, length), revision, isAncestor: true);
                 }
             }
         }

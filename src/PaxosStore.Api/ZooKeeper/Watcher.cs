@@ -19,6 +19,9 @@ internal sealed class Watcher(
     long position
 ) : IDisposable
 {
+    /// <summary>The deepest znode that a recursive watch may be set on. Each event looks up that many ancestors.</summary>
+    public const int MaxRecursiveDepth = 32;
+
     private const WatchKinds OneShot = WatchKinds.Data | WatchKinds.Children;
 
     // A watched path has an entry here, and a dictionary of its own in the table.
@@ -43,7 +46,16 @@ internal sealed class Watcher(
     /// <summary>Only the elements of a collection are charged, so it must not keep its largest size.</summary>
     public static bool IsOversized(int count, int capacity) => capacity > MinTrimmedCapacity && count < capacity / 4;
 
-    public static ReadOnlySpan<char> GetParent(ReadOnlySpan<char> path) => path[..Math.Max(1, path.LastIndexOf('/'))];
+    /// <summary>Returns the lengths of the ancestors of a path that a recursive watch may be set on.</summary>
+    public static IEnumerable<int> GetAncestorLengths(string path)
+    {
+        var length = 1;
+        for (var depth = 0; depth <= MaxRecursiveDepth && length > 0 && length < path.Length; depth++)
+        {
+            yield return length;
+            length = path.IndexOf('/', length + 1);
+        }
+    }
 
     public string[] ListPaths()
     {
@@ -201,13 +213,12 @@ internal sealed class Watcher(
 
     private bool IsWatched(string path) => _watches.ContainsKey(path) || HasRecursiveAbove(path);
 
-    private bool HasRecursiveAbove(ReadOnlySpan<char> path)
+    private bool HasRecursiveAbove(string path)
     {
         var watches = _watches.GetAlternateLookup<ReadOnlySpan<char>>();
-        while (_recursiveCount > 0 && path.Length > 1)
+        foreach (var length in _recursiveCount > 0 ? GetAncestorLengths(path) : [])
         {
-            path = GetParent(path);
-            if (watches.TryGetValue(path, out var kinds) && kinds.HasFlag(WatchKinds.Recursive))
+            if (watches.TryGetValue(path.AsSpan(0, length), out var kinds) && kinds.HasFlag(WatchKinds.Recursive))
             {
                 return true;
             }

@@ -35,6 +35,8 @@ public sealed partial record AuthState
 
     private UInt128 RecordSum { get; init; }
 
+    private MergedGrants Merged { get; init; } = new();
+
     private UserIndex<string> ByRole { get; init; } = new(StringComparer.Ordinal);
 
     private UserIndex<ulong> BySecret { get; init; } = new(Comparer<ulong>.Default);
@@ -123,6 +125,7 @@ public sealed partial record AuthState
         Count(Roles.GetValueOrDefault(role.Name), -1).Count(role, 1) with
         {
             Roles = Roles.SetItem(role.Name, role),
+            Merged = new MergedGrants(),
         };
 
     /// <summary>Removes a role, and revokes it from its users.</summary>
@@ -130,7 +133,11 @@ public sealed partial record AuthState
     {
         var state = UsersOf(name)
             .Aggregate(this, (state, user) => state.With(Users[user].With(name, isGranted: false)));
-        return state.Count(Roles.GetValueOrDefault(name), -1) with { Roles = Roles.Remove(name) };
+        return state.Count(Roles.GetValueOrDefault(name), -1) with
+        {
+            Roles = Roles.Remove(name),
+            Merged = new MergedGrants(),
+        };
     }
 
     internal AuthState WithToken(string id, AuthToken token) => WithTokens(Tokens.Set(id, token));

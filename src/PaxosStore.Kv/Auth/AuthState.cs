@@ -206,8 +206,16 @@ public sealed partial record AuthState
     private bool HasRole(Caller caller, string role) => caller.GuestOf is null && Users[caller.User].Has(role);
 
     /// <summary>A guest of ZooKeeper has no grants, because znodes have ACLs of their own.</summary>
-    private GrantUnion GrantsOf(Caller caller) =>
-        caller.GuestOf is { } api
-            ? new GrantUnion(Roles, [], api == ClientApi.Consul ? ConsulGuest.Grants : null)
-            : new GrantUnion(Roles, Users[caller.User].Roles, other: null);
+    private GrantUnion GrantsOf(Caller caller)
+    {
+        if (caller.GuestOf is { } api)
+        {
+            return new GrantUnion(Roles, [], api == ClientApi.Consul ? ConsulGuest.Grants : null);
+        }
+
+        var user = Users[caller.User];
+        return user.Roles.Length <= MergedGrants.MaxUnmergedRoles
+            ? new GrantUnion(Roles, user.Roles, other: null)
+            : new GrantUnion(Roles, [], Merged.Get(user, Roles));
+    }
 }

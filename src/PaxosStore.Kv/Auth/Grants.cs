@@ -33,6 +33,8 @@ internal sealed class Grants
         _write = write;
     }
 
+    public int Count => _read.Length + _write.Length;
+
     /// <param name="permissions">Permissions in the order of <see cref="AuthState.Compare"/>.</param>
     public static Grants Of(IEnumerable<Permission> permissions)
     {
@@ -40,7 +42,19 @@ internal sealed class Grants
             .Select(permission => (permission.Access, Keys: Interval.Of(permission.Range)))
             .Where(permission => !permission.Keys.IsEmpty)
             .ToList();
-        return new Grants(Merge(sorted, Access.Read), Merge(sorted, Access.Write));
+        return new Grants(Merge(With(Access.Read)), Merge(With(Access.Write)));
+
+        IEnumerable<Interval> With(Access access) =>
+            sorted.Where(permission => permission.Access.HasFlag(access)).Select(permission => permission.Keys);
+    }
+
+    /// <summary>Returns the union of some grants. It shares their keys.</summary>
+    public static Grants Of(IReadOnlyList<Grants> all)
+    {
+        return new Grants(MergeAll(grants => grants._read), MergeAll(grants => grants._write));
+
+        ImmutableArray<Interval> MergeAll(Func<Grants, IEnumerable<Interval>> select) =>
+            Merge(all.SelectMany(select).OrderBy(keys => keys.Start, ByteOrder.Instance));
     }
 
     /// <summary>
@@ -62,10 +76,10 @@ internal sealed class Grants
         return low == 0 ? [] : intervals[low - 1].End;
     }
 
-    private static ImmutableArray<Interval> Merge(List<(Access Access, Interval Keys)> sorted, Access access)
+    private static ImmutableArray<Interval> Merge(IEnumerable<Interval> sorted)
     {
         var union = ImmutableArray.CreateBuilder<Interval>();
-        foreach (var (_, next) in sorted.Where(permission => permission.Access.HasFlag(access)))
+        foreach (var next in sorted)
         {
             if (union.Count == 0 || ByteOrder.Instance.Compare(next.Start, union[^1].End) > 0)
             {

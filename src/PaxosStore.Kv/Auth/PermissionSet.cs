@@ -36,7 +36,7 @@ public sealed record PermissionSet(bool IsRoot, string ConsulRoot, ImmutableArra
 
         var reachesOtherKeys = !other.ConsulRoot.StartsWith(ConsulRoot, StringComparison.Ordinal);
         var sorted = Permissions.Sort(static (x, y) => AuthState.Compare(x.Range, y.Range));
-        var own = new GrantUnion(AuthState.Initial.Roles, [], Grants.Of(sorted));
+        var own = new GrantUnion(AuthState.Initial.Roles, [], Grants.Of(permissions: sorted));
         return other
             .Permissions.Where(permission => !Interval.Of(permission.Range).IsEmpty)
             .All(permission =>

@@ -113,7 +113,7 @@ internal sealed class AclEdit
         }
 
         // Only the tokens know all their users: an operator may have revoked the store role of a profile.
-        var tokens = _edit.All(Of(Tokens), AclToken.Read).TakeWhile(_ => _edit.TryContinue());
+        var tokens = _edit.All(Of(Tokens), AclToken.Read);
         foreach (var token in tokens.Where(token => token.RoleIds().Any(other => CatalogEdit.IsSame(other, id))))
         {
             if (_auth.Users.TryGetValue(token.User, out var user))

@@ -12,10 +12,6 @@ namespace PaxosStore.Kv.Snapshot;
 /// </summary>
 internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBudget budget)
 {
-    private static readonly ZnodeRights[] Rights = Array.FindAll(Enum.GetValues<ZnodeRights>(), r =>
-        r != ZnodeRights.All
-    );
-
     private AuthState Auth => auth;
 
     private MvccReader Reader => reader;
@@ -68,9 +64,30 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
                     || !Gains(now, then)
                 )
             );
+    }
 
-        static bool Gains(PackedAcl now, PackedAcl then) =>
-            now != then && Array.Exists(Rights, right => then.Allows([], right) && !now.Allows([], right));
+    /// <summary>An address is no credential, so the entries of the scheme <c>ip</c> count too.</summary>
+    private bool Gains(PackedAcl now, PackedAcl then)
+    {
+        if (now == then)
+        {
+            return false;
+        }
+
+        budget.Record(now.Count + then.Count);
+        var present = now.Unpack()
+            .AggregateBy(entry => entry.Id, default(ZnodeRights), (sum, entry) => sum | entry.Rights)
+            .ToDictionary();
+        return then.Unpack()
+            .Where(entry => entry.Id == AclId.Anyone || entry.Id.Scheme == "ip")
+            .Any(entry =>
+                (
+                    entry.Rights
+                    & ZnodeRights.All
+                    & ~present.GetValueOrDefault(AclId.Anyone)
+                    & ~present.GetValueOrDefault(entry.Id)
+                ) != 0
+            );
     }
 
     private PermissionSet? FindPermissions(string digest)

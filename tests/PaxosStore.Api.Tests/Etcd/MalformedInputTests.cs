@@ -1,9 +1,12 @@
+using System.Buffers;
 using System.Buffers.Binary;
+using System.IO.Pipelines;
 using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
 using Etcdserverpb;
 using Google.Protobuf;
+using PaxosStore.Api.Common;
 using PaxosStore.Testing;
 using static PaxosStore.Testing.Expect;
 
@@ -76,6 +79,50 @@ public sealed class MalformedInputTests : IAsyncLifetime
 
         await DrainAsync(socket);
         Assert.Contains("resets HTTP/2 streams", Assert.Single(_api.Log.Lines()), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_connection_that_resets_each_stream_after_its_reply_stays_open()
+    {
+        await Parallel.ForAsync(
+            0,
+            2_000,
+            new ParallelOptions { MaxDegreeOfParallelism = 16 },
+            async (_, cancellation) =>
+            {
+                using var stream = _api.Client.Lease.LeaseKeepAlive(cancellationToken: cancellation);
+                await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 1 }, cancellation);
+                Assert.True(await stream.ResponseStream.MoveNext(cancellation));
+            }
+        );
+
+        await AssertHealthyAsync();
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(7)]
+    [InlineData(100_000)]
+    public async Task The_web_server_gets_all_input_but_few_new_streams_at_a_time(int packetBytes)
+    {
+        byte[] stream = [.. Frame(length: 3, type: 1, stream: 1), 1, 1, 1, .. Frame(length: 1, type: 0, stream: 1), 1];
+        byte[] input = [.. new byte[24], .. Enumerable.Repeat(stream, 1_000).SelectMany(bytes => bytes)];
+        var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 0));
+        var pacer = new StreamPacer(new DuplexPipe(pipe.Reader, pipe.Writer));
+        var received = new List<byte>();
+        foreach (var packet in input.Chunk(packetBytes))
+        {
+            await pipe.Writer.WriteAsync(packet);
+            for (var end = received.Count + packet.Length; received.Count < end; )
+            {
+                var slice = (await pacer.ReadAsync()).Buffer;
+                Assert.InRange(slice.Length, 1, 24 + (32 * stream.Length));
+                received.AddRange(slice.ToArray());
+                pacer.AdvanceTo(slice.End);
+            }
+        }
+
+        Assert.Equal(input, received);
     }
 
     [Fact]
@@ -240,4 +287,6 @@ public sealed class MalformedInputTests : IAsyncLifetime
         await fresh.PutAsync("alive").WaitAsync(TimeSpan.FromSeconds(5));
         Assert.Empty(_api.Log.Lines());
     }
+
+    private sealed record DuplexPipe(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 }

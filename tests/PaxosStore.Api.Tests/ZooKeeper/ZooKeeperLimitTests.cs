@@ -55,6 +55,31 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
         Assert.Equal([DataChanged("/a")], await client.EventsAsync());
     }
 
+    [Theory]
+    [InlineData(3_400)]
+    [InlineData(3_600)]
+    [InlineData(5_000)]
+    public async Task SetWatches_reports_each_missed_event_once_if_its_reply_makes_it_a_large_read(int count)
+    {
+        var client = await ConnectAsync();
+
+        await client.DoAsync(SetWatches(0, [.. Enumerable.Range(0, count).Select(i => $"/missing{i}")], [], []));
+
+        Assert.Equal(count, (await client.EventsAsync()).Length);
+    }
+
+    [Fact]
+    public async Task A_recursive_watch_has_a_maximum_depth_and_sees_everything_below()
+    {
+        var client = await ConnectAsync();
+        var paths = Enumerable.Range(1, 40).Select(depth => string.Concat(Enumerable.Repeat("/a", depth))).ToArray();
+        Assert.Equal(ZkError.BadArguments, (await client.AskAsync(AddWatch(paths[32], recursive: true))).Error);
+
+        await client.DoAsync([AddWatch(paths[31], recursive: true), .. paths.Select(path => Create(path))]);
+
+        Assert.Equal(paths[31..].Select(Created), await client.EventsAsync());
+    }
+
     [Fact]
     public async Task A_multiRead_with_an_oversized_response_is_rejected()
     {

@@ -240,6 +240,7 @@ public class RestoreTests
     [InlineData("query")]
     [InlineData("token of a query")]
     [InlineData("znode")]
+    [InlineData("addresses of a znode")]
     public void A_restore_that_gives_anonymous_callers_more_through_its_data_needs_permission(string way)
     {
         var policy = new AclPolicy("p", "p", "", "", [new AclRule(AclResource.Service, "", true, Access.Read)]);
@@ -250,7 +251,9 @@ public class RestoreTests
             var isOpener = store == _source;
             var session = ((ZnodeConnectResult)store.Run(new ZnodeConnectCommand(0, default, 10_000))).Session;
             var rights = isOpener && way == "znode" ? ZnodeRights.All : ZnodeRights.Read;
-            var create = new ZnodeCreate("/z", null, [new(rights, AclId.Anyone)], CreateMode.Persistent);
+            var network = isOpener && way == "addresses of a znode" ? "0.0.0.0/0" : "10.0.0.1";
+            AclEntry[] acl = [new(rights, AclId.Anyone), new(ZnodeRights.Write, new AclId("ip", network))];
+            var create = new ZnodeCreate("/z", null, [.. acl], CreateMode.Persistent);
             store.Run(new ZnodeWriteCommand(session, [], [create]));
             EnableAuth(store);
             KvCommand[] commands =

@@ -61,7 +61,8 @@ public abstract class ClientTls
                 }
 
                 var callers = port.ApplicationServices.GetService<CallerCertificates>();
-                return callers is null ? next(connection) : callers.ServeAsync(connection, next);
+                var serve = isHttp2 ? paced => StreamPacer.ServeAsync(paced, next) : next;
+                return callers is null ? serve(connection) : callers.ServeAsync(connection, serve);
             }
         );
     }

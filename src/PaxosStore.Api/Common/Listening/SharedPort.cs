@@ -35,7 +35,7 @@ public static class SharedPort
     public static void ListenShared(this KestrelServerOptions kestrel, EndPoint port)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
-        kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http2), listen => listen.Protocols = HttpProtocols.Http2);
+        kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http2), UseHttp2);
         kestrel.Listen(new SharedEndPoint(port, HttpProtocols.Http1), UseHttp1);
     }
 
@@ -45,6 +45,12 @@ public static class SharedPort
         ArgumentNullException.ThrowIfNull(port);
         port.Protocols = HttpProtocols.Http1;
         port.UseRequestRepair();
+    }
+
+    private static void UseHttp2(ListenOptions port)
+    {
+        port.Protocols = HttpProtocols.Http2;
+        port.Use(next => connection => StreamPacer.ServeAsync(connection, next));
     }
 }
 

@@ -21,8 +21,6 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
 
     public FairQueue LargeReads { get; } = new("large reads", maxThreads: Math.Max(1, Environment.ProcessorCount / 2));
 
-    public FairQueue NewStreams { get; } = new("new streams", maxThreads: 1);
-
     /// <summary>Serves a connection with a <see cref="ConnectionAccount"/> among its features.</summary>
     public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next, bool isHttp2)
     {
@@ -80,7 +78,8 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
                 await ServeAsync(http, connection, next);
             }
 
-            if (aborted.IsCancellationRequested)
+            // etcd's client resets the stream of a single renewal after its reply.
+            if (aborted.IsCancellationRequested && !http.Response.HasStarted)
             {
                 connection.OnStreamReset(startedAt);
             }

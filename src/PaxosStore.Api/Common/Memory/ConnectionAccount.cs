@@ -23,10 +23,8 @@ internal sealed class ConnectionAccount : MemoryHolder
     // Pings and flow control belong to no request, so they must not add up on an idle connection.
     private const int MaxControlBytes = 256;
 
-    private const int UnpacedRequests = 32;
-
     // A stream that ends this early has cost its client nothing (CVE-2023-44487). A deadline is longer.
-    private const int MaxRapidResets = 200;
+    private const int MaxRapidResets = 500;
     private static readonly TimeSpan RapidResetTime = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan ResetWindow = TimeSpan.FromSeconds(1);
 
@@ -37,7 +35,6 @@ internal sealed class ConnectionAccount : MemoryHolder
     private readonly Action _abort;
     private long _unreadBytes;
     private long _maxHeaderLength = 2 << 10;
-    private int _openRequests;
     private int _busyReaders;
     private int _waitingRequests;
     private long _waitingSince;
@@ -103,19 +100,8 @@ internal sealed class ConnectionAccount : MemoryHolder
     public RequestAccount OpenRequest()
     {
         _usedAt = _accounts.Time.GetTimestamp();
-        Interlocked.Increment(ref _openRequests);
         return new RequestAccount(this, _accounts.LargeReads);
     }
-
-    /// <summary>Reports the end of a request.</summary>
-    public void OnRequestClosed() => Interlocked.Decrement(ref _openRequests);
-
-    /// <summary>
-    /// Makes a new stream wait for its turn if the connection has many. One packet can open hundreds of streams, which
-    /// would otherwise fill the thread pool ahead of all other clients.
-    /// </summary>
-    public Task PaceStreamAsync(CancellationToken disconnected) =>
-        _openRequests > UnpacedRequests ? _accounts.NewStreams.WaitAsync(Caller, disconnected) : Task.CompletedTask;
 
     /// <summary>Makes the connection's memory count for a user.</summary>
     public void SignIn(string user)
@@ -127,7 +113,7 @@ internal sealed class ConnectionAccount : MemoryHolder
         }
     }
 
-    /// <summary>Reports a reset HTTP/2 stream, and closes a connection that resets new streams too fast.</summary>
+    /// <summary>Reports an HTTP/2 stream that was reset without a reply, and closes a connection that resets new streams too fast.</summary>
     /// <param name="startedAt">The timestamp at which the member began to serve the stream.</param>
     public void OnStreamReset(long startedAt)
     {

@@ -220,7 +220,6 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     {
         EndReply();
         connection.Release(Interlocked.Exchange(ref _chargedBytes, 0));
-        connection.OnRequestClosed();
         _measurement?.Check(Subject);
         _measurement?.Dispose();
     }

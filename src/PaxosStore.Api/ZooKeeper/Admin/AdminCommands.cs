@@ -97,7 +97,6 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
             return Run(command);
         }
 
-        RequestAccount.Current = account;
         return await account.ReadAsync(command, (_, _) => Run(command), cancellation);
     }
 

@@ -57,12 +57,25 @@ internal abstract record Request
     {
         try
         {
-            return Parse(type, body);
+            var request = Parse(type, body);
+            return HasDeepRecursiveWatch(request) ? new Refused(ZnodeError.BadArguments) : request;
         }
         catch (FormatException)
         {
             return new Refused(ZnodeError.Marshalling);
         }
+    }
+
+    private static bool HasDeepRecursiveWatch(Request request)
+    {
+        return request switch
+        {
+            AddWatch { Kind: WatchKinds.Recursive } add => IsDeep(add.Path),
+            SetWatches set => set.Recursive.Any(IsDeep),
+            _ => false,
+        };
+
+        static bool IsDeep(string path) => path.AsSpan().Count('/') > Watcher.MaxRecursiveDepth;
     }
 
     private static Request Parse(OpCode type, JuteReader body) =>

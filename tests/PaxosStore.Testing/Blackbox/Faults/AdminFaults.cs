@@ -78,13 +78,14 @@ internal static class AdminFaults
         });
 
     /// <summary>
-    /// Toggles authentication repeatedly, ending with a request to disable it. The fault's amount is the interval in
+    /// Toggles authentication repeatedly, and ends when it is disabled. The fault's amount is the interval in
     /// milliseconds.
     /// </summary>
     public static async Task ToggleAuthAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
         var from = HistoryRecorder.Now;
         var end = from + (long)(fault.Seconds * 1e9);
+        var isDisabled = true;
         while (HistoryRecorder.Now < end && !heal.IsCancellationRequested)
         {
             if (
@@ -101,19 +102,20 @@ internal static class AdminFaults
 
             await SignInAsync(context);
             await FaultContext.WaitAsync(TimeSpan.FromMilliseconds(fault.Amount), heal);
-            if (
-                await TryAsync(context, c =>
-                    c.Auth.AuthDisableAsync(
-                        new AuthDisableRequest(),
-                        deadline: MemberClient.Within(CallTimeout)
-                    ).ResponseAsync
-                )
-            )
-            {
-                context.Counts.Add("auth toggled", 1);
-            }
-
+            isDisabled = await TryAsync(context, c =>
+                c.Auth.AuthDisableAsync(
+                    new AuthDisableRequest(),
+                    deadline: MemberClient.Within(CallTimeout)
+                ).ResponseAsync
+            );
+            context.Counts.Add("auth toggled", isDisabled ? 1 : 0);
             await FaultContext.WaitAsync(TimeSpan.FromMilliseconds(fault.Amount), heal);
+        }
+
+        // If the sign-in has failed too, the other faults have no token for their changes of members.
+        if (!isDisabled)
+        {
+            await DisableAuthAsync(context);
         }
 
         context.Mark("auth on and off", "", from);

@@ -1,0 +1,125 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// Passes the input of an HTTP/2 connection to the web server a few new streams at a time. The web server allocates a
+/// stream and queues it on the thread pool before anything charges it, and one packet can open thousands. After each
+/// slice this reader goes to the end of that queue, so the earlier streams have been charged, and other connections
+/// have had their turn.
+/// </summary>
+internal sealed class StreamPacer(IDuplexPipe inner) : PipeReader, IDuplexPipe
+{
+    private const int StreamsPerSlice = 32;
+
+    // RFC 9113, sections 3.4 and 4.1: a frame begins with three bytes of length and one of type.
+    private const int PrefaceBytes = 24;
+    private const int FrameHeaderBytes = 9;
+    private const int LengthBytes = 3;
+    private const byte HeadersType = 1;
+
+    private ReadOnlySequence<byte> _slice;
+    private long _unconsumedBytes;
+    private long _bytesToSkip = PrefaceBytes;
+    private int _headerPosition;
+    private int _frameLength;
+    private int _streams;
+
+    public PipeReader Input => this;
+
+    public PipeWriter Output => inner.Output;
+
+    /// <summary>Serves an HTTP/2 connection whose input is in cleartext.</summary>
+    public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        var transport = connection.Transport;
+        connection.Transport = new StreamPacer(transport);
+        try
+        {
+            await next(connection);
+        }
+        finally
+        {
+            connection.Transport = transport;
+        }
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        var reading = inner.Input.ReadAsync(cancellationToken);
+        if (!reading.IsCompleted)
+        {
+            _streams = 0;
+        }
+        else if (_streams >= StreamsPerSlice)
+        {
+            _streams = 0;
+            await Task.Yield();
+        }
+
+        return Cut(await reading);
+    }
+
+    public override bool TryRead(out ReadResult result)
+    {
+        result = default;
+        if (_streams >= StreamsPerSlice || !inner.Input.TryRead(out var received))
+        {
+            return false;
+        }
+
+        result = Cut(received);
+        return true;
+    }
+
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        _unconsumedBytes = _slice.Slice(consumed).Length;
+        _slice = default;
+        inner.Input.AdvanceTo(consumed, examined);
+    }
+
+    public override void CancelPendingRead() => inner.Input.CancelPendingRead();
+
+    public override void Complete(Exception? exception = null) => inner.Input.Complete(exception);
+
+    /// <summary>Follows the frames, and ends the input where the slice has its streams.</summary>
+    private ReadResult Cut(ReadResult result)
+    {
+        var reader = new SequenceReader<byte>(result.Buffer);
+        reader.Advance(_unconsumedBytes);
+        while (!reader.End && (_streams < StreamsPerSlice || _bytesToSkip > 0))
+        {
+            var skipped = Math.Min(_bytesToSkip, reader.Remaining);
+            reader.Advance(skipped);
+            _bytesToSkip -= skipped;
+            if (_streams < StreamsPerSlice && reader.TryRead(out var next))
+            {
+                TakeHeaderByte(next);
+            }
+        }
+
+        _slice = result.Buffer.Slice(0, reader.Position);
+        return new ReadResult(_slice, result.IsCanceled, result.IsCompleted && reader.End);
+    }
+
+    private void TakeHeaderByte(byte next)
+    {
+        if (_headerPosition++ < LengthBytes)
+        {
+            _frameLength = (_frameLength << 8) | next;
+            return;
+        }
+
+        _streams += next == HeadersType ? 1 : 0;
+        _bytesToSkip = FrameHeaderBytes - _headerPosition + _frameLength;
+        _headerPosition = 0;
+        _frameLength = 0;
+    }
+}
