@@ -67,7 +67,7 @@ internal sealed class ApiApplication : IAsyncDisposable
     private void Listen(KestrelServerOptions kestrel, MemberSettings settings)
     {
         kestrel.Listen(_http1, listen => listen.Protocols = HttpProtocols.Http1);
-        kestrel.Listen(_http2, listen => listen.Protocols = HttpProtocols.Http2);
+        kestrel.Listen(_http2, SharedPort.UseHttp2);
         foreach (var url in settings.ListenClientUrls)
         {
             kestrel.ListenShared(DualStack.GetListenAddress(url), url.Port);

@@ -48,8 +48,8 @@ internal static partial class Log
     [LoggerMessage(
         EventId = 2032,
         Level = LogLevel.Warning,
-        Message = "closed the connection of {Client}: it resets HTTP/2 streams as fast as it opens them; find out "
-            + "what runs there"
+        Message = "closed the connection of {Client}: it abandons or resets HTTP/2 streams as fast as it opens them; "
+            + "find out what runs there"
     )]
     internal static partial void StreamsResetTooFast(this ILogger logger, EndPoint? client);
 

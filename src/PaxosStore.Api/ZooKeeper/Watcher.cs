@@ -19,7 +19,9 @@ internal sealed class Watcher(
     long position
 ) : IDisposable
 {
-    /// <summary>The deepest znode that a recursive watch may be set on. Each event looks up that many ancestors.</summary>
+    /// <summary>
+    /// The deepest znode that a recursive watch may be set on. Each event looks up that many ancestors.
+    /// </summary>
     public const int MaxRecursiveDepth = 32;
 
     private const WatchKinds OneShot = WatchKinds.Data | WatchKinds.Children;

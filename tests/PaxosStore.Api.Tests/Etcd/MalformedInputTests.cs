@@ -82,6 +82,24 @@ public sealed class MalformedInputTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_connection_that_never_ends_its_answered_streams_is_closed()
+    {
+        byte[] fields = [0x83, 0x86, 0x84, 0x01, 0x01, (byte)'x'];
+        var streams = Enumerable
+            .Range(0, 5_000)
+            .SelectMany(i => Frame(fields.Length, type: 1, stream: (2 * i) + 1, flags: 4).Concat(fields));
+        using var socket = await ConnectAsync();
+
+        await TrySendAsync(
+            socket,
+            [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(0, type: 4, stream: 0), .. streams]
+        );
+
+        await DrainAsync(socket);
+        Assert.Contains("resets HTTP/2 streams", Assert.Single(_api.Log.Lines()), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_connection_that_resets_each_stream_after_its_reply_stays_open()
     {
         await Parallel.ForAsync(
@@ -108,7 +126,7 @@ public sealed class MalformedInputTests : IAsyncLifetime
         byte[] stream = [.. Frame(length: 3, type: 1, stream: 1), 1, 1, 1, .. Frame(length: 1, type: 0, stream: 1), 1];
         byte[] input = [.. new byte[24], .. Enumerable.Repeat(stream, 1_000).SelectMany(bytes => bytes)];
         var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 0));
-        var pacer = new StreamPacer(new DuplexPipe(pipe.Reader, pipe.Writer));
+        var pacer = new StreamPacer(new DuplexPipe(pipe.Reader, pipe.Writer), account: null);
         var received = new List<byte>();
         foreach (var packet in input.Chunk(packetBytes))
         {

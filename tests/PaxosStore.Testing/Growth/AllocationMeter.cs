@@ -96,16 +96,6 @@ internal static class AllocationMeter
                 (_work == MeteredWork.Batch ? BatchBytes : RequestBytes)
                 + (subject is string ? LibraryBytes : 0)
                 + (BytesPerCompiledMethod * Interlocked.Exchange(ref _compiledMethods, 0));
-            if (Environment.GetEnvironmentVariable("METER_LOG") is { } log)
-            {
-                if (allocated > constant + (6 * charged))
-                    lock (Violations)
-                        File.AppendAllText(
-                            log,
-                            $"{_work}\t{(allocated - constant) / Math.Max(1, charged)}\t{allocated}\t{charged}\t{Describe(subject)}\t{MeteredAttribute.Test}\n"
-                        );
-                return;
-            } //SURVEY
             if (allocated <= constant + (Multiple * charged))
             {
                 return;

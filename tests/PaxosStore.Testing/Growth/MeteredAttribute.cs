@@ -10,14 +10,8 @@ namespace PaxosStore.Testing.Growth;
 [AttributeUsage(AttributeTargets.Assembly)]
 public sealed class MeteredAttribute : BeforeAfterTestAttribute
 {
-    public static string Test = ""; //SURVEY
-
     /// <inheritdoc/>
-    public override void Before(MethodInfo methodUnderTest)
-    {
-        Test = methodUnderTest.Name;
-        AllocationMeter.Install();
-    } //SURVEY2
+    public override void Before(MethodInfo methodUnderTest) => AllocationMeter.Install();
 
     /// <inheritdoc/>
     public override void After(MethodInfo methodUnderTest)

@@ -47,8 +47,10 @@ public static class SharedPort
         port.UseRequestRepair();
     }
 
-    private static void UseHttp2(ListenOptions port)
+    /// <summary>Dedicates a cleartext port to HTTP/2.</summary>
+    public static void UseHttp2(this ListenOptions port)
     {
+        ArgumentNullException.ThrowIfNull(port);
         port.Protocols = HttpProtocols.Http2;
         port.Use(next => connection => StreamPacer.ServeAsync(connection, next));
     }

@@ -6,12 +6,11 @@ using Microsoft.AspNetCore.Connections;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Passes the input of an HTTP/2 connection to the web server a few new streams at a time. The web server allocates a
-/// stream and queues it on the thread pool before anything charges it, and one packet can open thousands. After each
-/// slice this reader goes to the end of that queue, so the earlier streams have been charged, and other connections
-/// have had their turn.
+/// Passes the input of an HTTP/2 connection to the web server a few new streams at a time, and charges them first. The
+/// web server allocates each stream and queues it on the thread pool, and one packet can open thousands. After each
+/// slice this reader goes to the end of that queue, so that other connections have their turn.
 /// </summary>
-internal sealed class StreamPacer(IDuplexPipe inner) : PipeReader, IDuplexPipe
+internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount? account) : PipeReader, IDuplexPipe
 {
     private const int StreamsPerSlice = 32;
 
@@ -20,6 +19,8 @@ internal sealed class StreamPacer(IDuplexPipe inner) : PipeReader, IDuplexPipe
     private const int FrameHeaderBytes = 9;
     private const int LengthBytes = 3;
     private const byte HeadersType = 1;
+
+    private static readonly TimeSpan PauseTime = TimeSpan.FromMilliseconds(10);
 
     private ReadOnlySequence<byte> _slice;
     private long _unconsumedBytes;
@@ -36,7 +37,7 @@ internal sealed class StreamPacer(IDuplexPipe inner) : PipeReader, IDuplexPipe
     public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         var transport = connection.Transport;
-        connection.Transport = new StreamPacer(transport);
+        connection.Transport = new StreamPacer(transport, connection.Features.Get<ConnectionAccount>());
         try
         {
             await next(connection);
@@ -50,6 +51,11 @@ internal sealed class StreamPacer(IDuplexPipe inner) : PipeReader, IDuplexPipe
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
+        while (account is { MustPause: true })
+        {
+            await Task.Delay(PauseTime, account.Time, cancellationToken);
+        }
+
         var reading = inner.Input.ReadAsync(cancellationToken);
         if (!reading.IsCompleted)
         {
@@ -93,6 +99,7 @@ internal sealed class StreamPacer(IDuplexPipe inner) : PipeReader, IDuplexPipe
     private ReadResult Cut(ReadResult result)
     {
         var reader = new SequenceReader<byte>(result.Buffer);
+        var earlierStreams = _streams;
         reader.Advance(_unconsumedBytes);
         while (!reader.End && (_streams < StreamsPerSlice || _bytesToSkip > 0))
         {
@@ -103,6 +110,11 @@ internal sealed class StreamPacer(IDuplexPipe inner) : PipeReader, IDuplexPipe
             {
                 TakeHeaderByte(next);
             }
+        }
+
+        if (_streams > earlierStreams && account?.ChargeStreams(_streams - earlierStreams) == false)
+        {
+            throw new ConnectionAbortedException("The member has no memory for the streams of this connection.");
         }
 
         _slice = result.Buffer.Slice(0, reader.Position);

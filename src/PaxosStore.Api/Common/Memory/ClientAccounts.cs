@@ -52,8 +52,6 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
     /// <summary>Opens <see cref="RequestAccount.Current"/> for each HTTP request.</summary>
     internal sealed class RequestFilter : IStartupFilter
     {
-        private const int RequestBytes = 14 << 10;
-
         public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
             app => next(app.Use(FilterAsync));
 
@@ -73,15 +71,27 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
 
             var startedAt = connection.Time.GetTimestamp();
             var aborted = http.RequestAborted;
+            connection.OnStreamStarted();
             if (!aborted.IsCancellationRequested)
             {
                 await ServeAsync(http, connection, next);
             }
 
             // etcd's client resets the stream of a single renewal after its reply.
-            if (aborted.IsCancellationRequested && !http.Response.HasStarted)
+            if (aborted.IsCancellationRequested && http.Response.HasStarted)
+            {
+                return;
+            }
+
+            if (aborted.IsCancellationRequested)
             {
                 connection.OnStreamReset(startedAt);
+            }
+
+            // Trailers become available when the client ends its half of the stream.
+            if (!http.Request.CheckTrailersAvailable())
+            {
+                connection.OnStreamHalfClosed();
             }
         }
 
@@ -90,7 +100,10 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
             using var request = connection.OpenRequest();
             request.Subject = http.Request.Path.Value ?? "";
             var headerLength = GetHeaderLength(http);
-            if (!connection.TryChargeHeaders(headerLength) || !request.TryCharge(RequestBytes + (2 * headerLength)))
+            if (
+                !connection.TryChargeHeaders(headerLength)
+                || !request.TryCharge(ConnectionAccount.RequestBytes + (2 * headerLength))
+            )
             {
                 http.Abort();
                 return;

@@ -12,6 +12,9 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>The bytes that the transport may receive before anybody reads them.</summary>
     public const int ReadAheadBytes = 32 << 10;
 
+    /// <summary>What the web server allocates for a request or a stream.</summary>
+    public const int RequestBytes = 14 << 10;
+
     // What HTTP/2 adds to an idle connection: its tables, its frame writer and a pooled stream.
     private const int Http2Bytes = 24 << 10;
 
@@ -28,9 +31,15 @@ internal sealed class ConnectionAccount : MemoryHolder
     private static readonly TimeSpan RapidResetTime = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan ResetWindow = TimeSpan.FromSeconds(1);
 
+    // Kestrel keeps a stream that its client has not ended for five seconds after the reply. It visits all of them
+    // after each frame.
+    private const int MaxHalfClosedStreams = 1_000;
+    private static readonly TimeSpan DrainTime = TimeSpan.FromSeconds(6);
+
     private static readonly TimeSpan StallTime = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
+    private readonly Queue<long> _halfClosedAt = new();
     private readonly ClientAccounts _accounts;
     private readonly Action _abort;
     private long _unreadBytes;
@@ -66,6 +75,9 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>Gets the name under which large reads take turns: the user, or else the address.</summary>
     public string Caller => Owner.Length > 0 ? Owner : Address;
 
+    /// <summary>Whether the connection must wait with its input until cancelled ones have freed their memory.</summary>
+    public bool MustPause => Owner.Length == 0 && Account.IsCongested && !IsClosed;
+
     protected override string Address => field ??= (Remote as IPEndPoint)?.Address.ToString() ?? "";
 
     protected override bool IsStalled =>
@@ -96,6 +108,48 @@ internal sealed class ConnectionAccount : MemoryHolder
         return growth <= 0 || TryCharge(4 * growth);
     }
 
+    /// <summary>
+    /// Charges HTTP/2 streams until <see cref="OnStreamStarted"/>. A stream that the web server rejects stays charged.
+    /// Returns false if the connection has been closed.
+    /// </summary>
+    public bool ChargeStreams(int count) => ChargeOrClose(count * RequestBytes);
+
+    /// <summary>Reports that a request takes over the charge of its stream.</summary>
+    public void OnStreamStarted()
+    {
+        var released = 1;
+        lock (_gate)
+        {
+            while (_halfClosedAt.TryPeek(out var endedAt) && Time.GetElapsedTime(endedAt) > DrainTime)
+            {
+                _halfClosedAt.Dequeue();
+                released++;
+            }
+        }
+
+        Release(released * RequestBytes);
+    }
+
+    /// <summary>Charges a stream that only the member has ended. Too many close the connection.</summary>
+    public void OnStreamHalfClosed()
+    {
+        if (!ChargeOrClose(RequestBytes))
+        {
+            return;
+        }
+
+        lock (_gate)
+        {
+            _halfClosedAt.Enqueue(Time.GetTimestamp());
+            if (_halfClosedAt.Count != MaxHalfClosedStreams)
+            {
+                return;
+            }
+        }
+
+        CloseForResets();
+    }
+
     /// <summary>Opens the account of a request, or of a stream of requests.</summary>
     public RequestAccount OpenRequest()
     {
@@ -113,7 +167,7 @@ internal sealed class ConnectionAccount : MemoryHolder
         }
     }
 
-    /// <summary>Reports an HTTP/2 stream that was reset without a reply, and closes a connection that resets new streams too fast.</summary>
+    /// <summary>Reports an HTTP/2 stream that was reset without a reply. Too many close the connection.</summary>
     /// <param name="startedAt">The timestamp at which the member began to serve the stream.</param>
     public void OnStreamReset(long startedAt)
     {
@@ -136,8 +190,7 @@ internal sealed class ConnectionAccount : MemoryHolder
             }
         }
 
-        _accounts.Log.StreamsResetTooFast(Remote);
-        Abort();
+        CloseForResets();
     }
 
     /// <summary>Charges bytes that have arrived.</summary>
@@ -210,5 +263,15 @@ internal sealed class ConnectionAccount : MemoryHolder
         _accounts.Log.ConnectionClosedForMemory(Remote, Owner, Bytes + RetainedBytes, Account.CapacityBytes);
         Abort();
         Cancelled?.Invoke();
+    }
+
+    private void CloseForResets()
+    {
+        if (!IsClosed)
+        {
+            Close();
+            _accounts.Log.StreamsResetTooFast(Remote);
+            Abort();
+        }
     }
 }
