@@ -254,7 +254,13 @@ internal sealed class ConnectionAccount : MemoryHolder
     public void OnSent() => _waitingSince = _accounts.Time.GetTimestamp();
 
     /// <summary>Logs that the member had no memory for a request of this connection.</summary>
-    public void OnRefused() => _accounts.Log.RequestRefusedForMemory(Remote, Owner, Bytes, Account.CapacityBytes);
+    public void OnRefused()
+    {
+        if (!IsClosed)
+        {
+            _accounts.Log.RequestRefusedForMemory(Remote, Owner, Bytes, Account.CapacityBytes);
+        }
+    }
 
     public void Abort() => _abort();
 

@@ -144,6 +144,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         Grow(ref _read, allocatedBytes);
     }
 
+    /// <summary>Reports a scan of the whole state. It holds one value at a time, and pays with its turn.</summary>
+    public void OnFullScan(KvView view) => _measurement?.Charge(view.Used.Bytes);
+
     /// <summary>Charges an object that is slow to build, and that the request keeps until it ends.</summary>
     /// <exception cref="KvException">The member has no memory for it.</exception>
     public void ChargeCompilation(long bytes)

@@ -193,6 +193,7 @@ internal sealed class MaintenanceService(
         while (true)
         {
             var view = store.View;
+            RequestAccount.Current?.OnFullScan(view);
             try
             {
                 return (view, scan(view));
