@@ -38,9 +38,6 @@ public sealed class MemoryAccount
     /// <summary>The bytes that the holders use, with the discarded history that they keep in memory.</summary>
     public long HeldBytes => Volatile.Read(ref _chargedBytes) + Volatile.Read(ref _retainedBytes);
 
-    /// <summary>Whether cancelled holders have not freed their memory yet, and exceed their part.</summary>
-    public bool IsCongested => HeldBytes + Volatile.Read(ref _closingBytes) > UsableBytes / 2;
-
     /// <summary>The size of all versions that the state has discarded. A holder of an old view retains them.</summary>
     internal long DiscardedBytes => Volatile.Read(ref _discardedBytes);
 
@@ -97,7 +94,8 @@ public sealed class MemoryAccount
     /// its memory only when its tasks end, so large holders cannot take all of its place before that.
     /// </summary>
     internal bool Admit(MemoryHolder requester) =>
-        (HeldBytes <= CapacityBytes || MakeRoom(requester)) && (requester.Bytes <= CapacityBytes / 32 || !IsCongested);
+        (HeldBytes <= CapacityBytes || MakeRoom(requester))
+        && (requester.Bytes <= CapacityBytes / 32 || HeldBytes + Volatile.Read(ref _closingBytes) <= UsableBytes / 2);
 
     /// <summary>Cancels holders until the others fit. Returns false if the requester is next in line.</summary>
     private bool MakeRoom(MemoryHolder? requester)

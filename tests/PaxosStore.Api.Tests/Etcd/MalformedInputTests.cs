@@ -6,6 +6,7 @@ using System.Net.Http.Headers;
 using System.Net.Sockets;
 using Etcdserverpb;
 using Google.Protobuf;
+using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Api.Common;
 using PaxosStore.Testing;
 using static PaxosStore.Testing.Expect;
@@ -126,7 +127,8 @@ public sealed class MalformedInputTests : IAsyncLifetime
         byte[] stream = [.. Frame(length: 3, type: 1, stream: 1), 1, 1, 1, .. Frame(length: 1, type: 0, stream: 1), 1];
         byte[] input = [.. new byte[24], .. Enumerable.Repeat(stream, 1_000).SelectMany(bytes => bytes)];
         var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 0));
-        var pacer = new StreamPacer(new DuplexPipe(pipe.Reader, pipe.Writer), account: null);
+        using var account = new ConnectionAccount(_api.Services.GetRequiredService<ClientAccounts>(), null, () => { });
+        var pacer = new StreamPacer(new DuplexPipe(pipe.Reader, pipe.Writer), account, CancellationToken.None);
         var received = new List<byte>();
         foreach (var packet in input.Chunk(packetBytes))
         {
@@ -141,6 +143,7 @@ public sealed class MalformedInputTests : IAsyncLifetime
         }
 
         Assert.Equal(input, received);
+        Assert.Equal(1_000 * ConnectionAccount.RequestBytes, account.Bytes);
     }
 
     [Fact]

@@ -2,15 +2,18 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace PaxosStore.Api.Common;
 
 /// <summary>
 /// Passes the input of an HTTP/2 connection to the web server a few new streams at a time, and charges them first. The
 /// web server allocates each stream and queues it on the thread pool, and one packet can open thousands. After each
-/// slice this reader goes to the end of that queue, so that other connections have their turn.
+/// slice of opened or reset streams, the connection waits for its turn, so that this queue stays short.
 /// </summary>
-internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount? account) : PipeReader, IDuplexPipe
+internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, CancellationToken closed)
+    : PipeReader,
+        IDuplexPipe
 {
     private const int StreamsPerSlice = 32;
 
@@ -19,8 +22,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount? account)
     private const int FrameHeaderBytes = 9;
     private const int LengthBytes = 3;
     private const byte HeadersType = 1;
-
-    private static readonly TimeSpan PauseTime = TimeSpan.FromMilliseconds(10);
+    private const byte ResetType = 3;
 
     private ReadOnlySequence<byte> _slice;
     private long _unconsumedBytes;
@@ -28,6 +30,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount? account)
     private int _headerPosition;
     private int _frameLength;
     private int _streams;
+    private int _openedStreams;
 
     public PipeReader Input => this;
 
@@ -37,7 +40,11 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount? account)
     public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         var transport = connection.Transport;
-        connection.Transport = new StreamPacer(transport, connection.Features.Get<ConnectionAccount>());
+        connection.Transport = new StreamPacer(
+            transport,
+            connection.Features.GetRequiredFeature<ConnectionAccount>(),
+            connection.ConnectionClosed
+        );
         try
         {
             await next(connection);
@@ -51,11 +58,6 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount? account)
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
-        while (account is { MustPause: true })
-        {
-            await Task.Delay(PauseTime, account.Time, cancellationToken);
-        }
-
         var reading = inner.Input.ReadAsync(cancellationToken);
         if (!reading.IsCompleted)
         {
@@ -64,7 +66,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount? account)
         else if (_streams >= StreamsPerSlice)
         {
             _streams = 0;
-            await Task.Yield();
+            await WaitForTurnAsync();
         }
 
         return Cut(await reading);
@@ -95,11 +97,24 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount? account)
 
     public override void Complete(Exception? exception = null) => inner.Input.Complete(exception);
 
+    /// <summary>A closed connection does not wait, because its streams keep their memory until it ends.</summary>
+    private async Task WaitForTurnAsync()
+    {
+        try
+        {
+            await account.WaitForTurnAsync(closed);
+        }
+        catch (OperationCanceledException e)
+        {
+            throw new ConnectionAbortedException("The connection closed before its streams had their turn.", e);
+        }
+    }
+
     /// <summary>Follows the frames, and ends the input where the slice has its streams.</summary>
     private ReadResult Cut(ReadResult result)
     {
         var reader = new SequenceReader<byte>(result.Buffer);
-        var earlierStreams = _streams;
+        _openedStreams = 0;
         reader.Advance(_unconsumedBytes);
         while (!reader.End && (_streams < StreamsPerSlice || _bytesToSkip > 0))
         {
@@ -112,7 +127,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount? account)
             }
         }
 
-        if (_streams > earlierStreams && account?.ChargeStreams(_streams - earlierStreams) == false)
+        if (_openedStreams > 0 && !account.ChargeStreams(_openedStreams))
         {
             throw new ConnectionAbortedException("The member has no memory for the streams of this connection.");
         }
@@ -129,7 +144,8 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount? account)
             return;
         }
 
-        _streams += next == HeadersType ? 1 : 0;
+        _streams += next is HeadersType or ResetType ? 1 : 0;
+        _openedStreams += next == HeadersType ? 1 : 0;
         _bytesToSkip = FrameHeaderBytes - _headerPosition + _frameLength;
         _headerPosition = 0;
         _frameLength = 0;

@@ -11,7 +11,7 @@ namespace PaxosStore.Api.Common;
 /// <summary>
 /// Gives each connection on every port, and each HTTP request, its part of the member's memory account.
 /// </summary>
-internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalLog log)
+internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalLog log) : IDisposable
 {
     public MemoryAccount Memory => store.Memory;
 
@@ -20,6 +20,9 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
     public RefusalLog Log => log;
 
     public FairQueue LargeReads { get; } = new("large reads", maxThreads: Math.Max(1, Environment.ProcessorCount / 2));
+
+    /// <summary>Gets the turn of connections without a user that open many streams at once.</summary>
+    public SemaphoreSlim AnonymousTurn { get; } = new(1);
 
     /// <summary>Serves a connection with a <see cref="ConnectionAccount"/> among its features.</summary>
     public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next, bool isHttp2)
@@ -48,6 +51,8 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
             connection.Transport = transport;
         }
     }
+
+    public void Dispose() => AnonymousTurn.Dispose();
 
     /// <summary>Opens <see cref="RequestAccount.Current"/> for each HTTP request.</summary>
     internal sealed class RequestFilter : IStartupFilter

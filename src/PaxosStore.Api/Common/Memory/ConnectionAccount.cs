@@ -75,9 +75,6 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>Gets the name under which large reads take turns: the user, or else the address.</summary>
     public string Caller => Owner.Length > 0 ? Owner : Address;
 
-    /// <summary>Whether the connection must wait with its input until cancelled ones have freed their memory.</summary>
-    public bool MustPause => Owner.Length == 0 && Account.IsCongested && !IsClosed;
-
     protected override string Address => field ??= (Remote as IPEndPoint)?.Address.ToString() ?? "";
 
     protected override bool IsStalled =>
@@ -113,6 +110,22 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// Returns false if the connection has been closed.
     /// </summary>
     public bool ChargeStreams(int count) => ChargeOrClose(count * RequestBytes);
+
+    /// <summary>
+    /// Goes to the end of the thread pool's queue. Of all connections without a user, only one is in it at a time.
+    /// </summary>
+    public async Task WaitForTurnAsync(CancellationToken closed)
+    {
+        if (Owner.Length > 0)
+        {
+            await Task.Yield();
+            return;
+        }
+
+        await _accounts.AnonymousTurn.WaitAsync(closed);
+        await Task.Yield();
+        _accounts.AnonymousTurn.Release();
+    }
 
     /// <summary>Reports that a request takes over the charge of its stream.</summary>
     public void OnStreamStarted()
