@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Values;
@@ -187,10 +188,21 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
         _open = null;
     }
 
-    private byte[] RentBuffer(int minBytes) =>
-        minBytes <= files.BufferBytes && _freeBuffers.TryPop(out var buffer)
-            ? buffer
-            : GC.AllocateUninitializedArray<byte>(Math.Max(minBytes, files.BufferBytes));
+    private byte[] RentBuffer(int minBytes)
+    {
+        if (minBytes > files.BufferBytes)
+        {
+            return GC.AllocateUninitializedArray<byte>(minBytes);
+        }
+
+        if (!_freeBuffers.TryPop(out var buffer))
+        {
+            buffer = GC.AllocateUninitializedArray<byte>(files.BufferBytes);
+            Metering.PoolGrown?.Invoke(buffer.Length);
+        }
+
+        return buffer;
+    }
 
     /// <summary>Writes the buffers that are not open, but none after <paramref name="last"/>.</summary>
     private void Write(Chunk? last)

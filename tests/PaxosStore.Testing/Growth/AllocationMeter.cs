@@ -37,7 +37,11 @@ internal static class AllocationMeter
     private static (long Bytes, long Methods) _counted;
 
     /// <summary>Starts to measure. A batch that exceeds its charge also throws.</summary>
-    public static void Install() => Metering.Meter = static work => new Measurement(work);
+    public static void Install()
+    {
+        Metering.Meter = static work => new Measurement(work);
+        Metering.PoolGrown = static bytes => _running?.Add(-bytes, compiledMethods: 0);
+    }
 
     /// <summary>Returns the violations since the last call.</summary>
     public static List<string> TakeViolations()

@@ -13,7 +13,7 @@ namespace PaxosStore.Testing.Users;
 
 /// <summary>
 /// One row of the authorization matrix: a request in one shape, and its outcome for each credential, one letter each.
-/// The credentials are: none, an unknown token, root while users and roles change, a user without permissions, one that
+/// The credentials are: none, an unknown token, root while its password changes, a user without permissions, one that
 /// may read, one that may write, one that may do both, root. The letters are: <c>+</c> allowed, <c>e</c> user name is
 /// empty, <c>i</c> invalid token, <c>o</c> old revision, <c>d</c> permission denied.
 /// </summary>
@@ -364,7 +364,7 @@ internal static class AuthMatrix
         yield return Row(service + "AuthStatus", Everybody, (c, m) =>
             c.Auth.AuthStatusAsync(new AuthStatusRequest(), m)
         );
-        yield return Row(service + "Authenticate", "++o+++++", (c, m) =>
+        yield return Row(service + "Authenticate", Everybody, (c, m) =>
             c.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "reader", Password = "reader" }, m)
         );
         yield return Row(service + "AuthEnable", RootWrites, (c, m) =>

@@ -40,23 +40,25 @@ internal sealed class AuthFixture : IAsyncDisposable
         return new Metadata { { "token", token } };
     }
 
-    /// <summary>Adds a role before each client command, so that the caller's auth revision is always stale.</summary>
-    internal void ChangeAuthBeforeEveryCommand()
+    /// <summary>Sets root's password again before each client command, which outdates a command of root.</summary>
+    internal void ChangeRootBeforeEveryCommand()
     {
-        var n = 0;
+        var hash = Api.Store.View.Auth.Users[AuthTestUsers.Root].PasswordHash!;
+        var change = new UserPasswordCommand(AuthTestUsers.Root, hash) { Caller = Caller.Member };
         Api.Store.BeforeCommand = command =>
         {
-            if (command.Caller is { IsMember: true })
+            if (command.Caller is not { IsMember: true })
             {
-                return;
+                Assert.True(Api.Store.ExecuteAsync(change, default).IsCompletedSuccessfully);
             }
-
-            var change = Api.Store.ExecuteAsync(new RoleAddCommand($"change{n++}") { Caller = Caller.Member }, default);
-            Assert.True(change.IsCompletedSuccessfully);
         };
     }
 
-    internal void StopChangingAuth() => Api.Store.BeforeCommand = null;
+    internal void StopChangingRoot()
+    {
+        Api.Store.BeforeCommand = null;
+        _tokens.Remove(AuthTestUsers.Root);
+    }
 
     public ValueTask DisposeAsync() => Api.DisposeAsync();
 }

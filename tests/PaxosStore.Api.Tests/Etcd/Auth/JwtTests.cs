@@ -169,8 +169,10 @@ public sealed class JwtTests : IDisposable
         }
 
         const string old = "InvalidArgument etcdserver: revision of auth store is old";
-        Assert.Equal((old, old), await ForBothAsync(theirs));
-        Assert.Equal((old, old), await ForBothAsync(ours));
+
+        // Unlike etcd, a member outdates a token only with a change to its user.
+        Assert.Equal(("done", old), await ForBothAsync(theirs));
+        Assert.Equal(("done", old), await ForBothAsync(ours));
 
         async Task<(string Api, string Etcd)> ForBothAsync(string token) =>
             (await PutAsync(api.Client, token), await PutAsync(client, token));
