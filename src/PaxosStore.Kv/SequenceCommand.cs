@@ -45,7 +45,9 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
     internal override KvResult Apply(KvState state)
     {
         var results = ImmutableArray.CreateBuilder<KvResult>(Commands.Length);
-        while (results.Count < Commands.Length && state.BatchBudget.HasRoom)
+
+        // The sequence has started within the share, so its first command runs even if the start has spent it.
+        while (results.Count < Commands.Length && (results.Count == 0 || state.BatchBudget.HasRoom))
         {
             results.Add(state.Run(Commands[results.Count] with { Caller = Caller }));
         }

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Http.Features;
 
 namespace PaxosStore.Api.Common;
 
@@ -40,11 +39,11 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         var transport = connection.Transport;
-        connection.Transport = new StreamPacer(
-            transport,
-            connection.Features.GetRequiredFeature<ConnectionAccount>(),
-            connection.ConnectionClosed
-        );
+        if (connection.Features.Get<ConnectionAccount>() is { } account)
+        {
+            connection.Transport = new StreamPacer(transport, account, connection.ConnectionClosed);
+        }
+
         try
         {
             await next(connection);
