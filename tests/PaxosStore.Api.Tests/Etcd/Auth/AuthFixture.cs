@@ -49,7 +49,8 @@ internal sealed class AuthFixture : IAsyncDisposable
         {
             if (command.Caller is not { IsMember: true })
             {
-                Assert.True(Api.Store.ExecuteAsync(change, default).IsCompletedSuccessfully);
+                var changed = Api.Store.ExecuteAsync(change, default).AsTask();
+                Assert.True(changed.IsCompletedSuccessfully);
             }
         };
     }
