@@ -288,8 +288,8 @@ internal sealed class ConnectionAccount : MemoryHolder
     {
         if (!IsClosed)
         {
-            Close();
             _accounts.Log.StreamsResetTooFast(Remote);
+            Close();
             Abort();
         }
     }
