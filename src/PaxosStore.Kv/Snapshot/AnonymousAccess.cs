@@ -7,8 +7,8 @@ using PaxosStore.Kv.Znodes;
 namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>
-/// What callers without credentials may do in one state. Access is also data: it follows from the anonymous token, from
-/// the tokens of prepared queries and from the ACLs of znodes, and a restore replaces all of them.
+/// Evaluates the access of callers without credentials in one state. The anonymous token, the tokens of prepared
+/// queries and the ACLs of znodes grant it. A restore replaces all three.
 /// </summary>
 internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBudget budget)
 {

@@ -71,15 +71,8 @@ public sealed class MalformedInputTests : IAsyncLifetime
                         .. new byte[4],
                     ]
             );
-        using var socket = await ConnectAsync();
 
-        await TrySendAsync(
-            socket,
-            [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(0, type: 4, stream: 0), .. streams]
-        );
-
-        await DrainAsync(socket);
-        Assert.Contains("resets HTTP/2 streams", Assert.Single(_api.Log.Lines()), StringComparison.Ordinal);
+        await AssertClosedForAsync(streams);
     }
 
     [Fact]
@@ -89,15 +82,8 @@ public sealed class MalformedInputTests : IAsyncLifetime
         var streams = Enumerable
             .Range(0, 5_000)
             .SelectMany(i => Frame(fields.Length, type: 1, stream: (2 * i) + 1, flags: 4).Concat(fields));
-        using var socket = await ConnectAsync();
 
-        await TrySendAsync(
-            socket,
-            [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(0, type: 4, stream: 0), .. streams]
-        );
-
-        await DrainAsync(socket);
-        Assert.Contains("resets HTTP/2 streams", Assert.Single(_api.Log.Lines()), StringComparison.Ordinal);
+        await AssertClosedForAsync(streams);
     }
 
     [Fact]
@@ -285,6 +271,19 @@ public sealed class MalformedInputTests : IAsyncLifetime
         {
             // The server may close the connection before it has all bytes.
         }
+    }
+
+    private async Task AssertClosedForAsync(IEnumerable<byte> streams)
+    {
+        using var socket = await ConnectAsync();
+
+        await TrySendAsync(
+            socket,
+            [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(0, type: 4, stream: 0), .. streams]
+        );
+
+        await DrainAsync(socket);
+        Assert.Contains("resets HTTP/2 streams", Assert.Single(_api.Log.Lines()), StringComparison.Ordinal);
     }
 
     // Waits until the server closes or resets the connection.

@@ -59,11 +59,16 @@ internal static class AuthMatrix
     private const string Everybody = "++++++++",
         User = "ei++++++",
         RootReads = "ei+dddd+",
-        RootWrites = "eiodddd+";
+        RootWrites = "eiidddd+";
     private const string Reads = "ei+d+d++",
-        Writes = "eiodd+++",
-        ReadsAndWrites = "eioddd++",
+        Writes = "eiidd+++",
+        ReadsAndWrites = "eiiddd++",
         OnlyTheReader = "ei+d+dd+";
+
+    // The member tries other writes again, and then finds that root's token has ended. It does not repeat these.
+    private const string RootWritesOnce = "eiodddd+",
+        WritesOnce = "eiodd+++",
+        ReadsAndWritesOnce = "eioddd++";
 
     /// <summary>Gets the full names of all methods of all services that are compiled into the API.</summary>
     internal static IEnumerable<string> Methods =>
@@ -257,14 +262,14 @@ internal static class AuthMatrix
     private static IEnumerable<AuthRow> GetLeaseRows()
     {
         const string service = "/etcdserverpb.Lease/";
-        yield return new AuthRow(service + "LeaseGrant", "plain", "eio+++++", async (c, m) =>
+        yield return new AuthRow(service + "LeaseGrant", "plain", "eii+++++", async (c, m) =>
             await c.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 }, m)
         );
         yield return Revoke("own lease", Writes, 7);
         yield return Revoke("of another user", RootWrites, 8);
-        yield return Revoke("unknown", "eio+++++", 9);
-        yield return KeepAlive("own lease", Writes, 7);
-        yield return KeepAlive("of another user", RootWrites, 8);
+        yield return Revoke("unknown", "eii+++++", 9);
+        yield return KeepAlive("own lease", WritesOnce, 7);
+        yield return KeepAlive("of another user", RootWritesOnce, 8);
         yield return TimeToLive("without keys", User, 8, keys: false);
         yield return TimeToLive("own keys", Reads, 7, keys: true);
         yield return TimeToLive("keys of another user", RootReads, 8, keys: true);
@@ -454,19 +459,19 @@ internal static class AuthMatrix
             Rev = 1,
             Lease = 7,
         };
-        yield return Row("/v3lockpb.Lock/Lock", ReadsAndWrites, (c, m) =>
+        yield return Row("/v3lockpb.Lock/Lock", ReadsAndWritesOnce, (c, m) =>
             c.Lock.LockAsync(new LockRequest { Name = Bytes("k/l"), Lease = 7 }, m)
         );
         yield return Row(
             "/v3lockpb.Lock/Lock",
-            RootWrites,
+            RootWritesOnce,
             (c, m) => c.Lock.LockAsync(new LockRequest { Name = Bytes("l"), Lease = 7 }, m),
             "elsewhere"
         );
-        yield return Row("/v3lockpb.Lock/Unlock", Writes, (c, m) =>
+        yield return Row("/v3lockpb.Lock/Unlock", WritesOnce, (c, m) =>
             c.Lock.UnlockAsync(new UnlockRequest { Key = Bytes("k/l/7") }, m)
         );
-        yield return Row(service + "Campaign", ReadsAndWrites, (c, m) => c.Election.CampaignAsync(
+        yield return Row(service + "Campaign", ReadsAndWritesOnce, (c, m) => c.Election.CampaignAsync(
                 new CampaignRequest
                 {
                     Name = Bytes("k/e"),
@@ -475,10 +480,10 @@ internal static class AuthMatrix
                 },
                 m
             ));
-        yield return Row(service + "Proclaim", ReadsAndWrites, (c, m) =>
+        yield return Row(service + "Proclaim", ReadsAndWritesOnce, (c, m) =>
             c.Election.ProclaimAsync(new ProclaimRequest { Leader = leader, Value = Bytes("v") }, m)
         );
-        yield return Row(service + "Resign", ReadsAndWrites, (c, m) =>
+        yield return Row(service + "Resign", ReadsAndWritesOnce, (c, m) =>
             c.Election.ResignAsync(new ResignRequest { Leader = leader }, m)
         );
         yield return Row(service + "Leader", Reads, (c, m) =>
@@ -499,7 +504,7 @@ internal static class AuthMatrix
 
     private static IEnumerable<AuthRow> GetOtherRows()
     {
-        yield return Row("/paxosstorepb.Retry/Register", "eio+++++", (c, m) =>
+        yield return Row("/paxosstorepb.Retry/Register", "eii+++++", (c, m) =>
             c.Retry.RegisterAsync(new Paxosstorepb.RegisterRequest(), m)
         );
         yield return Row("/paxosstorepb.Apis/Status", Everybody, (c, m) => c.Apis.StatusAsync(new(), m));

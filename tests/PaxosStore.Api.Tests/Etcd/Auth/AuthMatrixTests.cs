@@ -92,10 +92,7 @@ public sealed class AuthMatrixTests
 
         var root = await fixture.CredentialsForAsync(AuthTestUsers.Root);
         fixture.ChangeRootBeforeEveryCommand();
-
-        // The change also ends root's token. A call that the member tries again reports that instead.
-        var outdated = await row.EvaluateAsync(client, root);
-        verdicts.Add(outdated == 'i' ? 'o' : outdated);
+        verdicts.Add(await row.EvaluateAsync(client, root));
         fixture.StopChangingRoot();
         foreach (var user in (string[])[.. AuthTestUsers.Users, AuthTestUsers.Root])
         {
