@@ -135,18 +135,23 @@ public class NeighbourTests
     }
 
     [Fact]
-    public void One_address_cannot_take_all_sessions()
+    public void One_caller_cannot_take_all_sessions_and_gets_its_part_back_when_they_end()
     {
         _machine.Configure(quotaBytes: 32 << 20, Retention.Default);
-        var opened = Enumerable.Range(0, 10_000).TakeWhile(i => Open(1, i) is ZnodeConnectResult).Count();
+        var opened = Enumerable.Range(1, 10_000).TakeWhile(i => Open("ann", i) is ZnodeConnectResult).Count();
 
-        Assert.Equal(4_096, opened);
-        Assert.IsType<ZnodeConnectResult>(Open(2, 0));
+        Assert.Equal(2_731, opened);
+        Assert.IsType<ZnodeConnectResult>(Open("bob", 10_000));
 
-        KvResult Open(byte address, int number) =>
-            _machine.Run(
-                new ZnodeConnectCommand(ZnodeSession.CreateId([address], number), default, 10_000) { IsNew = true }
-            );
+        var view = Bytes.Restore(Bytes.Snapshot(_machine.View)).View;
+        Run(
+            new ZnodeCloseCommand(ZnodeSession.Find(view, 1)!.Value),
+            new ZnodeCloseCommand(ZnodeSession.Find(view, 2)!.Value)
+        );
+        Assert.IsType<ZnodeConnectResult>(Open("ann", 10_001));
+
+        KvResult Open(string owner, long id) =>
+            _machine.Run(new ZnodeConnectCommand(id, default, 10_000) { Owner = owner });
     }
 
     [Fact]

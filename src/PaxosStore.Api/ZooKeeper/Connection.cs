@@ -176,7 +176,7 @@ internal sealed class Connection(
             _isAdmitted = !options.RequireSasl || _sasl.IsAuthenticated;
             if (_isAdmitted)
             {
-                await client.Lease.EnsureStoredAsync();
+                await client.Lease.EnsureStoredAsync(memory.Caller);
             }
         }
         catch (KvException e)

@@ -50,24 +50,25 @@ internal sealed class SessionLease(
         }
 
         var random = BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long)));
-        Session = new ZnodeSession(ZnodeSession.CreateId(address.GetAddressBytes(), random), Epoch: 0);
-        _unstored = command with { Id = Session.Id, IsNew = true };
+        Session = new ZnodeSession(Math.Max(1, random & long.MaxValue), Epoch: 0);
+        _unstored = command with { Id = Session.Id };
         OnRenewed(time.GetTimestamp());
         if (store.View.Auth.IsOpen(ClientApi.ZooKeeper) && !options.RequireSasl)
         {
-            await EnsureStoredAsync();
+            await EnsureStoredAsync(address.ToString());
         }
 
         return true;
     }
 
     /// <summary>Stores a session that exists only on this connection.</summary>
+    /// <param name="owner">The user or address for which the session counts.</param>
     /// <exception cref="KvException">The store is unavailable, or has no room for the session.</exception>
-    public async ValueTask EnsureStoredAsync()
+    public async ValueTask EnsureStoredAsync(string owner)
     {
         if (_unstored is { } command)
         {
-            await AttachAsync(command);
+            await AttachAsync(command with { Owner = owner });
             _unstored = null;
         }
     }

@@ -98,7 +98,7 @@ internal sealed class AclEdit
         }
 
         var roles = Indexed(Link(id, Roles), Roles, AclRole.Read).Select(role => role.Id);
-        UpdateRoles(roles.Prepend(id).SelectMany(ProfilesWith).DistinctBy(profile => profile.Name));
+        UpdateRolesWith(roles.Prepend(id).Concat(FindChangedDenials(before?.Rules ?? [], policy?.Rules ?? [])));
     }
 
     /// <summary>Writes an ACL role, or deletes it if null, and updates the tokens that have it.</summary>
@@ -106,7 +106,7 @@ internal sealed class AclEdit
     {
         var before = Role(id);
         Replace(before, role);
-        UpdateRoles(ProfilesWith(id));
+        UpdateRolesWith(FindChangedDenials(RulesOf(before?.Policies ?? []), RulesOf(role?.Policies ?? [])).Prepend(id));
         if (IsManagement(before) == IsManagement(role))
         {
             return;
@@ -118,7 +118,7 @@ internal sealed class AclEdit
         {
             if (_auth.Users.TryGetValue(token.User, out var user))
             {
-                Change(_auth.With(user.With(AuthState.Root, IsManagement(AclProfile.Of(token)))));
+                Change(_auth.With(user.With(AuthState.Root, IsManagement(AclProfile.Of(token)[0]))));
             }
         }
     }
@@ -130,20 +130,20 @@ internal sealed class AclEdit
         UpdateRoles(AllProfiles);
     }
 
-    /// <summary>Writes a token, and gives its user the role of its profile besides <paramref name="roles"/>.</summary>
+    /// <summary>Writes a token, and gives its user its profiles' roles besides <paramref name="roles"/>.</summary>
     public void Put(AclToken token, ImmutableArray<string> roles)
     {
         var before = Token(token.Accessor);
-        var profile = AclProfile.Of(token);
+        var profiles = AclProfile.Of(token);
         Replace(before, token);
-        if (_edit.Keys.Find(profile.Key) is null || !HasRole(profile.Name))
+        foreach (var profile in profiles.Where(added => _edit.Keys.Find(added.Key) is null || !HasRole(added.Name)))
         {
             Replace(null, profile);
             WriteRole(profile, Defaults);
         }
 
         var user = _auth.Users.GetValueOrDefault(token.User) ?? _auth.CreateUser(token.User, null);
-        string[] own = IsManagement(profile) ? [profile.Name, AuthState.Root] : [profile.Name];
+        var own = profiles.Select(profile => profile.Name).Concat(IsManagement(profiles[0]) ? [AuthState.Root] : []);
         var secretHash = AuthHash.ComputeSecret(token.Digest);
         Change(_auth.With(user with { Roles = AuthUser.Sort(roles.Concat(own)), SecretHash = secretHash }));
         if (before is not null)
@@ -168,6 +168,18 @@ internal sealed class AclEdit
     }
 
     private static bool IsManagement(AclRole? role) => role?.Policies.Contains(AclPolicy.Management.Id) == true;
+
+    /// <summary>Returns the names of the services and nodes that exactly one of two sets of rules denies.</summary>
+    private static IEnumerable<string> FindChangedDenials(IEnumerable<AclRule> before, IEnumerable<AclRule> after)
+    {
+        var (old, next) = (FindDenials(before).ToList(), FindDenials(after).ToList());
+        return old.Except(next).Concat(next.Except(old)).Select(rule => rule.Name);
+    }
+
+    private static IEnumerable<AclRule> FindDenials(IEnumerable<AclRule> rules) =>
+        rules.Where(rule =>
+            rule is { Resource: AclResource.Service or AclResource.Node, IsPrefix: false, Access: Access.None }
+        );
 
     private bool IsManagement(AclProfile profile) => PoliciesOf(profile).Contains(AclPolicy.Management.Id);
 
@@ -210,9 +222,9 @@ internal sealed class AclEdit
         }
     }
 
-    private void RemoveIfUnused(AclProfile profile)
+    private void RemoveIfUnused(AclProfile[] profiles)
     {
-        if (!_auth.UsersOf(profile.Name).Any())
+        foreach (var profile in profiles.Where(profile => !_auth.UsersOf(profile.Name).Any()))
         {
             Replace(profile, null);
             Change(_auth.WithoutRole(profile.Name));
@@ -230,6 +242,13 @@ internal sealed class AclEdit
     private IEnumerable<string> PoliciesOf(AclProfile profile) =>
         profile.Policies.Union(RolesOf(profile).SelectMany(role => role.Policies));
 
+    private IEnumerable<AclRule> RulesOf(IEnumerable<string> policies) =>
+        policies.SelectMany(id => Policy(id)?.Rules ?? []);
+
+    /// <summary>Updates the profiles that refer to some policies, ACL roles or identities.</summary>
+    private void UpdateRolesWith(IEnumerable<string> targets) =>
+        UpdateRoles(targets.SelectMany(ProfilesWith).DistinctBy(profile => profile.Name));
+
     /// <summary>Does not recreate a store role that an operator has deleted.</summary>
     private void UpdateRoles(IEnumerable<AclProfile> profiles)
     {
@@ -243,13 +262,14 @@ internal sealed class AclEdit
     /// <summary>Merges all policies into one store role, because one policy may deny what another allows.</summary>
     private void WriteRole(AclProfile profile, ImmutableArray<AclRule> defaults)
     {
+        var isNamed = profile.WriteRules.Any();
         var identities = profile.Grants.Union(RolesOf(profile).SelectMany(role => role.Identities));
-        var rules = PoliciesOf(profile)
-            .SelectMany(id => Policy(id)?.Rules ?? [])
-            .Concat(identities.SelectMany(identity => identity.Rules))
-            .Select(UnderRoot)
-            .ToList();
-        defaults = [.. defaults.Select(UnderRoot)];
+        var ofPolicies = RulesOf(PoliciesOf(profile));
+        var all = isNamed
+            ? FindDenials(ofPolicies).Concat(profile.WriteRules)
+            : ofPolicies.Concat(identities.SelectMany(identity => identity.Rules));
+        var rules = all.Select(UnderRoot).ToList();
+        defaults = isNamed ? [] : [.. defaults.Select(UnderRoot)];
 
         // The size of the old role is credited, so the budget limits only the growth.
         var budget = _edit.State.Budget;

@@ -22,17 +22,27 @@ public enum AclGrantKind : byte
 public readonly record struct AclGrant(AclGrantKind Kind, string Name)
 {
     /// <summary>The rules that Consul derives from an identity.</summary>
-    internal AclRule[] Rules =>
+    internal IEnumerable<AclRule> Rules => WriteRules.Concat(ReadRules);
+
+    /// <summary>The exact rules that depend on the identity's name.</summary>
+    internal AclRule[] WriteRules =>
         Kind switch
         {
+            _ when Name.Length == 0 => [],
             AclGrantKind.ServiceIdentity =>
             [
                 WriteOne(AclResource.Service, Name),
                 WriteOne(AclResource.Service, Name + "-sidecar-proxy"),
-                ReadAll(AclResource.Service),
-                ReadAll(AclResource.Node),
             ],
-            AclGrantKind.NodeIdentity => [WriteOne(AclResource.Node, Name), ReadAll(AclResource.Service)],
+            AclGrantKind.NodeIdentity => [WriteOne(AclResource.Node, Name)],
+            _ => [],
+        };
+
+    private AclRule[] ReadRules =>
+        Kind switch
+        {
+            AclGrantKind.ServiceIdentity => [ReadAll(AclResource.Service), ReadAll(AclResource.Node)],
+            AclGrantKind.NodeIdentity => [ReadAll(AclResource.Service)],
             _ => [],
         };
 

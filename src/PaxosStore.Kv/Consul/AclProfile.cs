@@ -8,6 +8,11 @@ namespace PaxosStore.Kv.Consul;
 /// The policies, roles and identities that one or more tokens have. These tokens share one store role, so a change of a
 /// policy costs the same for any number of them.
 /// </summary>
+/// <remarks>
+/// Each host or service may have an identity of its own. Its token has two profiles: a shared one whose identities have
+/// no names, and a named one whose role holds only the <see cref="WriteRules"/>. The union of the roles is right,
+/// because only a denial of exactly the same name overrides an exact rule.
+/// </remarks>
 /// <param name="Policies">The policy IDs, in order.</param>
 /// <param name="Grants">The ACL roles and identities, in order.</param>
 internal sealed record AclProfile(ImmutableArray<string> Policies, ImmutableArray<AclGrant> Grants) : IAclRecord
@@ -24,24 +29,29 @@ internal sealed record AclProfile(ImmutableArray<string> Policies, ImmutableArra
     public IEnumerable<string> RoleIds =>
         Grants.Where(grant => grant.Kind == AclGrantKind.Role).Select(grant => grant.Name);
 
+    /// <summary>Gets the rules that the names of the identities add, which are none in a shared profile.</summary>
+    public IEnumerable<AclRule> WriteRules => Grants.SelectMany(grant => grant.WriteRules);
+
     public IEnumerable<byte[]> IndexKeys =>
-        Policies
-            .Concat(RoleIds)
+        (WriteRules.Any() ? WriteRules.Select(rule => rule.Name) : Policies.Concat(RoleIds))
             .DistinctBy(CatalogKeys.Fold)
             .Select(target => CatalogKeys.Append(CatalogKeys.Link(target, CatalogKeys.Profiles), Name));
 
-    public static AclProfile Of(AclToken token) =>
-        new(
-            [.. token.Policies.Distinct().Order(StringComparer.Ordinal)],
-            [
-                .. token
-                    .Grants.Distinct()
-                    .OrderBy(grant => grant.Kind)
-                    .ThenBy(grant => grant.Name, StringComparer.Ordinal),
-            ]
-        );
+    /// <summary>Returns the shared profile of a token, and then its named one if it has identities.</summary>
+    public static AclProfile[] Of(AclToken token)
+    {
+        var named = Create(token.Policies, token.Grants);
+        var unnamed = token.Grants.Select(grant => grant.Kind == AclGrantKind.Role ? grant : grant with { Name = "" });
+        return named.WriteRules.Any() ? [Create(token.Policies, unnamed), named] : [named];
+    }
 
     public static AclProfile Read(ref ByteReader reader) => new(reader.Texts(), reader.List(AclGrant.Read));
 
     public void Write(ByteWriter writer) => writer.Texts(Policies).List(Grants, AclGrant.Write);
+
+    private static AclProfile Create(IEnumerable<string> policies, IEnumerable<AclGrant> grants) =>
+        new(
+            [.. policies.Distinct().Order(StringComparer.Ordinal)],
+            [.. grants.Distinct().OrderBy(grant => grant.Kind).ThenBy(grant => grant.Name, StringComparer.Ordinal)]
+        );
 }

@@ -58,7 +58,7 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
 }
 
 /// <summary>
-/// A Consul ACL token. Each token maps to a store user, who has the role of the token's <see cref="AclProfile"/>.
+/// A Consul ACL token. Each token maps to a store user, who has the roles of the token's <see cref="AclProfile"/>s.
 /// </summary>
 /// <param name="Accessor">The public ID: a UUID in lower case.</param>
 /// <param name="Digest">The hash of the secret. The secret itself is not stored.</param>
@@ -104,8 +104,8 @@ public sealed record AclToken(
     IEnumerable<byte[]> IAclRecord.IndexKeys =>
         ExpiresUnixMs == 0 ? [] : [CatalogKeys.Append(CatalogKeys.Expiry(ExpiresUnixMs), Accessor)];
 
-    /// <summary>Returns the name of the store role that holds the permissions of the token's policies.</summary>
-    public string GetRoleName() => AclProfile.Of(this).Name;
+    /// <summary>Returns the store roles that hold the permissions of the token's policies and identities.</summary>
+    public string[] GetRoleNames() => Array.ConvertAll(AclProfile.Of(this), profile => profile.Name);
 
     /// <summary>Returns the IDs of the token's ACL roles, which may have been deleted.</summary>
     public IEnumerable<string> RoleIds() =>

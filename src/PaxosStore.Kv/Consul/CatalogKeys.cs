@@ -60,7 +60,8 @@ internal static class CatalogKeys
     public const byte Profiles = (byte)'g';
 
     /// <summary>
-    /// The index of the roles and profiles that refer to a policy or a role, keyed by its ID, their table and their ID.
+    /// The index of the roles and profiles that refer to a policy, a role or an identity, keyed by its ID or name,
+    /// their table and their ID.
     /// </summary>
     public const byte Links = (byte)'j';
 

@@ -24,6 +24,11 @@ internal sealed class ZnodeInvariants(MvccReader reader, IReadOnlyDictionary<lon
             return lease is not null && ZnodeKeys.Session(lease.Id).AsSpan().SequenceEqual(record.Key);
         }
 
+        if (table == ZnodeKeys.Owners)
+        {
+            return _tree.Live(ZnodeKeys.Session(record.Lease)) is not null;
+        }
+
         var path = ZnodeKeys.GetPath(record.Key);
         var isNode = table is ZnodeKeys.Nodes or ZnodeKeys.BuiltIn;
         if (!ZnodePaths.IsValid(path) || !Exists(path))

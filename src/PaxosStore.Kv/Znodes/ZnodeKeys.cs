@@ -29,6 +29,9 @@ internal static class ZnodeKeys
     /// <summary>Sessions, keyed by session ID, which is also the lease ID.</summary>
     public const byte Sessions = (byte)'s';
 
+    /// <summary>The index that counts sessions, keyed by a hash of the owner and the session ID.</summary>
+    public const byte Owners = (byte)'o';
+
     public static byte[] Of(byte table, string path)
     {
         var key = new byte[2 + Encoding.UTF8.GetByteCount(path)];
@@ -55,17 +58,19 @@ internal static class ZnodeKeys
     /// <summary>Returns the key range of a znode's descendants, excluding its direct children.</summary>
     public static KeyRange BelowChildren(string path) => KeyRange.Prefix(Of(Nodes, ZnodePaths.GetStem(path) + '/'));
 
-    public static byte[] Session(long id)
+    public static byte[] Session(long id) => Append([(byte)KeySpace.Znodes, Sessions], id);
+
+    /// <summary>Returns the prefix of the <see cref="Owners"/> keys of one user or address.</summary>
+    public static byte[] SessionsOf(string owner) =>
+        Append([(byte)KeySpace.Znodes, Owners], (long)LargeValue.ComputeHash(Encoding.UTF8.GetBytes(owner)));
+
+    public static byte[] Append(ReadOnlySpan<byte> prefix, long id)
     {
-        byte[] key = [(byte)KeySpace.Znodes, Sessions, 0, 0, 0, 0, 0, 0, 0, 0];
-        BinaryPrimitives.WriteInt64BigEndian(key.AsSpan(2), id);
+        var key = new byte[prefix.Length + sizeof(long)];
+        prefix.CopyTo(key);
+        BinaryPrimitives.WriteInt64BigEndian(key.AsSpan(prefix.Length), id);
         return key;
     }
-
-    /// <summary>
-    /// Returns the prefix of the sessions that one address has opened; see <see cref="ZnodeSession.CreateId"/>.
-    /// </summary>
-    public static byte[] SessionsOfAddress(long id) => Session(id)[..4];
 
     public static string GetPath(byte[] key) => Encoding.UTF8.GetString(key.AsSpan(2)).Replace('\0', '/');
 }

@@ -13,15 +13,6 @@ namespace PaxosStore.Kv.Znodes;
 /// <param name="Epoch">The revision at which the connection opened or resumed the session.</param>
 public readonly record struct ZnodeSession(long Id, long Epoch)
 {
-    /// <summary>
-    /// Returns the positive ID for a new session. Its first two bytes are a hash of the client's address, so the store
-    /// can count the sessions of an address without an index.
-    /// </summary>
-    /// <param name="address">The client's address.</param>
-    /// <param name="random">Random bits for the other six bytes.</param>
-    public static long CreateId(ReadOnlySpan<byte> address, long random) =>
-        ((long)(1 + (LargeValue.ComputeHash(address) % 0x7FFF)) << 48) | (random & ((1L << 48) - 1));
-
     /// <summary>Returns whether a session exists and has this secret.</summary>
     public static bool HasSecret(KvView view, long id, ReadOnlyMemory<byte> secret) =>
         view.Find(ZnodeKeys.Session(id))?.Value.SequenceEqual(secret) == true;

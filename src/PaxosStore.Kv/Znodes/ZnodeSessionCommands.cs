@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Znodes;
 /// Opens a ZooKeeper session, or moves an existing session to a new connection. Fails with
 /// <see cref="KvErrorCode.SessionNotFound"/> if the session has ended or the secret is wrong. It may use the quota
 /// reserve, because a client must connect before it can delete data. Fails with <see cref="KvErrorCode.NoSpace"/> if
-/// the client's address has its part of the sessions, which together may take an eighth of the quota.
+/// its owner has its part of the sessions, which together may take an eighth of the quota.
 /// </summary>
 /// <param name="Id">The session to resume or to open; 0 opens one with a generated ID.</param>
 /// <param name="Secret">The hash of the session's password.</param>
@@ -18,25 +18,26 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
 {
     internal const byte Tag = 25;
 
-    private const int SessionBytes = 256;
+    private const int SessionBytes = 512;
 
     /// <summary>
-    /// Gets whether <see cref="Id"/> comes from <see cref="ZnodeSession.CreateId"/> and is to be opened.
+    /// Gets the user or address for which a session with this <see cref="Id"/> is opened. It is empty for a session
+    /// that is resumed, and for a member's own.
     /// </summary>
-    public bool IsNew { get; init; }
+    public string Owner { get; init; } = "";
 
     internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
-    private bool Resumes => Id != 0 && !IsNew;
+    private bool Resumes => Id != 0 && Owner.Length == 0;
 
     /// <inheritdoc/>
     public override bool IsRenewal() => Resumes;
 
     internal static ZnodeConnectCommand Read(ref ByteReader reader) =>
-        new(reader.Signed(), reader.Bytes(), reader.Int()) { IsNew = reader.Flag() };
+        new(reader.Signed(), reader.Bytes(), reader.Int()) { Owner = reader.Text() };
 
     internal override void Write(ByteWriter writer) =>
-        writer.Byte(Tag).Signed(Id).Bytes(Secret.Span).Signed(LifetimeMs).Flag(IsNew);
+        writer.Byte(Tag).Signed(Id).Bytes(Secret.Span).Signed(LifetimeMs).Text(Owner);
 
     internal override KvResult Apply(KvState state)
     {
@@ -50,7 +51,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
             return new RefusedResult(KvErrorCode.SessionNotFound);
         }
 
-        if (!Resumes && !HasRoomForSession(state, id))
+        if (!Resumes && !HasRoomForSession(state))
         {
             return new RefusedResult(KvErrorCode.NoSpace);
         }
@@ -58,17 +59,22 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
         ZnodeRenewCommand.Renew(state, id, LifetimeMs);
         store.Begin();
         store.Put(ZnodeKeys.Session(id), Secret, id, null);
+        if (Owner.Length > 0)
+        {
+            store.Put(ZnodeKeys.Append(ZnodeKeys.SessionsOf(Owner), id), ReadOnlyMemory<byte>.Empty, id, null);
+        }
+
         store.Commit();
         return new ZnodeConnectResult(new ZnodeSession(id, store.Revision));
     }
 
     /// <summary>A session must not end early, so a full table cannot take one back.</summary>
-    private static bool HasRoomForSession(KvState state, long id)
+    private bool HasRoomForSession(KvState state)
     {
         var reader = state.Store.Reader;
         var capacity = state.Quota.MaxSessionBytes / (SessionBytes + Quota.LeaseBytes);
         var free = capacity - reader.CountUnder(ZnodeKeys.Of(ZnodeKeys.Sessions, ""));
-        return Fairness.Admits(reader.CountUnder(ZnodeKeys.SessionsOfAddress(id)), free);
+        return Fairness.Admits(reader.CountUnder(ZnodeKeys.SessionsOf(Owner)), free);
     }
 }
 

@@ -65,7 +65,7 @@ public sealed class MalformedInputTests : IAsyncLifetime
             .SelectMany(i =>
                 (byte[])
                     [
-                        .. Frame(fields.Length, type: 1, stream: (2 * i) + 1, flags: 4),
+                        .. Frame(fields.Length, type: 1, stream: (2 * i) + 1, flags: 5),
                         .. fields,
                         .. Frame(length: 4, type: 3, stream: (2 * i) + 1),
                         .. new byte[4],

@@ -30,16 +30,38 @@ public class AclTests
         );
 
     [Fact]
-    public void The_most_specific_rule_across_all_policies_of_a_token_applies()
+    public void The_most_specific_rule_across_all_policies_and_identities_of_a_token_applies()
     {
         var random = new Random(1);
         Access[] strongestFirst = [Access.None, Access.ReadWrite, Access.Read];
-        for (var round = 0; round < 300; round++)
+        var policies = new Dictionary<string, AclRule[]>();
+        var (role, identities) = ("", Array.Empty<AclGrant>());
+        for (var round = 0; round < 3_000; round++)
         {
-            var first = RandomRules();
-            var second = RandomRules();
-            var defaults = RandomRules();
-            Run(Policy("p0", first), Policy("p1", second), Policy(AclPolicy.DefaultName, defaults));
+            // One change at a time, so that no later one makes up for a missed update.
+            switch (random.Next(8))
+            {
+                case 0:
+                    identities =
+                    [
+                        .. random
+                            .GetItems(Names[1..], random.Next(4))
+                            .Select(name => new AclGrant((AclGrantKind)random.Next(1, 3), name)),
+                    ];
+                    var grants = Token with { Grants = [new(AclGrantKind.Role, "r"), .. identities] };
+                    Run(new AclTokenCommand(AclTokenMode.Update, [], grants));
+                    break;
+                case 1 when round > 100:
+                    role = $"p{random.Next(2, 4)}";
+                    Run(new AclRoleCommand(new AclRole("r", "r", "", [role], []), IsNew: true));
+                    break;
+                default:
+                    var id = random.Next(5) is < 4 and var number ? $"p{number}" : AclPolicy.DefaultName;
+                    Run(Policy(id, policies[id] = RandomRules()));
+                    break;
+            }
+
+            AclRule[] own = [.. Of("p0"), .. Of("p1"), .. Of(role), .. identities.SelectMany(grant => grant.Rules)];
             foreach (
                 var (resource, name) in Enumerable
                     .Range(0, 3)
@@ -47,13 +69,15 @@ public class AclTests
             )
             {
                 Assert.Equal(
-                    EffectiveAccess([.. first, .. second], resource, name)
-                        ?? EffectiveAccess(defaults, resource, name)
+                    EffectiveAccess(own, resource, name)
+                        ?? EffectiveAccess(Of(AclPolicy.DefaultName), resource, name)
                         ?? 0,
                     Granted(_machine.View, resource, name)
                 );
             }
         }
+
+        AclRule[] Of(string policy) => policies.GetValueOrDefault(policy, []);
 
         AclRule[] RandomRules() =>
             [
@@ -186,6 +210,32 @@ public class AclTests
         Run(new AclTokenCommand(AclTokenMode.Update, [], Token with { Policies = ["p0"] }));
         Assert.Equal(Access.None, Granted(_machine.View, AclResource.Key, "a"));
         Assert.DoesNotContain(role, _machine.View.Auth.Roles.Keys);
+    }
+
+    [Fact]
+    public void A_token_with_an_identity_of_its_own_does_not_copy_its_policies()
+    {
+        var rules = Enumerable.Range(0, 100).Select(i => new AclRule(AclResource.Key, $"k{i}/", true, Access.Read));
+        Run(Policy("p0", [.. rules]), Create(0));
+        var (bytes, roles) = (_machine.View.Used.Bytes, _machine.View.Auth.Roles.Count);
+
+        Run(Create(1));
+        Assert.InRange(_machine.View.Used.Bytes - bytes, 0, 2_500);
+
+        Run(new AclDeleteCommand(IsToken: true, "t1"));
+        Assert.Equal(roles, _machine.View.Auth.Roles.Count);
+
+        static AclTokenCommand Create(int i) =>
+            new(
+                AclTokenMode.Create,
+                [],
+                Token with
+                {
+                    Accessor = $"t{i}",
+                    Digest = $"d{i}",
+                    Grants = [new(AclGrantKind.NodeIdentity, $"n{i}")],
+                }
+            );
     }
 
     [Fact]

@@ -103,6 +103,7 @@ public class ReadBackPropertyTests
     private static void Populate(StateMachineHarness machine) =>
         machine.RunAll([
             new ZnodeConnectCommand(0, Bytes.Of("a"), 90_000),
+            new ZnodeConnectCommand(1L << 40, Bytes.Of("a"), 90_000) { Owner = "ann" },
             ExtremeCommandTests.RegisterNode,
             new SessionCreateCommand(
                 new CatalogSession(

@@ -1,7 +1,9 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 
 namespace PaxosStore.Api.Common;
 
@@ -10,11 +12,13 @@ namespace PaxosStore.Api.Common;
 /// web server allocates each stream and queues it on the thread pool, and one packet can open thousands. After each
 /// slice of opened or reset streams, the connection waits for its turn, so that this queue stays short.
 /// </summary>
-internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, CancellationToken closed)
+/// <remarks>The slices of a connection start small, so that many short connections take turns too.</remarks>
+internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, ConnectionContext connection)
     : PipeReader,
         IDuplexPipe
 {
-    private const int StreamsPerSlice = 32;
+    private const int FirstStreamsPerSlice = 2;
+    private const int MaxStreamsPerSlice = 32;
 
     // RFC 9113, sections 3.4 and 4.1: a frame begins with three bytes of length and one of type.
     private const int PrefaceBytes = 24;
@@ -28,6 +32,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     private long _bytesToSkip = PrefaceBytes;
     private int _headerPosition;
     private int _frameLength;
+    private int _streamsPerSlice = FirstStreamsPerSlice;
     private int _streams;
     private int _openedStreams;
 
@@ -41,7 +46,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
         var transport = connection.Transport;
         if (connection.Features.Get<ConnectionAccount>() is { } account)
         {
-            connection.Transport = new StreamPacer(transport, account, connection.ConnectionClosed);
+            connection.Transport = new StreamPacer(transport, account, connection);
         }
 
         try
@@ -62,9 +67,10 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
         {
             _streams = 0;
         }
-        else if (_streams >= StreamsPerSlice)
+        else if (_streams >= _streamsPerSlice)
         {
             _streams = 0;
+            _streamsPerSlice = Math.Min(2 * _streamsPerSlice, MaxStreamsPerSlice);
             await WaitForTurnAsync();
         }
 
@@ -74,7 +80,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     public override bool TryRead(out ReadResult result)
     {
         result = default;
-        if (_streams >= StreamsPerSlice || !inner.Input.TryRead(out var received))
+        if (_streams >= _streamsPerSlice || !inner.Input.TryRead(out var received))
         {
             return false;
         }
@@ -101,11 +107,29 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     {
         try
         {
-            await account.WaitForTurnAsync(closed);
+            await account.WaitForTurnAsync(connection.ConnectionClosed);
         }
         catch (OperationCanceledException e)
         {
             throw new ConnectionAbortedException("The connection closed before its streams had their turn.", e);
+        }
+
+        // The transport learns that the client has left only after all its bytes, and nobody waits for their replies.
+        if (HasClientLeft())
+        {
+            throw new ConnectionAbortedException("The client left before its streams had their turn.");
+        }
+    }
+
+    private bool HasClientLeft()
+    {
+        try
+        {
+            return connection.Features.Get<IConnectionSocketFeature>()?.Socket.Poll(0, SelectMode.SelectError) == true;
+        }
+        catch (ObjectDisposedException)
+        {
+            return true;
         }
     }
 
@@ -115,12 +139,12 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
         var reader = new SequenceReader<byte>(result.Buffer);
         _openedStreams = 0;
         reader.Advance(_unconsumedBytes);
-        while (!reader.End && (_streams < StreamsPerSlice || _bytesToSkip > 0))
+        while (!reader.End && (_streams < _streamsPerSlice || _bytesToSkip > 0))
         {
             var skipped = Math.Min(_bytesToSkip, reader.Remaining);
             reader.Advance(skipped);
             _bytesToSkip -= skipped;
-            if (_streams < StreamsPerSlice && reader.TryRead(out var next))
+            if (_streams < _streamsPerSlice && reader.TryRead(out var next))
             {
                 TakeHeaderByte(next);
             }

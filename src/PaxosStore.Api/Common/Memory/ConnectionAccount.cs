@@ -72,7 +72,7 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>Gets the connection's place among the open files, or null if it has no socket.</summary>
     public ConnectionTable.Place? Place { get; init; }
 
-    /// <summary>Gets the name under which large reads take turns: the user, or else the address.</summary>
+    /// <summary>Gets the name for which shared queues and tables count: the user, or else the address.</summary>
     public string Caller => Owner.Length > 0 ? Owner : Address;
 
     protected override string Address => field ??= (Remote as IPEndPoint)?.Address.ToString() ?? "";

@@ -86,8 +86,8 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
         var roles = view.Auth.Users.GetValueOrDefault(token.User)?.Roles ?? [];
         var policies = token.Policies.Concat(RolesOf(token).SelectMany(role => role.Policies));
         var isManagement = policies.Contains(AclPolicy.Management.Id);
-        var own = token.GetRoleName();
-        return [.. roles.Where(role => role != own && !(isManagement && role == AuthState.Root))];
+        var own = token.GetRoleNames();
+        return [.. roles.Where(role => !own.Contains(role) && !(isManagement && role == AuthState.Root))];
     }
 
     private AclLink? DescribePolicy(string id)
