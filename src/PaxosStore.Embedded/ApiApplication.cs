@@ -30,6 +30,8 @@ internal sealed class ApiApplication : IAsyncDisposable
         builder.Services.AddSingleton<IHostLifetime>(new NoOpHostLifetime());
         builder.Services.AddSingleton(member.Store);
         builder.Services.AddSingleton(member.Admin);
+        builder.Services.AddSingleton(member.Status);
+        builder.Services.AddSingleton(member.Meter);
         builder.AddApis(settings.Apis);
         builder.Services.AddSingleton<IConnectionListenerFactory>(new InMemoryListener.Factory());
         builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, settings.Member));

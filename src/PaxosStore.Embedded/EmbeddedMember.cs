@@ -2,7 +2,6 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Client;
 using PaxosStore.Node;
-using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Embedded;
 

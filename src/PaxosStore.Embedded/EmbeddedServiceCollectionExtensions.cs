@@ -3,7 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Client;
-using PaxosStore.Node.Journal;
+using PaxosStore.Node;
 
 namespace PaxosStore.Embedded;
 

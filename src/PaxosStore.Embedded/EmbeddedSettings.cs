@@ -1,7 +1,6 @@
 using PaxosStore.Api;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
-using PaxosStore.Node.Journal;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Embedded;

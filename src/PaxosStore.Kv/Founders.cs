@@ -7,7 +7,7 @@ public static class Founders
     /// Returns the flag that keeps a member from founding a second cluster, or null if it needs none. Founding needs
     /// all founders to be empty, so it needs the flag unless they are a majority, whose loss ends the first cluster.
     /// </summary>
-    /// <param name="founders">The member's <see cref="StoreStatus.FounderUrls"/>.</param>
+    /// <param name="founders">The peer URLs with which the member's flags would found a cluster.</param>
     /// <param name="peers">The peer URLs of the other members that vote or may be promoted.</param>
     public static string? FindRemedy(IReadOnlyCollection<string> founders, IReadOnlyCollection<string> peers)
     {

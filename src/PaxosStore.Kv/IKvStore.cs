@@ -65,9 +65,6 @@ public interface IKvStore
 
     /// <summary>Opens a watcher on the event history.</summary>
     IKvWatcher Watch(WatchSpec spec);
-
-    /// <summary>Sets this member's <see cref="MemberInfo.Load"/>, which reaches its peers within seconds.</summary>
-    void PublishLoad(ReadOnlyMemory<byte> report) { }
 }
 
 /// <summary>The consistency level of a read.</summary>
@@ -134,27 +131,6 @@ public sealed record StoreStatus(
     /// <summary>Whether this member refuses new data, because too few reachable voters have room for it.</summary>
     public bool RefusesData { get; init; }
 
-    /// <summary>Whether this member is still copying history files that its peers have.</summary>
-    public bool IsCopyingHistory { get; init; }
-
-    /// <summary>Why this member's last write of a history file has failed; null if it has not.</summary>
-    public string? HistoryError { get; init; }
-
-    /// <summary>Describes a damaged value of this member, or why it can't write its value files; or null.</summary>
-    public string? ValueError { get; init; }
-
-    /// <summary>Why this member's last snapshot has failed; null if it has not.</summary>
-    public string? SnapshotError { get; init; }
-
-    /// <summary>The free space that this member's disk lacks for its snapshots and its log; or 0.</summary>
-    public long MissingDiskBytes { get; init; }
-
-    /// <summary>
-    /// The peer URLs of the members, including this one, with which its flags would found a cluster from an empty
-    /// directory. Empty if they found none.
-    /// </summary>
-    public IReadOnlyList<string> FounderUrls { get; init; } = [];
-
     /// <summary>Describes the storage problem that keeps this member from writing; null if there is none.</summary>
     public string? DiskProblem
     {
@@ -202,25 +178,6 @@ public sealed record MemberInfo(
     /// <summary>Whether the member reports a full disk, which prevents it from voting.</summary>
     public bool IsDiskFull { get; init; }
 
-    /// <summary>The highest slot that the member reported as applied; null if it has not reported.</summary>
-    public long? AppliedSlot { get; init; }
-
-    /// <summary>The bytes that the member's durable storage occupies; null if it has not reported.</summary>
-    public long? StorageBytes { get; init; }
-
-    /// <summary>The member's scheduled backups; null if it has no schedule or has not reported.</summary>
-    public BackupStatus? Backups { get; init; }
-
-    /// <summary>
-    /// The member's last report of its load and health, in a format of the APIs; empty if it has sent none.
-    /// </summary>
-    public ReadOnlyMemory<byte> Load { get; init; }
-
     /// <summary>Whether the member is reachable and can write.</summary>
     public bool IsHealthy => !IsUnreachable && !IsDiskFull;
 }
-
-/// <summary>The state of a member's scheduled backups.</summary>
-/// <param name="Interval">The time between two backups.</param>
-/// <param name="Age">The age of the newest backup that passed verification; null if there is none.</param>
-public readonly record struct BackupStatus(TimeSpan Interval, TimeSpan? Age);

@@ -1,4 +1,6 @@
 using Microsoft.Extensions.Logging;
+using PaxosStore.Node.Actors;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node;
 

@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Journal;
 
 namespace PaxosStore.Node;
 
@@ -38,3 +37,20 @@ internal sealed record MemberIdentity(ulong ClusterId, MemberId Self, ulong Dire
             ))
         );
 }
+
+/// <summary>
+/// The owner of a journal. It is the journal's first record and is written again whenever the journal is truncated. A
+/// member refuses another member's journal.
+/// </summary>
+/// <param name="ClusterId">Id of the cluster.</param>
+/// <param name="MemberId">Id of the member.</param>
+/// <param name="Name">Name of the member when it wrote the record.</param>
+/// <param name="DirectoryId">Id of the member's directory.</param>
+/// <param name="JournalId">Distinguishes the journal from other journals in a database.</param>
+internal sealed record IdentityRecord(
+    ulong ClusterId,
+    ulong MemberId,
+    string Name,
+    ulong DirectoryId = 0,
+    ulong JournalId = 0
+) : JournalRecord;

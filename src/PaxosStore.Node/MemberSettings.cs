@@ -4,9 +4,6 @@ using System.Text;
 using Akka.Configuration;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Hosting;
-using PaxosStore.Node.Journal;
-using PaxosStore.Node.Maintenance;
 using PaxosStore.Node.Tls;
 using PaxosStore.Platform.Options;
 
@@ -26,6 +23,8 @@ public enum ClusterState
 public sealed record MemberSettings
 {
     internal const long DefaultQuotaBytes = 2L << 30;
+
+    internal static readonly TimeSpan DefaultListenTime = TimeSpan.FromSeconds(1);
 
     /// <summary>Name of the member, unique in the cluster.</summary>
     public required string Name { get; init; }
@@ -82,13 +81,13 @@ public sealed record MemberSettings
     public bool AutoFound { get; init; } = true;
 
     /// <summary>
-    /// <see cref="Kv.StoreStatus.FounderUrls"/>. Startup sets them before the directory overrides
+    /// <see cref="MemberStatus.FounderUrls"/>. Startup sets them before the directory overrides
     /// <see cref="InitialCluster"/>.
     /// </summary>
     internal IReadOnlyList<string> FounderUrls { get; init; } = [];
 
     /// <inheritdoc cref="Joining.JoinAttempt.ListenTime"/>
-    internal TimeSpan ListenTime { get; init; } = Joining.JoinAttempt.DefaultListenTime;
+    internal TimeSpan ListenTime { get; init; } = DefaultListenTime;
 
     /// <summary>Whether the peer URLs in <see cref="InitialCluster"/> override those in the member list.</summary>
     public bool MembersMoved { get; init; }
@@ -134,6 +133,9 @@ public sealed record MemberSettings
 
     /// <summary>User-supplied HOCON whose <c>akka</c> section overrides the member's Akka settings.</summary>
     public Config AkkaOverrides { get; init; } = Config.Empty;
+
+    /// <inheritdoc cref="MemberStatus.Options"/>
+    public IReadOnlyDictionary<string, string> PublicOptions { get; init; } = new Dictionary<string, string>();
 
     /// <summary>The ID that this member has if it is a founder: a digest of token and peer URL.</summary>
     public ulong FounderId => MemberIdOf(AdvertisePeerUrl);
@@ -239,6 +241,7 @@ public sealed record MemberSettings
             HistoryRetention = values.Get<TimeSpan>("history-retention"),
             HistoryBytes = values.Get<long>("history-max-bytes"),
             Backups = ReadBackups(values),
+            PublicOptions = values.DescribePublic(),
             RequestTimeout = values.Get<TimeSpan>("request-timeout"),
             Paxos = new PaxosOptions
             {

@@ -9,13 +9,15 @@ using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.History;
 using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Journal;
 using PaxosStore.Node.Maintenance;
+using PaxosStore.Node.Reporting;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Tls;
 using PaxosStore.Node.Transport;
 using PaxosStore.Node.Values;
-using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node;
 
@@ -23,7 +25,6 @@ namespace PaxosStore.Node;
 public sealed class PaxosMember : IAsyncDisposable
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan HandOverPollInterval = TimeSpan.FromMilliseconds(10);
 
     private readonly MemberSettings _settings;
     private readonly ILogger _log;
@@ -32,7 +33,9 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly KvStateMachine _state = new();
     private readonly PaxosKvStore _store;
     private readonly StoreAdmin _admin;
-    private readonly MemberProgress _progress;
+    private readonly HistoryWorker _history;
+    private readonly ValueWorker _values;
+    private readonly StatusBuilder _status;
     private readonly MemberContext _context;
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -41,26 +44,22 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly Task _housekeeping;
     private readonly Task _backups;
     private readonly ActorSystem _system;
-    private readonly string? _waitReason;
     private volatile bool _isTerminating;
     private int _disposed;
 
     private PaxosMember(MemberStart start, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
     {
         _settings = start.Settings;
-        _waitReason = start.WaitReason;
         _log = log;
         _directory = directory;
         _hasThrottler = throttler;
 
         _context = new MemberContext(_settings, TimeProvider.System, meters);
         _context.SetIdentity(start.Identity);
-        _progress = new MemberProgress(_state.View);
-        _store = new PaxosKvStore(_context, _state, _progress, () => directory.Bytes + directory.Values.Bytes);
-        _admin = new StoreAdmin(_context, _store, _progress);
-        _state.HistoryStore = _context.History = new HistoryWorker(
+        _store = new PaxosKvStore(_context, _state, () => directory.Bytes + directory.Values.Bytes);
+        _admin = new StoreAdmin(_context, _store);
+        _state.HistoryStore = _history = new HistoryWorker(
             _context,
-            _progress,
             new HistoryDirectory(directory.HistoryPath),
             directory.Space,
             maxQueuedBytes: _state.Memory.MaxStateBytes / 4,
@@ -68,18 +67,22 @@ public sealed class PaxosMember : IAsyncDisposable
         );
 
         _state.Files = directory.Values.Appender;
-        _context.Values = new ValueWorker(_context, _progress, directory.Values, log, ReplaceDamaged, Fail);
-        _context.Routes.Links = new PeerLinks(_context, log);
-        _system = CreateSystem(_context.Routes.Links);
+        _values = new ValueWorker(_context, directory.Values, log, ReplaceDamaged, Fail);
+        var tls = PeerTls.Open(_settings, log, TimeProvider.System);
+        _status = new StatusBuilder(_context, _store, directory.Space, _history, _values, tls)
+        {
+            FoundingAdvice = start.WaitReason,
+        };
+        _system = CreateSystem(tls);
         _ = FailOnTerminationAsync(_system);
         StartActors(_system, start);
         _housekeeping = RunHousekeepingAsync();
         _backups = _settings.Backups is { } backups
-            ? new BackupScheduler(backups, _context, _store, _progress, log).RunAsync(Ready, _stopping.Token)
+            ? new BackupScheduler(backups, _context, _store, log).RunAsync(Ready, _stopping.Token)
             : Task.CompletedTask;
         if (_settings.Sql is { IsServer: true } sql)
         {
-            _ = DatabaseMonitor.RunAsync(sql, _context.Health, log, _stopping.Token);
+            _ = DatabaseMonitor.RunAsync(sql, _context.Facts, log, _stopping.Token);
         }
     }
 
@@ -92,6 +95,12 @@ public sealed class PaxosMember : IAsyncDisposable
     /// <summary>Gets the operations for membership, leadership and backups.</summary>
     public IStoreAdmin Admin => _admin;
 
+    /// <summary>Gets the status of this member, and the last ones of its peers.</summary>
+    public IStatusSource Status => _status;
+
+    /// <summary>Gets the meter of the journal and the peer connections.</summary>
+    public Meter Meter => _context.Metrics.Meter;
+
     /// <summary>Completes when the member has served a first linearizable read.</summary>
     public Task Ready => _ready.Task;
 
@@ -99,7 +108,7 @@ public sealed class PaxosMember : IAsyncDisposable
     /// The cause and the remedies while the member waits with an empty directory that may found no cluster; otherwise
     /// null.
     /// </summary>
-    public string? WaitReason => _context.Status.HasStarted ? null : _waitReason;
+    public string? WaitReason => _context.Facts.Value.HasStarted ? null : _status.FoundingAdvice;
 
     /// <summary>Completes, with the reason, when the member must stop.</summary>
     public Task<string> Failed => _failed.Task;
@@ -107,12 +116,10 @@ public sealed class PaxosMember : IAsyncDisposable
     /// <summary>
     /// Whether the member has failed because its directory is outdated or damaged. A new start replaces the member.
     /// </summary>
-    public bool IsOutdated => _context.Status.IsOutdated;
+    public bool IsOutdated => _context.Facts.Value.IsOutdated;
 
     /// <summary>Completes when a disposed member has released its directory and its peer port.</summary>
     public Task Released => Task.WhenAll(_released.Task, _system.WhenTerminated);
-
-    private bool IsLeader => _progress.Leader == _context.Self.Value;
 
     /// <summary>
     /// Reads the data directory and starts a member. The member accepts requests when a quorum is running; see
@@ -155,22 +162,23 @@ public sealed class PaxosMember : IAsyncDisposable
     /// </summary>
     public async Task HandOverAsync()
     {
-        _context.Status.IsStopping = true;
-        if (!IsLeader || _context.Newest.Voters.Length == 1)
+        _context.Facts.Update(facts => facts with { IsStopping = true });
+        if (!_context.IsLeader || _context.Newest.Voters.Length == 1)
         {
             return;
         }
 
         _context.Routes.Send(new Outgoing(_context.Self, Role.Proposer, new HandOver(null)));
-        for (var waited = TimeSpan.Zero; waited < _settings.ElectionTimeout; waited += HandOverPollInterval)
+        var hasSuccessor = await _context
+            .Facts.WaitAsync(
+                facts => facts.Leader != 0 && facts.Leader != _context.Self.Value,
+                _settings.ElectionTimeout,
+                CancellationToken.None
+            )
+            .ConfigureAwait(false);
+        if (hasSuccessor)
         {
-            await Task.Delay(HandOverPollInterval).ConfigureAwait(false);
-            var leader = _progress.Leader;
-            if (leader != 0 && leader != _context.Self.Value)
-            {
-                _log.HandedOver(new MemberId(leader).ToString());
-                return;
-            }
+            _log.HandedOver(new MemberId(_context.Facts.Value.Leader).ToString());
         }
     }
 
@@ -188,7 +196,7 @@ public sealed class PaxosMember : IAsyncDisposable
         await _housekeeping.ConfigureAwait(false);
 
         // A disk that hangs must not prevent the stop.
-        await Task.WhenAny(Task.WhenAll(_backups, _context.History!.Stopped), Task.Delay(StopTimeout))
+        await Task.WhenAny(Task.WhenAll(_backups, _history.Stopped), Task.Delay(StopTimeout))
             .ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
         RecordJournalEnd();
@@ -200,24 +208,25 @@ public sealed class PaxosMember : IAsyncDisposable
     private void StartActors(ActorSystem system, MemberStart start)
     {
         _context.Routes.Connect(system);
-        var services = new MemberServices(_state, _progress, _store, _directory, start, _log, Fail, _stopping.Token);
+        var services = new MemberServices(_state, _store, _directory, start, _log, Fail, _stopping.Token)
+        {
+            History = _history,
+            Values = _values,
+        };
         system.ActorOf(Props.Create(() => new MemberSupervisor(_context, services)), AkkaNames.RootActor);
         system.ActorOf(
             Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System), _context.Routes.IsVacated)),
             "peer-links"
         );
-        system.ActorOf(Props.Create(() => new PeerPings(_context, _store)), AkkaNames.PingActor);
+        system.ActorOf(Props.Create(() => new StatusActor(_context, _status)), AkkaNames.StatusActor);
     }
 
-    private ActorSystem CreateSystem(PeerLinks links)
+    private ActorSystem CreateSystem(PeerTls? tls)
     {
+        var links = new PeerLinks(_context, _log);
+        _context.Routes.Links = links;
         try
         {
-            var tls = PeerTls.Open(_settings, _log, TimeProvider.System);
-            tls?.RegisterMetrics(_context.Metrics.Meter);
-            _context.Metrics.Gauge("paxosstore_disk_free_bytes", "Free space on the disk of the data directory.", () =>
-                new DriveInfo(_settings.DataDirectory).AvailableFreeSpace
-            );
             return AkkaConfig.Start(_settings, _log, tls, _hasThrottler, _directory, _context.Metrics, links);
         }
         catch (Exception e) when (e is not MemberStartupException && e.GetBaseException() is SocketException socket)
@@ -258,9 +267,9 @@ public sealed class PaxosMember : IAsyncDisposable
     {
         try
         {
-            if (_context.Status.LastWrite > 0)
+            if (_context.Facts.Value.LastWrite > 0)
             {
-                _directory.RecordLastJournalWrite(_context.Status.LastWrite);
+                _directory.RecordLastJournalWrite(_context.Facts.Value.LastWrite);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -286,7 +295,7 @@ public sealed class PaxosMember : IAsyncDisposable
     /// <summary>Waits until the member is ready, then runs background maintenance until it stops.</summary>
     private async Task RunHousekeepingAsync()
     {
-        var housekeeper = new Housekeeper(_context, _store, _progress, _directory, _log);
+        var housekeeper = new Housekeeper(_context, _store, _directory, _log);
         try
         {
             await SynchronizeAsync(housekeeper);
@@ -338,7 +347,7 @@ public sealed class PaxosMember : IAsyncDisposable
             if (!_failed.Task.IsCompleted)
             {
                 _directory.MarkAsLost();
-                _context.Status.IsOutdated = true;
+                _context.Facts.Update(facts => facts with { IsOutdated = true });
                 Fail(MemberFailures.ValueDamaged(_context, damage).Reason);
             }
         }

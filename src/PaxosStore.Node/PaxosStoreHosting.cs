@@ -10,8 +10,8 @@ namespace PaxosStore.Node;
 public static class PaxosStoreHosting
 {
     /// <summary>
-    /// Registers a member with its <see cref="IKvStore"/> and <see cref="IStoreAdmin"/>. It starts on first use and
-    /// stops with the host.
+    /// Registers a member with its <see cref="IKvStore"/>, <see cref="IStoreAdmin"/> and <see cref="IStatusSource"/>. It
+    /// starts on first use and stops with the host.
     /// </summary>
     public static IServiceCollection AddPaxosMember(this IServiceCollection services, MemberSettings settings)
     {
@@ -24,6 +24,7 @@ public static class PaxosStoreHosting
         );
         services.AddSingleton(provider => provider.GetRequiredService<PaxosMember>().Store);
         services.AddSingleton(provider => provider.GetRequiredService<PaxosMember>().Admin);
+        services.AddSingleton(provider => provider.GetRequiredService<PaxosMember>().Status);
         services.AddHostedService<HostedMember>();
         return services;
     }

@@ -14,15 +14,15 @@
 
     <!-- The types that Hosting/akka.conf names. -->
     <Assembly Name="PaxosStore.Node">
-      <Type Name="PaxosStore.Node.Diagnostics.AkkaLogger" Dynamic="Required All" />
+      <Type Name="PaxosStore.Node.Hosting.AkkaLogger" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Hosting.DiskThreadConfigurator" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Hosting.InlineExecutorConfigurator" Dynamic="Required All" />
-      <Type Name="PaxosStore.Node.Joining.JoinAnswer" Dynamic="Required All" />
-      <Type Name="PaxosStore.Node.Joining.JoinRequest" Dynamic="Required All" />
+      <Type Name="PaxosStore.Node.Wire.JoinAnswer" Dynamic="Required All" />
+      <Type Name="PaxosStore.Node.Wire.JoinRequest" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Journal.FileJournal" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Journal.JournalBatch" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Transport.PeerTransport" Dynamic="Required All" />
-      <Type Name="PaxosStore.Node.Wire.PaxosSerializer" Dynamic="Required All" />
+      <Type Name="PaxosStore.Node.Hosting.PaxosSerializer" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Wire.PeerMessage" Dynamic="Required All" />
     </Assembly>
 

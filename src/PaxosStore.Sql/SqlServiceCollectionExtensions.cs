@@ -1,5 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
-using PaxosStore.Node.Journal;
+using PaxosStore.Node;
 
 namespace PaxosStore.Sql;
 

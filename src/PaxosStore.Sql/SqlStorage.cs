@@ -3,7 +3,7 @@ using Akka.Configuration;
 using Akka.Persistence.Sql;
 using Akka.Persistence.Sql.Config;
 using LinqToDB;
-using PaxosStore.Node.Journal;
+using PaxosStore.Node;
 
 namespace PaxosStore.Sql;
 

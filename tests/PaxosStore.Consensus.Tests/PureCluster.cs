@@ -29,6 +29,9 @@ internal sealed class PureCluster
     /// <summary>Gets or sets which messages between members get lost.</summary>
     public Func<Outgoing, bool> Drops { get; set; } = _ => false;
 
+    /// <summary>Gets or sets between which members, by their numbers, all messages get lost.</summary>
+    public Func<int, int, bool> IsCut { get; set; } = (_, _) => false;
+
     /// <summary>
     /// Gets or sets which messages within a member wait. They arrive in order once they no longer match.
     /// </summary>
@@ -92,7 +95,7 @@ internal sealed class PureCluster
     public bool TryWrite(string command)
     {
         Request(new Propose(++_requests, [Encoding.UTF8.GetBytes(command)]));
-        return this[Leader!.Value].Applied.Contains(command);
+        return Leader is { } leader && this[leader].Applied.Contains(command);
     }
 
     public void Write(string command) => Assert.True(TryWrite(command));
@@ -162,13 +165,16 @@ internal sealed class PureCluster
             {
                 _delayed.Enqueue(next);
             }
-            else if (role != Role.Facade && (to == next.From || !Drops(next.Message)))
+            else if (role != Role.Facade && (to == next.From || !IsLost(next.From, next.Message)))
             {
                 var roles = _nodes.GetValueOrDefault((int)to.Value)?.Roles;
                 Perform((int)to.Value, roles?.Step(role, next.From, message, _now));
             }
         }
     }
+
+    private bool IsLost(MemberId from, Outgoing message) =>
+        Drops(message) || IsCut((int)from.Value, (int)message.To.Value);
 
     private void Perform(int id, RoleOutput? output)
     {

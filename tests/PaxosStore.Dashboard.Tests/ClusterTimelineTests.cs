@@ -1,4 +1,5 @@
 using PaxosStore.Dashboard.Cluster;
+using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -20,8 +21,8 @@ public class ClusterTimelineTests
         Observe(leader: 2, [A, B]);
         Observe(leader: 0, [A, B with { IsUnreachable = true }]);
         Observe(leader: 1, [A, B]);
-        Observe(leader: 1, [WithBackup(TimeSpan.Zero)]);
-        Observe(leader: 1, [WithBackup(TimeSpan.FromSeconds(9.5)), B]);
+        Observe(leader: 1, [A], backupAge: TimeSpan.Zero);
+        Observe(leader: 1, [A, B], backupAge: TimeSpan.FromSeconds(9.5));
 
         Assert.Equal(
             [
@@ -35,8 +36,6 @@ public class ClusterTimelineTests
             ],
             _timeline.Events.Reverse().Select(happened => happened.Text)
         );
-
-        static MemberInfo WithBackup(TimeSpan age) => A with { Backups = new(TimeSpan.FromHours(1), age) };
     }
 
     [Theory]
@@ -66,10 +65,17 @@ public class ClusterTimelineTests
         Assert.Equal((ClusterTimeline.MaxEvents, _now), (_timeline.Events.Count, _timeline.Events[0].At));
     }
 
-    private void Observe(ulong leader, MemberInfo[] members)
+    private void Observe(ulong leader, MemberInfo[] members, TimeSpan? backupAge = null)
     {
         _now += TimeSpan.FromSeconds(10);
-        var status = new StoreStatus(1, A.Id, leader, 1, 1, 1, 0, 0, IsNonVoting: false, LacksVote: false, members);
-        _timeline.Observe(_now, status);
+        var own = new MemberStatus
+        {
+            Id = A.Id,
+            Name = A.Name,
+            Version = "1",
+            LeaderId = leader,
+            Backups = new BackupStatus(TimeSpan.FromHours(1), backupAge),
+        };
+        _timeline.Observe(_now, new Observation(own, members, Peers: []));
     }
 }

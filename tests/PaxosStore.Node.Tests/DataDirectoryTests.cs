@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Tests;
 

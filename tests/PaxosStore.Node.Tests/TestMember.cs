@@ -1,6 +1,6 @@
 using Akka.Configuration;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Actors;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Wire;
 using PaxosStore.Sql;
 

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api;
+using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
 
 namespace PaxosStore.Testing;
@@ -12,11 +13,9 @@ internal static class TestApis
     /// <summary>Returns a builder that lacks only its ports.</summary>
     public static WebApplicationBuilder CreateBuilder(ApiOptions options, InMemoryKvStore store, ILoggerProvider log)
     {
-        // The tests name the members in the store.
-        options.Common.MemberName = null;
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.AddProvider(log).SetMinimumLevel(LogLevel.Warning);
-        builder.Services.AddSingleton<IKvStore>(store).AddSingleton<IStoreAdmin>(store);
+        builder.Services.AddSingleton<IKvStore>(store).AddSingleton<IStoreAdmin>(store).AddSingleton<IStatusSource>(store);
         builder.AddApis(options);
         return builder;
     }

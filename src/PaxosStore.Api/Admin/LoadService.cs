@@ -15,7 +15,7 @@ internal sealed class LoadService(RequestMonitor monitor) : Load.LoadBase
         return Task.FromResult(ToWire(duration, rows));
     }
 
-    internal static TopReply ToWire(TimeSpan duration, IEnumerable<RequestRow> rows) =>
+    private static TopReply ToWire(TimeSpan duration, IEnumerable<RequestRow> rows) =>
         new()
         {
             Seconds = duration.TotalSeconds,

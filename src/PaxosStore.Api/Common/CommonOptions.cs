@@ -37,9 +37,6 @@ public sealed class CommonOptions(OptionValues values)
     /// <summary>The APIs that this member has ports for.</summary>
     public IReadOnlyList<ClientApi> ServedApis { get; set; } = [ClientApi.Etcd];
 
-    /// <summary>The member's name, which the member list has only once the member has served; or null.</summary>
-    public string? MemberName { get; set; } = values.Get(OptionKeys.Name);
-
     /// <summary>The client URLs of etcd that this member takes after a migration.</summary>
     public IReadOnlyList<Uri> TakeOverUrls { get; set; } = values.Get(OptionKeys.TakeOverUrls);
 
@@ -76,7 +73,8 @@ internal static class CommonServices
             sockets.MaxReadBufferSize = ConnectionAccount.ReadAheadBytes
         );
         services.TryAddSingleton<CallerCertificates>();
-        services.TryAddSingleton<SelfObserver>();
+        services.TryAddSingleton<UserActivity>();
+        services.TryAddSingleton<ApiReporter>();
         services.TryAddSingleton<HealthMonitor>();
         services.TryAddSingleton<Passwords>();
         services.TryAddSingleton<TokenRenewer>();

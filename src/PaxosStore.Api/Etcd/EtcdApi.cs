@@ -21,8 +21,8 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd;
 
 /// <summary>
-/// The etcd API: etcd's v3 gRPC API and its JSON form. The service container must have an <see cref="IKvStore"/> and an
-/// <see cref="IStoreAdmin"/>.
+/// The etcd API: etcd's v3 gRPC API and its JSON form. The service container must have an <see cref="IKvStore"/>, an
+/// <see cref="IStoreAdmin"/> and an <see cref="IStatusSource"/>.
 /// </summary>
 internal static class EtcdApi
 {
@@ -81,7 +81,6 @@ internal static class EtcdApi
         AddService<HistoryService>(services, Paxosstorepb.History.BindService);
         AddService<LoadService>(services, Paxosstorepb.Load.BindService);
         AddService<ReportService>(services, Paxosstorepb.Report.BindService);
-        services.AddHostedService<LoadReporter>();
         AddService<HealthService>(services, Health.BindService);
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IServiceMethodProvider<WatchService>, WatchService.Binding>()
@@ -109,6 +108,8 @@ internal static class EtcdApi
     /// <summary>Maps the gRPC services, the JSON gateway, and the health, version and metrics endpoints.</summary>
     public static IEndpointRouteBuilder MapEtcdApi(this IEndpointRouteBuilder endpoints)
     {
+        var services = endpoints.ServiceProvider;
+        services.GetRequiredService<IStatusSource>().Attach(services.GetRequiredService<ApiReporter>().Describe);
         MapMetrics(endpoints);
         MapServices(endpoints);
         MapPages(endpoints);
@@ -131,8 +132,8 @@ internal static class EtcdApi
         var services = endpoints.ServiceProvider;
         var meter = services.GetRequiredService<IMeterFactory>().CreateApiMeter();
         var options = services.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
-        var health = services.GetRequiredService<HealthMonitor>();
-        new StoreMetrics(meter, services.GetRequiredService<IKvStore>(), health, options).Register();
+        new StoreMetrics(meter, services.GetRequiredService<IKvStore>(), options).Register();
+        new StatusMetrics(meter, services.GetRequiredService<IStatusSource>(), services.GetRequiredService<TimeProvider>()).Register();
 
         static async Task OnlyGetAsync(HttpContext http, RequestDelegate next)
         {

@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client.Administration;
-using Verdict = Paxosstorepb.Finding.Types.Verdict;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -124,12 +123,13 @@ internal static class MemberCommands
     /// <summary>The member has been added, so a missing report is no failure. etcd has none.</summary>
     private static async Task WarnOfFoundersAsync(CommandContext context)
     {
-        var (report, _) = await HealthAnswer
+        var (seen, _) = await HealthAnswer
             .ReadAsync(context.Client, withNames: false, context.Cancellation)
             .TryAsync();
-        foreach (var finding in report?.Findings ?? [])
+        var diagnosis = seen is null ? null : new Diagnosis([seen], ports: [], TimeProvider.System.GetUtcNow());
+        foreach (var finding in diagnosis?.Problems ?? [])
         {
-            if (finding is { Check: "founding", Verdict: Verdict.Problem })
+            if (finding.Check == "founding")
             {
                 context.Output.Warn($"warning: {finding.Message}. {finding.Advice}");
             }

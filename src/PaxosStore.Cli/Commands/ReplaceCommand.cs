@@ -134,7 +134,7 @@ internal static class ReplaceCommand
 
         for (var waited = Stopwatch.StartNew(); waited.Elapsed < MaxPingDelay; )
         {
-            var (report, failure) = await HealthAnswer
+            var (seen, failure) = await HealthAnswer
                 .ReadAsync(witness.Client, withNames: false, context.Cancellation)
                 .TryAsync();
             if (failure is not null)
@@ -144,7 +144,7 @@ internal static class ReplaceCommand
                 );
             }
 
-            if (report?.Members.Any(other => other.Id == member.Id && !other.IsUnreachable) != true)
+            if (seen?.Members.Any(other => other.Id == member.Id && !other.IsUnreachable) != true)
             {
                 return false;
             }

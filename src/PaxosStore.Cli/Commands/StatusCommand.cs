@@ -1,13 +1,15 @@
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats;
-using Paxosstorepb;
 
 namespace PaxosStore.Cli.Commands;
 
 /// <summary>Shows the status of each endpoint.</summary>
 internal static class StatusCommand
 {
+    // A link is tested again within a second of a start.
+    private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(1.5);
+
     internal static CtlCommand Create() =>
         CtlCommand.Online(
             "status",
@@ -21,16 +23,22 @@ internal static class StatusCommand
 
     private static async Task<int> RunAsync(CommandContext context)
     {
-        var answers = context.Get(CommonOptions.WholeCluster)
-            ? await HealthAnswer.AskAllMembersAsync(context)
-            : await HealthAnswer.AskAsync(context, context.Cluster.Endpoints);
-        var best = HealthAnswer.FindBest(answers)?.Report;
-        foreach (var problem in GetProblems(best).Where(problem => problem.Check == "quorum"))
+        var answers = await HealthAnswer.AskUntilSettledAsync(
+            () =>
+                context.Get(CommonOptions.WholeCluster)
+                    ? HealthAnswer.AskAllMembersAsync(context)
+                    : HealthAnswer.AskAsync(context, context.Cluster.Endpoints),
+            IsQuorumProblem,
+            SettleTime,
+            context.Cancellation
+        );
+        var diagnosis = HealthAnswer.Diagnose(answers);
+        foreach (var problem in diagnosis?.Findings.Where(IsQuorumProblem) ?? [])
         {
             context.Output.Warn($"problem: {problem.Message}\n  -> {HealthAnswer.GetAdvice(problem)}");
         }
 
-        var rows = Array.ConvertAll(answers, answer => CreateRow(answer, best));
+        var rows = Array.ConvertAll(answers, answer => CreateRow(answer, diagnosis));
         context.Output.Table(
             rows,
             new("endpoint", row => row.Endpoint),
@@ -46,7 +54,7 @@ internal static class StatusCommand
             new("quota", row => row.Quota > 0 ? Units.Size(row.Quota.Value) : null) { IsDetail = true },
             new("errors", row => string.Join("; ", row.Errors))
         );
-        if (best is null)
+        if (diagnosis is null)
         {
             throw MemberProbe.CreateNoneAvailable(context, [.. answers.Select(answer => answer.Failure!)]);
         }
@@ -54,12 +62,12 @@ internal static class StatusCommand
         return rows.All(row => row.Errors.Count == 0) ? Ctl.Success : Ctl.Failure;
     }
 
-    private static IEnumerable<Finding> GetProblems(HealthReport? report) =>
-        (report?.Findings ?? []).Where(finding => finding.Verdict == Finding.Types.Verdict.Problem);
+    private static bool IsQuorumProblem(Finding finding) =>
+        finding is { Verdict: Verdict.Problem, Check: Diagnosis.QuorumCheck };
 
-    private static StatusRow CreateRow(HealthAnswer answer, HealthReport? best)
+    private static StatusRow CreateRow(HealthAnswer answer, Diagnosis? diagnosis)
     {
-        if (answer is not { Report: { } report, Member: { } member })
+        if (answer.Seen is not { Own: var own } seen)
         {
             return new StatusRow(
                 answer.Endpoint.Authority,
@@ -67,35 +75,36 @@ internal static class StatusCommand
                 [answer.Reason]
             )
             {
-                Name = best?.Members.FirstOrDefault(other => HealthAnswer.GetEndpoint(other) == answer.Endpoint)?.Name,
+                Name = diagnosis?.Members.FirstOrDefault(m => HealthAnswer.GetEndpoint(m.Info) == answer.Endpoint)?.Name,
             };
         }
 
-        var role = member switch
+        var role = answer.Member switch
         {
-            { Self: { HasState: false } or { LacksVote: true } } => "waiting",
-            { Role: MemberCondition.Types.Role.Replica } => "replica",
-            { Role: MemberCondition.Types.Role.NonVoting } => "nonVoting",
-            _ => report.LeaderId == member.Id ? "leader" : "voter",
+            _ when own is { State: null } or { LacksVote: true } => "waiting",
+            { IsReplica: true } => "replica",
+            null or { IsNonVoting: true } => "nonVoting",
+            _ => own.LeaderId == own.Id ? "leader" : "voter",
         };
-        var errors = GetProblems(report)
-            .Where(problem =>
-                problem.StopsWrites || (problem.MemberId == member.Id && problem.Check is "quorum" or "lag")
+        var errors = diagnosis!
+            .Problems.Where(problem =>
+                problem.StopsWrites
+                || (problem.MemberIds.Contains(own.Id) && problem.Check is Diagnosis.QuorumCheck or "lag")
             )
             .Select(problem => problem.Message);
         return new StatusRow(answer.Endpoint.Authority, role, [.. errors])
         {
-            Id = $"{member.Id:x}",
-            Name = member.Name,
-            Version = member.Self.Version,
-            Leader = report.LeaderId == 0 ? null : $"{report.LeaderId:x}",
-            LeaderName = report.Members.FirstOrDefault(other => other.Id == report.LeaderId)?.Name,
-            Term = report.Term,
-            Revision = report.HasRevision ? report.Revision : null,
-            Chosen = report.ChosenSlot,
-            Applied = member.AppliedSlot,
-            Size = report.UsedBytes,
-            Quota = report.HasQuotaBytes ? report.QuotaBytes : null,
+            Id = $"{own.Id:x}",
+            Name = own.Name,
+            Version = own.Version,
+            Leader = own.LeaderId == 0 ? null : $"{own.LeaderId:x}",
+            LeaderName = seen.Members.FirstOrDefault(other => other.Id == own.LeaderId)?.Name,
+            Term = own.Term,
+            Revision = own.State?.Revision,
+            Chosen = own.ChosenSlot,
+            Applied = own.AppliedSlot,
+            Size = own.Storage.BytesInUse,
+            Quota = own.State?.QuotaBytes,
         };
     }
 

@@ -1,45 +1,53 @@
+using System.Diagnostics;
+using System.Net.Sockets;
 using Grpc.Core;
 using PaxosStore.Client;
 using PaxosStore.Client.Transport;
+using PaxosStore.Kv;
 using PaxosStore.Platform.Options;
 using Paxosstorepb;
 
 namespace PaxosStore.Cli.Connections;
 
-/// <summary>What one endpoint says about the health of its cluster. That needs neither a quorum nor a user.</summary>
+/// <summary>What one endpoint says about its cluster. That needs neither a quorum nor a user.</summary>
 /// <param name="Endpoint">The client URL.</param>
-/// <param name="Report">The member's report; null if it gave none.</param>
+/// <param name="Seen">The member's observation; null if it gave none.</param>
 /// <param name="Failure">Why it gave none.</param>
-internal sealed record HealthAnswer(Uri Endpoint, HealthReport? Report, PaxosStoreException? Failure)
+internal sealed record HealthAnswer(Uri Endpoint, Observation? Seen, PaxosStoreException? Failure)
 {
-    /// <summary>Gets the member that answered, or null.</summary>
-    internal MemberCondition? Member => Report?.Members.First(member => member.Id == Report.MemberId);
+    /// <summary>Gets the entry of the member that answered, or null.</summary>
+    internal MemberInfo? Member => Seen?.Members.FirstOrDefault(member => member.Id == Seen.Own.Id);
 
-    /// <summary>Gets why there is no report.</summary>
+    /// <summary>Gets why there is no observation.</summary>
     internal string Reason => IsForeign ? "it is no member of PaxosStore" : Failure!.Reason;
 
     /// <summary>Gets whether the server runs but lacks the call, as etcd does.</summary>
     internal bool IsForeign => Failure?.InnerException is RpcException { StatusCode: StatusCode.Unimplemented };
 
-    internal static Task<HealthReport> ReadAsync(
+    /// <exception cref="CtlException">The member's answer is malformed.</exception>
+    internal static async Task<Observation> ReadAsync(
         PaxosStoreClient client,
         bool withNames,
         CancellationToken cancellation
-    ) =>
-        client.Connection.CallAsync(
+    )
+    {
+        var report = await client.Connection.CallAsync(
             CallKind.Read,
             new HealthRequest { WithNames = withNames },
             static (member, request, options) => member.Report.HealthAsync(request, options),
             cancellation
         );
+        return Observation.TryDecode(report.Observation.Span)
+            ?? throw new CtlException("a member's status can't be read: use the paxosctl of its version");
+    }
 
     internal static Task<HealthAnswer[]> AskAsync(CommandContext context, IEnumerable<Uri> endpoints) =>
         Task.WhenAll(
             endpoints.Select(async endpoint =>
             {
                 var client = context.Cluster.ConnectAnonymously([endpoint]);
-                var (report, failure) = await ReadAsync(client, withNames: false, context.Cancellation).TryAsync();
-                return new HealthAnswer(endpoint, report, failure);
+                var (seen, failure) = await ReadAsync(client, withNames: false, context.Cancellation).TryAsync();
+                return new HealthAnswer(endpoint, seen, failure);
             })
         );
 
@@ -49,37 +57,69 @@ internal sealed record HealthAnswer(Uri Endpoint, HealthReport? Report, PaxosSto
     internal static async Task<HealthAnswer[]> AskAllMembersAsync(CommandContext context)
     {
         var answers = await AskAsync(context, context.Cluster.Endpoints);
-        var others = (FindBest(answers)?.Report!.Members ?? [])
-            .ExceptBy(answers.Select(answer => answer.Report?.MemberId), member => member.Id)
+        var others = (Diagnose(answers)?.Reference.Members ?? [])
+            .ExceptBy(answers.Select(answer => answer.Member?.Id), member => member.Id)
             .Select(GetEndpoint)
             .OfType<Uri>()
             .Except(context.Cluster.Endpoints);
         return [.. answers, .. await AskAsync(context, others)];
     }
 
-    /// <summary>Returns the answer of the member that knows the most, or null if none answered.</summary>
-    internal static HealthAnswer? FindBest(IEnumerable<HealthAnswer> answers) =>
-        answers
-            .Where(answer => answer.Report is not null)
-            .MaxBy(answer =>
-                (
-                    answer.Report!.HasQuorum,
-                    answer.Report.HasRevision,
-                    answer.Report.LeaderId == answer.Report.MemberId,
-                    answer.Member!.AppliedSlot
-                )
-            );
+    /// <summary>Asks again while a finding may pass, so that an election or brief lag is no problem.</summary>
+    /// <param name="ask">Asks the members.</param>
+    /// <param name="matters">Selects the findings to wait for.</param>
+    /// <param name="maxWait">The time after which it asks no more.</param>
+    /// <param name="cancellation">Ends the wait.</param>
+    internal static async Task<HealthAnswer[]> AskUntilSettledAsync(
+        Func<Task<HealthAnswer[]>> ask,
+        Func<Finding, bool> matters,
+        TimeSpan maxWait,
+        CancellationToken cancellation
+    )
+    {
+        for (var elapsed = Stopwatch.StartNew(); ; await Task.Delay(maxWait / 10, cancellation))
+        {
+            var answers = await ask();
+            var mayPass = Diagnose(answers)?.Findings.Any(finding => finding.MayPass && matters(finding));
+            if (mayPass != true || elapsed.Elapsed > maxWait)
+            {
+                return answers;
+            }
+        }
+    }
+
+    /// <summary>Compares all answers, or returns null if no member has answered.</summary>
+    internal static Diagnosis? Diagnose(IReadOnlyList<HealthAnswer> answers)
+    {
+        if (answers.Select(answer => answer.Seen).OfType<Observation>().ToList() is not [_, ..] observations)
+        {
+            return null;
+        }
+
+        var reference = Diagnosis.ChooseReference(observations);
+        var ports =
+            from member in reference.Members
+            where !observations.Exists(seen => (seen.Own.ClusterId, seen.Own.Id) == (reference.Own.ClusterId, member.Id))
+            from answer in answers
+            where answer.Endpoint == GetEndpoint(member)
+            select answer.DescribeFailure(member.Id);
+        return new Diagnosis(observations, [.. ports], TimeProvider.System.GetUtcNow());
+    }
 
     /// <summary>Returns a member's first TCP client URL, or null if it has published none.</summary>
-    internal static Uri? GetEndpoint(MemberCondition member) =>
-        member.ClientUrls.Select(url => OptionValue.ParseUrl(url.TrimEnd('/'))).FirstOrDefault(url => url is not null);
+    internal static Uri? GetEndpoint(MemberInfo? member) =>
+        member?.ClientUrls.Select(url => OptionValue.ParseUrl(url.TrimEnd('/'))).FirstOrDefault(url => url is not null);
 
     /// <summary>Returns the advice with its command, or null if there is none.</summary>
     internal static string? GetAdvice(Finding finding) =>
-        finding switch
+        finding.Command is null ? finding.Advice : $"{finding.Advice} The command is '{finding.Command}'.";
+
+    private PortFailure DescribeFailure(ulong member) =>
+        Failure switch
         {
-            { Advice: "" } => null,
-            { Command: "" } => finding.Advice,
-            _ => $"{finding.Advice} The command is '{finding.Command}'.",
+            null => new(member, PortFault.Other, "another process answers there"),
+            _ when Hints.FindCause(Failure) is SocketException { SocketErrorCode: SocketError.ConnectionRefused } =>
+                new(member, PortFault.Refused, Reason),
+            _ => new(member, Hints.IsSilence(Failure) ? PortFault.Silent : PortFault.Other, Reason),
         };
 }

@@ -11,7 +11,7 @@ namespace PaxosStore.Cli.Connections;
 internal sealed record MemberProbe(
     Uri Endpoint,
     PaxosStoreClient Client,
-    MemberStatus? Status,
+    EndpointStatus? Status,
     PaxosStoreException? Failure
 )
 {

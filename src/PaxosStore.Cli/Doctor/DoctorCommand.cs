@@ -3,9 +3,7 @@ using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats;
-using Paxosstorepb;
 using Spectre.Console;
-using Verdict = Paxosstorepb.Finding.Types.Verdict;
 
 namespace PaxosStore.Cli.Doctor;
 
@@ -15,19 +13,14 @@ internal static class DoctorCommand
     private const int LabelWidth = 23;
     private const int MinTextWidth = 30;
 
-    private static readonly string[] Checks =
-    [
-        "quorum",
-        "lag",
-        "versions",
-        "founding",
-        "flush",
-        "space",
-        "alarms",
-        "certificates",
-        "access",
-        "backup",
-    ];
+    private static readonly string[] Checks = [.. Diagnosis.CheckNames];
+
+    private static readonly Option<string> BundleFile = Symbols.Text(
+        "--bundle",
+        "FILE",
+        "Also save the findings, and each member's status and metrics, for a bug report. The file has no keys, "
+            + "values, users or secrets."
+    );
 
     private static readonly Option<string[]> Skip = new Option<string[]>("--skip")
     {
@@ -41,7 +34,7 @@ internal static class DoctorCommand
             "doctor",
             "Check the cluster, and say what to do about each problem.",
             RunAsync,
-            [Skip],
+            [Skip, BundleFile],
             $"The checks are {string.Join(", ", Checks)}. One endpoint is enough to find "
                 + "all members. The command changes nothing. It exits with code 0 if every check passes, 1 if it "
                 + "finds a problem, and 3 if it finds none but could not make a check."
@@ -50,10 +43,23 @@ internal static class DoctorCommand
     private static async Task<int> RunAsync(CommandContext context)
     {
         var skipped = context.Get(Skip) ?? [];
-        IReadOnlyList<Finding> findings = [];
+        var bundle = context.Get(BundleFile);
+        if (Path.Exists(bundle))
+        {
+            throw new CtlException($"{bundle} exists: choose another name for the bundle");
+        }
+
+        IEnumerable<Finding> findings = [];
         await context.Prompts.ShowProgressAsync("examining the cluster", async _ =>
-            findings = await new Examination(context).RunAsync(skipped)
-        );
+        {
+            var examination = await Examination.RunAsync(context, skipped);
+            var named = await examination.AddNamesAsync(context);
+            findings = named.GetFindings().Where(finding => !skipped.Contains(finding.Check));
+            if (bundle is not null)
+            {
+                await Bundle.SaveAsync(context, examination, bundle);
+            }
+        });
         CheckRow[] rows =
         [
             .. findings.Select(found => new CheckRow(
@@ -77,6 +83,11 @@ internal static class DoctorCommand
             context.Output.Line(
                 $"\n{(problems > 0 ? Units.Count(problems, "problem") : "no problem")} found{incomplete}{omitted}"
             );
+        }
+
+        if (bundle is not null)
+        {
+            context.Output.Warn($"saved {bundle}; it has no logs, because those name keys and users");
         }
 
         return (problems, unknown) switch

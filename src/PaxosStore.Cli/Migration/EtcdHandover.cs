@@ -54,7 +54,7 @@ internal sealed class EtcdHandover(CommandContext context, EtcdSource etcd)
         var addresses = await ResolveAsync(url);
         foreach (var answer in answers.Where(answer => answer.Member is not null))
         {
-            var takenOver = answer.Member!.Self.TakeOverUrls.Select(text => new Uri(text));
+            var takenOver = (answer.Seen!.Own.Apis?.TakeOverUrls ?? []).Select(text => new Uri(text));
             foreach (var taken in takenOver.Where(taken => (taken.Scheme, taken.Port) == (url.Scheme, url.Port)))
             {
                 var host = OptionValue.IsWildcard(taken)
@@ -85,7 +85,7 @@ internal sealed class EtcdHandover(CommandContext context, EtcdSource etcd)
     /// <summary>A member has one TLS configuration, so its own port shows what it will present on etcd's.</summary>
     private async Task CheckTlsAsync(Uri url, HealthAnswer successor)
     {
-        var name = successor.Member!.Name;
+        var name = successor.Seen!.Own.Name;
         if (HealthAnswer.GetEndpoint(successor.Member) is { } advertised && advertised.Scheme != url.Scheme)
         {
             throw Refuse($"{name} advertises {advertised.Scheme}, which clients that read the member list would try");

@@ -164,7 +164,7 @@ internal sealed class EtcdSource(CommandContext context, ClusterAccess access, I
 }
 
 /// <summary>A member of etcd, and a client for it alone.</summary>
-internal sealed record EtcdMember(string Name, Uri[] Urls, PaxosStoreClient Client, MemberStatus Status);
+internal sealed record EtcdMember(string Name, Uri[] Urls, PaxosStoreClient Client, EndpointStatus Status);
 
 /// <summary>The reaction of an address to a connection.</summary>
 internal enum PortState

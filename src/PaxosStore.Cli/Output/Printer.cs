@@ -7,7 +7,6 @@ using System.Text.Json.Serialization.Metadata;
 using PaxosStore.Client;
 using Spectre.Console;
 using Spectre.Console.Rendering;
-using Verdict = Paxosstorepb.Finding.Types.Verdict;
 
 namespace PaxosStore.Cli.Output;
 

@@ -14,7 +14,7 @@ public sealed class MaintenanceClient
     internal MaintenanceClient(Connection connection) => _connection = connection;
 
     /// <summary>Returns the status of the member that answers.</summary>
-    public async Task<MemberStatus> GetStatusAsync(CancellationToken cancellationToken = default)
+    public async Task<EndpointStatus> GetStatusAsync(CancellationToken cancellationToken = default)
     {
         var reply = await _connection
             .CallAsync(
@@ -24,7 +24,7 @@ public sealed class MaintenanceClient
                 cancellationToken
             )
             .ConfigureAwait(false);
-        return new MemberStatus
+        return new EndpointStatus
         {
             ClusterId = reply.Header.ClusterId,
             MemberId = reply.Header.MemberId,

@@ -1,40 +1,37 @@
 using MudBlazor;
 using PaxosStore.Dashboard.Common;
-using PaxosStore.Kv;
-using Paxosstorepb;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Cluster;
 
 /// <summary>The health of the cluster as one member sees it.</summary>
-/// <param name="Status">The member's status.</param>
-/// <param name="Health">The result of the member's checks, which <c>paxosctl doctor</c> shows too.</param>
-public sealed record ClusterReport(StoreStatus Status, HealthReport Health)
+/// <param name="Diagnosis">The result of the checks that <c>paxosctl doctor</c> makes too.</param>
+public sealed record ClusterReport(Diagnosis Diagnosis)
 {
-    internal MemberInfo? Leader => Status.Members.FirstOrDefault(member => member.Id == Status.LeaderId);
+    private const int MaxClients = 6;
 
-    internal double UsedShare => Health.QuotaBytes > 0 ? (double)Health.UsedBytes / Health.QuotaBytes : 0;
+    internal MemberStatus Own => Diagnosis.Reference.Own;
+
+    internal MemberCondition? Leader => Diagnosis.Members.FirstOrDefault(member => member.Id == Diagnosis.LeaderId);
 
     /// <summary>Gets the schedule with the newest verified backup, or null if no member has a schedule.</summary>
     internal BackupStatus? Backups =>
-        Status
-            .Members.Where(member => member.Backups is not null)
-            .MinBy(member => member.Backups!.Value.Age ?? TimeSpan.MaxValue)
-            ?.Backups;
+        Diagnosis
+            .Reference.GetStatuses()
+            .Select(aged => aged.Status.Backups is { } known ? known with { Age = known.Age + aged.Age } : (BackupStatus?)null)
+            .Where(backups => backups is not null)
+            .MinBy(backups => backups?.Age ?? TimeSpan.MaxValue);
 
     /// <summary>Gets the problems, those that stop writes first.</summary>
-    internal Finding[] Problems =>
-        [
-            .. Health
-                .Findings.Where(finding => finding.Verdict == Finding.Types.Verdict.Problem)
-                .OrderBy(finding => (!finding.StopsWrites, finding.IsSetup)),
-        ];
+    internal Finding[] Problems => [.. Diagnosis.Problems.OrderBy(finding => (!finding.StopsWrites, finding.IsSetup))];
 
     internal (Severity Severity, string Text) Verdict =>
         Problems switch
         {
-            _ when !Health.HasQuorum => (Severity.Error, "The cluster is unavailable"),
+            _ when !Diagnosis.HasQuorum => (Severity.Error, "The cluster is unavailable"),
             [{ StopsWrites: true }, ..] => (Severity.Error, "The cluster refuses writes"),
             [{ IsSetup: false }, ..] => (Severity.Warning, "The cluster needs attention"),
+            _ when !Diagnosis.IsToleranceExact => (Severity.Warning, "The cluster works, but a member is late"),
             [_, ..] => (Severity.Warning, "The cluster works, but its setup is unsafe"),
             _ => (Severity.Success, "The cluster is healthy"),
         };
@@ -43,20 +40,38 @@ public sealed record ClusterReport(StoreStatus Status, HealthReport Health)
     {
         get
         {
-            var (voters, working) = (Health.Voters, Health.WorkingVoters);
-            return Health switch
+            var working = $"{Diagnosis.WorkingVoters} of {Diagnosis.Voters} voting members";
+            return Diagnosis switch
             {
                 { HasQuorum: false } =>
-                    $"It needs {(voters / 2) + 1} of its {voters} voting members, connected to each other.",
+                    $"It needs {Diagnosis.Quorum} of its {Diagnosis.Voters} voting members, connected to each other.",
                 { Voters: 1 } => "Its only voting member must not fail. Three members tolerate one failure.",
-                { Tolerance: 0 } => $"{working} of {voters} voting members work. No further member may fail.",
-                _ => $"{working} of {voters} voting members work. {Format.Count(Health.Tolerance, "member")} may fail.",
+                { IsToleranceExact: false } => $"{working} are known to work. It is unknown how many may fail.",
+                { Tolerance: 0 } when Diagnosis.WorkingVoters > Diagnosis.Quorum =>
+                    $"{working} work, but with the broken links one failure can stop the cluster.",
+                { Tolerance: 0 } => $"{working} work. No further member may fail.",
+                _ => $"{working} work. {Format.Count(Diagnosis.Tolerance, "member")} may fail.",
             };
         }
     }
 
-    internal static string NameOf(MemberInfo member) => member.Name.Length > 0 ? member.Name : $"{member.Id:x}";
+    /// <summary>Returns the busiest clients of all members that answer.</summary>
+    internal ClientLoad[] FindBusiest() =>
+        [
+            .. Diagnosis
+                .Members.SelectMany(member => member.Status?.Apis?.Clients ?? [])
+                .GroupBy(AuthorOf)
+                .Select(client =>
+                    client.MaxBy(load => load.Requests)! with
+                    {
+                        Requests = client.Sum(load => load.Requests),
+                        Bytes = client.Sum(load => load.Bytes),
+                        Errors = client.Sum(load => load.Errors),
+                    }
+                )
+                .OrderByDescending(load => load.Requests)
+                .Take(MaxClients),
+        ];
 
-    internal MemberCondition? ConditionOf(MemberInfo member) =>
-        Health.Members.FirstOrDefault(other => other.Id == member.Id);
+    internal static Author AuthorOf(ClientLoad load) => new(load.Source, load.User, load.Address);
 }

@@ -27,7 +27,7 @@ internal sealed class ClusterTimeline
 
     private readonly List<TimelineEntry> _events = [];
     private Dictionary<ulong, DateTimeOffset> _backups = [];
-    private Observation? _last;
+    private Roster? _last;
 
     /// <summary>Gets the events, newest first.</summary>
     public IReadOnlyList<TimelineEntry> Events => _events;
@@ -44,22 +44,22 @@ internal sealed class ClusterTimeline
                 .OrderByDescending(entry => entry.At),
         ];
 
-    public void Observe(DateTimeOffset now, StoreStatus status)
+    public void Observe(DateTimeOffset now, Observation seen)
     {
-        var next = new Observation(status.LeaderId, status.Members);
+        var next = new Roster(seen.Own.LeaderId, seen.Members);
         if (_last is null)
         {
-            Add(new TimelineEntry(now, Good, $"{next.NameOf(status.MemberId)} started"));
+            Add(new TimelineEntry(now, Good, $"{next.NameOf(seen.Own.Id)} started"));
         }
 
-        var healthy = status.Members.Select(member => member with { IsUnreachable = false, IsDiskFull = false });
-        foreach (var (style, text) in Compare(_last ?? new Observation(0, [.. healthy]), next))
+        var healthy = seen.Members.Select(member => member with { IsUnreachable = false, IsDiskFull = false });
+        foreach (var (style, text) in Compare(_last ?? new Roster(0, [.. healthy]), next))
         {
             Add(new TimelineEntry(now, style, text));
         }
 
         _last = next;
-        ObserveBackups(now, status.Members);
+        ObserveBackups(now, seen);
     }
 
     private static TimelineEntry Describe(ClusterEvent happened, bool showsAuthor)
@@ -80,11 +80,11 @@ internal sealed class ClusterTimeline
         return new TimelineEntry(Units.Time(happened.UnixMs), style, text + author);
     }
 
-    private static IEnumerable<(string Style, string Text)> Compare(Observation last, Observation next)
+    private static IEnumerable<(string Style, string Text)> Compare(Roster last, Roster next)
     {
         foreach (var member in next.Members)
         {
-            var name = ClusterReport.NameOf(member);
+            var name = next.NameOf(member.Id);
             var before = last.Members.FirstOrDefault(other => other.Id == member.Id);
             if (member.IsUnreachable != (before?.IsUnreachable ?? false))
             {
@@ -107,12 +107,12 @@ internal sealed class ClusterTimeline
         }
     }
 
-    private void ObserveBackups(DateTimeOffset now, IReadOnlyList<MemberInfo> members)
+    private void ObserveBackups(DateTimeOffset now, Observation seen)
     {
         var backups = new Dictionary<ulong, DateTimeOffset>();
-        foreach (var member in members)
+        foreach (var (member, statusAge) in seen.GetStatuses())
         {
-            if (member.Backups?.Age is not { } age || age > now - DateTimeOffset.UnixEpoch)
+            if (member.Backups?.Age + statusAge is not { } age || age > now - DateTimeOffset.UnixEpoch)
             {
                 continue;
             }
@@ -120,7 +120,7 @@ internal sealed class ClusterTimeline
             backups[member.Id] = now - age;
             if (now - age - _backups.GetValueOrDefault(member.Id) > BackupJitter)
             {
-                Add(new TimelineEntry(now - age, Good, $"{ClusterReport.NameOf(member)} took a backup"));
+                Add(new TimelineEntry(now - age, Good, $"{member.Name} took a backup"));
             }
         }
 
@@ -136,9 +136,9 @@ internal sealed class ClusterTimeline
         }
     }
 
-    private sealed record Observation(ulong LeaderId, IReadOnlyList<MemberInfo> Members)
+    private sealed record Roster(ulong LeaderId, IReadOnlyList<MemberInfo> Members)
     {
         public string NameOf(ulong id) =>
-            Members.FirstOrDefault(member => member.Id == id) is { } found ? ClusterReport.NameOf(found) : $"{id:x}";
+            Members.FirstOrDefault(member => member.Id == id) is { Name: not "" } found ? found.Name : $"{id:x}";
     }
 }

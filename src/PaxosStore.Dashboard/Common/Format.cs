@@ -16,6 +16,12 @@ internal static class Format
             _ => $"{time.Days} days",
         };
 
+    /// <summary>Formats a short duration in milliseconds, without the unit.</summary>
+    public static string Milliseconds(TimeSpan time) =>
+        time.TotalMilliseconds < 10 ? $"{time.TotalMilliseconds:0.0}" : $"{time.TotalMilliseconds:N0}";
+
+    public static string Capitalize(string text) => char.ToUpperInvariant(text[0]) + text[1..];
+
     /// <summary>Formats a number with a noun whose plural ends in s.</summary>
     public static string Count(long count, string noun) => $"{count:N0} {noun}{(count == 1 ? "" : "s")}";
 

@@ -23,6 +23,7 @@ using PaxosStore.Dashboard.Cluster;
 using PaxosStore.Dashboard.Common;
 using PaxosStore.Dashboard.Locks;
 using PaxosStore.Dashboard.Trees;
+using PaxosStore.Dashboard.Users;
 using PaxosStore.Kv;
 
 namespace PaxosStore.Dashboard.Hosting;
@@ -43,6 +44,7 @@ internal static class DashboardApp
         services.AddScoped<KeySource>();
         services.AddScoped<ZnodeSource>();
         services.AddScoped<LockReader>();
+        services.AddScoped<UserForms>();
         var container = services.BuildServiceProvider();
 
         var app = new ApplicationBuilder(container);
@@ -76,7 +78,9 @@ internal static class DashboardApp
             typeof(TimeProvider),
             typeof(IKvStore),
             typeof(Authenticator),
+            typeof(Passwords),
             typeof(HealthMonitor),
+            typeof(IStatusSource),
             typeof(IOptions<EtcdApiOptions>),
         ];
         foreach (var type in shared)

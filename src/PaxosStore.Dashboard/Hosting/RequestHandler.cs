@@ -17,6 +17,7 @@ namespace PaxosStore.Dashboard.Hosting;
 /// </summary>
 internal sealed class RequestHandler(
     IKvStore store,
+    HealthMonitor monitor,
     Authenticator authenticator,
     OptionalApis apis,
     SignIns signIns,
@@ -61,12 +62,22 @@ internal sealed class RequestHandler(
             // The closing WebSocket ends the circuit.
             "/_blazor/disconnect" => Task.CompletedTask,
             "/sign-out" when isPost => SignOutAsync(http),
-            _ when !store.HasState => WriteUnavailableAsync(
-                http,
-                "This member is starting. It needs a majority of the members before it can show anything."
-            ),
+            _ when !store.HasState => WriteUnavailableAsync(http, ExplainWait()),
             _ => isPost ? SignInAsync(http) : WritePageAsync(http),
         };
+    }
+
+    /// <summary>Nobody can sign in yet, so it tells only what <c>paxosctl status</c> tells everybody.</summary>
+    private string ExplainWait()
+    {
+        var diagnosis = monitor.Diagnose(withNames: false);
+        var problems = diagnosis
+            .Problems.Where(problem => problem.Check is Diagnosis.QuorumCheck or "lag")
+            .Select(problem => $"{Format.Capitalize(problem.Message)}. {problem.Advice}");
+        var summary =
+            $"Member {diagnosis.Reference.Own.Name} is not ready. It shows no data until it has caught up with a "
+            + "majority of the members.";
+        return string.Join("\n\n", problems.Prepend(summary));
     }
 
     private async Task WritePageAsync(HttpContext http)

@@ -36,9 +36,18 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
     {
         ApiLocks[] all = [ReadEtcd(state), ReadConsul(state), ReadZooKeeper(state)];
         var isPartial = false;
-        List<LockRow> locks = [.. all.SelectMany(api => First(api.Locks.Where(IsMatchingLock)))];
+        List<LockRow> locks = [.. FindLeased(leaderKeys: true), .. all.SelectMany(api => First(api.Locks.Where(IsMatchingLock)))];
+        List<LockRow> leased = [.. FindLeased(leaderKeys: false)];
         List<SessionRow> sessions = [.. all.SelectMany(api => First(api.Sessions.Where(IsMatchingSession)))];
-        return new LockReport(locks, sessions, isPartial);
+        return new LockReport(locks, leased, sessions, isPartial);
+
+        IEnumerable<LockRow> FindLeased(bool leaderKeys) =>
+            from api in all
+            from entry in First(api.Leased.Where(entry => entry.IsLeaderKey == leaderKeys && IsMatchingEntry(entry)))
+            orderby entry.Name
+            select entry.ToRow();
+
+        bool IsMatchingEntry(LeasedEntry entry) => IsMatch(entry.Name) || IsMatch(entry.Session);
 
         bool IsMatch(string text) => text.Contains(search, StringComparison.OrdinalIgnoreCase);
 
@@ -82,21 +91,28 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
                     IfAllowed(state, new LeaseRevokeCommand(lease.Id))
                 )
             );
-        return new ApiLocks(queues.Select(ReadQueue), sessions);
+        var leased =
+            from lease in leases
+            from key in lease.Keys
+            where QueueOf(key, lease.Id) is null && state.Check(KeyRange.SingleKey(key)) == KvErrorCode.None
+            select new LeasedEntry(Etcd, Names.Show(key.Span), $"{lease.Id:x}", () =>
+                ToClaim(view.Range(new RangeOp(KeyRange.SingleKey(key))).Kvs[0], isHolder: true)
+            );
+        return new ApiLocks(queues.Select(ReadQueue), sessions) { Leased = leased };
+
+        Claim ToClaim(KeyValue key, bool isHolder) =>
+            new(
+                $"{key.Lease:x}",
+                Preview(key.Value),
+                Links.ToEntry(Links.Keys, key.Key),
+                Age.Of(history.CreatedAtUnixMs(key.Key), time),
+                isHolder
+            );
 
         LockRow ReadQueue(byte[] name)
         {
             var queue = view.Range(KeyQueue.Oldest(name) with { Limit = MaxClaims });
-            var claims = queue.Kvs.Select(
-                (key, i) =>
-                    new Claim(
-                        $"{key.Lease:x}",
-                        Preview(key.Value),
-                        Links.ToEntry(Links.Keys, key.Key),
-                        Age.Of(history.CreatedAtUnixMs(key.Key), time),
-                        IsHolder: i == 0
-                    )
-            );
+            var claims = queue.Kvs.Select((key, i) => ToClaim(key, isHolder: i == 0));
             return new LockRow(Etcd, Names.Show(name), [.. claims], (int)queue.Count);
         }
     }
@@ -162,7 +178,7 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
             .ToList();
         var locks = owners
             .SelectMany(owner => owner.Paths)
-            .Where(path => path.Length > SequenceDigits && path[^SequenceDigits..].All(char.IsAsciiDigit))
+            .Where(IsSequential)
             .GroupBy(ZnodeSource.ParentOf)
             .OrderBy(queue => queue.Key, StringComparer.Ordinal)
             .Select(queue =>
@@ -182,7 +198,17 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
                 [.. owner.Paths.Select(Encoding.UTF8.GetBytes)],
                 IfAllowed(state, new ZnodeCloseCommand(ZnodeSession.Find(view, owner.Id)!.Value))
             );
-        return new ApiLocks(locks, sessions);
+        var leased =
+            from owner in owners
+            from path in owner.Paths
+            where !IsSequential(path)
+            select new LeasedEntry(ZooKeeper, Names.Show(Encoding.UTF8.GetBytes(path)), $"0x{owner.Id:x}", () =>
+                ClaimOf(tree.Find(path)!, path, isHolder: true)
+            );
+        return new ApiLocks(locks, sessions) { Leased = leased };
+
+        static bool IsSequential(string path) =>
+            path.Length > SequenceDigits && path[^SequenceDigits..].All(char.IsAsciiDigit);
 
         bool IsListed(string path) => visitor.Znodes.Allows(tree.Find(ZnodeSource.ParentOf(path))!, ZnodeRights.Read);
 
@@ -236,5 +262,8 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
 
     private static string Seconds(long seconds) => Format.Duration(TimeSpan.FromSeconds(seconds));
 
-    private sealed record ApiLocks(IEnumerable<LockRow> Locks, IEnumerable<SessionRow> Sessions);
+    private sealed record ApiLocks(IEnumerable<LockRow> Locks, IEnumerable<SessionRow> Sessions)
+    {
+        public IEnumerable<LeasedEntry> Leased { get; init; } = [];
+    }
 }

@@ -36,8 +36,27 @@ public sealed record SessionRow(
     KvCommand? End
 );
 
-/// <summary>The first locks and sessions of each API that match a search.</summary>
-/// <param name="Locks">The locks.</param>
+/// <summary>A key with a lease, or an ephemeral znode, that is no claim to a lock.</summary>
+/// <param name="Api">The API.</param>
+/// <param name="Name">The name.</param>
+/// <param name="Session">The lease or session.</param>
+/// <param name="Read">Reads the value and the age.</param>
+internal sealed record LeasedEntry(string Api, string Name, string Session, Func<Claim> Read)
+{
+    /// <summary>Gets whether it is named as Patroni and most other programs name the key of their election.</summary>
+    public bool IsLeaderKey => Name.EndsWith("/leader", StringComparison.Ordinal);
+
+    public LockRow ToRow() => new(Api, Name, [Read()], 1);
+}
+
+/// <summary>The first locks, leased entries and sessions of each API that match a search.</summary>
+/// <param name="Locks">The locks, and the leader keys.</param>
+/// <param name="Leased">The other entries that end with a lease or a session.</param>
 /// <param name="Sessions">The sessions.</param>
-/// <param name="IsPartial">Whether more locks or sessions match.</param>
-public sealed record LockReport(IReadOnlyList<LockRow> Locks, IReadOnlyList<SessionRow> Sessions, bool IsPartial);
+/// <param name="IsPartial">Whether more match.</param>
+public sealed record LockReport(
+    IReadOnlyList<LockRow> Locks,
+    IReadOnlyList<LockRow> Leased,
+    IReadOnlyList<SessionRow> Sessions,
+    bool IsPartial
+);

@@ -22,7 +22,7 @@ public enum AclGrantKind : byte
 public readonly record struct AclGrant(AclGrantKind Kind, string Name)
 {
     /// <summary>The rules that Consul derives from an identity.</summary>
-    internal IEnumerable<AclRule> Rules => WriteRules.Concat(ReadRules);
+    public IEnumerable<AclRule> Rules => WriteRules.Concat(ReadRules);
 
     /// <summary>The exact rules that depend on the identity's name.</summary>
     internal AclRule[] WriteRules =>

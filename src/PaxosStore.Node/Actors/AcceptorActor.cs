@@ -2,8 +2,8 @@ using Akka.Actor;
 using Akka.Persistence;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
@@ -63,7 +63,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     {
         if (message is RecoveryCompleted)
         {
-            _context.Status.LastWrite = LastSequenceNr;
+            PublishLastWrite();
         }
     }
 
@@ -76,7 +76,8 @@ internal sealed class AcceptorActor : UntypedPersistentActor
                 _hadRoomAt = _context.Elapsed;
                 var journal = Journal;
                 _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_context, journal, _log)), "catch-up");
-                _context.Status.MayVote = _roles.Acceptor.Configurations.IsVoterInAll(_context.Self);
+                var isVoter = _roles.Acceptor.Configurations.IsVoterInAll(_context.Self);
+                _context.Facts.Update(facts => facts with { MayVote = isVoter });
                 Dispatch(_roles.Begin());
                 if (!_isWriting && _unwritten is null)
                 {
@@ -95,7 +96,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
                 Dispatch(_roles!.Tick(Role.Acceptor, _context.Now));
                 Write();
                 RetryDeletion();
-                _context.Health.CompareDisks(_context.Newest);
+                _context.Facts.Update(facts => facts.CompareDisks(_context.Self, _context.Newest));
                 PublishDoneVersion();
                 break;
             case RenewJournal when _context.Settings.Sql is null:
@@ -182,17 +183,19 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         }
     }
 
+    private void PublishLastWrite() => _context.Facts.Update(facts => facts with { LastWrite = LastSequenceNr });
+
     private void PublishDoneVersion()
     {
-        _context.Status.RecordDone(_roles!.Acceptor.DoneVersion);
+        _context.RecordDone(_roles!.Acceptor.DoneVersion);
         if (
-            !_context.Status.MayVote
+            !_context.Facts.Value.MayVote
             && _context.Newest is var newest
             && newest.IsVoter(_context.Self)
-            && newest.Version <= _context.Status.DoneVersion
+            && newest.Version <= _context.Facts.Value.DoneVersion
         )
         {
-            _context.Status.MayVote = true;
+            _context.Facts.Update(facts => facts with { MayVote = true });
             _log.Votes();
         }
     }
@@ -210,7 +213,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             return;
         }
 
-        if (_context.Health.IsDatabaseDown || _unwritten is not { } batch)
+        if (_context.Facts.Value.IsDatabaseDown || _unwritten is not { } batch)
         {
             return;
         }
@@ -222,7 +225,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         {
             _context.Metrics.RecordJournalWrite(_context.Elapsed - startedAt);
             _isWriting = false;
-            _context.Status.LastWrite = LastSequenceNr;
+            PublishLastWrite();
             NotifyStarted();
             Dispatch(_roles!.OnWritten());
         });
@@ -234,17 +237,12 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         var maxWait = budget.IsJournalAtLimit ? MaxWaitAtLimit : MaxWaitForRoom;
         var isFull = !hasRoom && (budget.Level == DiskLevel.RefusesData || _context.Elapsed - _hadRoomAt > maxWait);
         var level = isFull ? DiskLevel.Full : budget.Level;
-        _context.Status.MissingDiskBytes = Math.Max(0, budget.ShortBytes);
-        if (level == _context.Health.GetDiskLevel(_context.Self))
+        if (level == _context.Facts.Value.DiskLevel)
         {
             return;
         }
 
-        _context.Health.SetDiskLevel(_context.Self, level);
-        _context.Health.CompareDisks(_context.Newest);
-
-        // At full speed, the writes of one ping interval would take the room for deletes.
-        Context.ActorSelection($"/user/{AkkaNames.PingActor}").Tell(Tick.Instance);
+        _context.Facts.Update(facts => (facts with { DiskLevel = level }).CompareDisks(_context.Self, _context.Newest));
         switch (level)
         {
             case DiskLevel.Ample:

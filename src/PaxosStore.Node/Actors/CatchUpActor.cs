@@ -3,6 +3,7 @@ using Akka.Persistence;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Actors;
 

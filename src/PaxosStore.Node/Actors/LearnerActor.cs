@@ -7,26 +7,13 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Node.History;
 using PaxosStore.Node.Integrity;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
-
-/// <summary>The state machine has applied a batch of the log.</summary>
-internal sealed record AppliedBatch(KvView View, IReadOnlyList<AppliedCommand> Commands)
-    : INoSerializationVerificationNeeded;
-
-/// <summary>A snapshot has replaced the state. The commands that it covers are not reported individually.</summary>
-internal sealed record StateInstalled(KvView View) : INoSerializationVerificationNeeded;
-
-/// <summary>
-/// The learner has applied a membership change. The change has no effect if an earlier change has the same
-/// configuration version.
-/// </summary>
-internal sealed record ConfigurationDecided(Configuration Configuration, bool IsSuperseded)
-    : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// Drives <see cref="Roles.Learner"/>, applies the chosen values to the key-value state, and requests
@@ -41,7 +28,8 @@ internal sealed class LearnerActor : UntypedActor
 
     private readonly MemberContext _context;
     private readonly KvStateMachine _state;
-    private readonly MemberProgress _progress;
+    private readonly HistoryWorker? _history;
+    private readonly ValueWorker? _valueWriter;
     private readonly DiskSpace _disk;
     private readonly ValueFiles _values;
     private readonly IActorRef _facade;
@@ -69,11 +57,12 @@ internal sealed class LearnerActor : UntypedActor
         StartupState startup,
         DataDirectory directory,
         KvStateMachine state,
-        MemberProgress progress,
         IActorRef facade,
         IActorRef snapshots,
         IActorRef parent,
-        ILogger log
+        ILogger log,
+        HistoryWorker? history,
+        ValueWorker? valueWriter
     )
     {
         _context = context;
@@ -81,7 +70,8 @@ internal sealed class LearnerActor : UntypedActor
         _disk = directory.Space;
         _values = directory.Values;
         _state = state;
-        _progress = progress;
+        _history = history;
+        _valueWriter = valueWriter;
         _facade = facade;
         _snapshots = snapshots;
         _parent = parent;
@@ -100,7 +90,7 @@ internal sealed class LearnerActor : UntypedActor
         _watchdogTimer = Context.System.Scheduler.Advanced.ScheduleRepeatedlyCancelable(
             WatchdogInterval,
             WatchdogInterval,
-            () => progress.Watchdog.LogIfSlow(context.Elapsed, log)
+            () => context.Watchdog.LogIfSlow(context.Elapsed, log)
         );
         UpdateRoutes();
         foreach (var output in _roles.BeginLearner(context.Now))
@@ -114,19 +104,6 @@ internal sealed class LearnerActor : UntypedActor
 
     private Learner Learner => _roles.Learner;
 
-    /// <summary>Converts a chosen value to the input of the state machine.</summary>
-    public static LogBatch ToBatch(ChosenValue chosen)
-    {
-        var value = chosen.Value;
-        return new LogBatch(
-            chosen.Slot.Number,
-            (ulong)value.Ballot.Round,
-            chosen.LogTime,
-            value.WallClock,
-            value.Commands
-        );
-    }
-
     protected override void PostStop() => _watchdogTimer.Cancel();
 
     protected override void OnReceive(object message)
@@ -137,7 +114,7 @@ internal sealed class LearnerActor : UntypedActor
             return;
         }
 
-        _roles.IsApplyBehind = _context.Values?.IsBehind == true;
+        _roles.IsApplyBehind = _valueWriter?.IsBehind == true;
         switch (message)
         {
             case PeerMessage m when _context.Routes.Accepts(m):
@@ -207,7 +184,7 @@ internal sealed class LearnerActor : UntypedActor
         if (output.Stop == StopReason.Removed)
         {
             // A quorum has released this member, so the change is done. The delay lets its caller get that answer.
-            _context.Status.RecordDone(_context.Newest.Version);
+            _context.RecordDone(_context.Newest.Version);
             StopLater(HasSuccessor() ? new JournalOutdated() : MemberFailures.Removed(_context));
         }
 
@@ -235,7 +212,7 @@ internal sealed class LearnerActor : UntypedActor
             EndTransfer();
         }
 
-        _progress.RecordChosen(Learner.HighestChosenSlot.Number);
+        _context.RecordChosen(Learner.HighestChosenSlot.Number);
         _context.Routes.Send(output.MessagesToSend);
         if (output.ValuesToApply.Count > 0)
         {
@@ -259,10 +236,11 @@ internal sealed class LearnerActor : UntypedActor
             _context.Routes.Forward(new RenewJournal(), Role.Acceptor);
         }
 
-        _context.Status.AwaitsSlot =
+        var awaitsSlot =
             !_snapshotTrigger.IsRunning
             && !_needsSnapshot
             && _erasure.AwaitsSlot(_state.View.AppliedSlot, _context.Elapsed);
+        _context.Facts.Update(facts => facts with { AwaitsSlot = awaitsSlot });
     }
 
     /// <summary>A compaction may have ended the last version that has a damaged value, and with it the alarm.</summary>
@@ -309,7 +287,7 @@ internal sealed class LearnerActor : UntypedActor
             _snapshotTrigger.OnSnapshotStarted();
             _snapshotTrigger.OnCleaningStarted(budget);
             var pin = _state.PinView(isOptional: false);
-            var collection = new ValueCollection(_values, _state, pin, _context.History?.GetQueuedValues() ?? [])
+            var collection = new ValueCollection(_values, _state, pin, _history?.GetQueuedValues() ?? [])
             {
                 IsUrgent = budget.NeedsCleaning,
             };
@@ -338,15 +316,15 @@ internal sealed class LearnerActor : UntypedActor
     private void Apply(ChosenValue chosen)
     {
         var (slot, value, adoptedConfiguration, _, hash) = chosen;
-        var batch = ToBatch(chosen);
+        var batch = chosen.ToBatch();
         var workBefore = _state.View.Work;
-        _progress.Watchdog.Begin(batch, _context.Elapsed);
+        _context.Watchdog.Begin(batch, _context.Elapsed);
         var commands = ApplyFailedException.ApplyOrThrow(_state, batch);
-        _progress.Watchdog.End(_context.Elapsed, _log);
+        _context.Watchdog.End(_context.Elapsed, _log);
         var view = _state.View;
         RequireSupportedLevel(view);
         RequireMemory(MemoryLimit.Holds(_state.Memory, view));
-        _progress.RecordApplied(view, _context.Elapsed);
+        _context.RecordApplied(view, _context.Elapsed);
         _snapshotTrigger.OnApplied(value.Size, view.Work - workBefore);
         _facade.Tell(new AppliedBatch(view, commands), ActorRefs.NoSender);
         if (adoptedConfiguration is not null)
@@ -364,7 +342,7 @@ internal sealed class LearnerActor : UntypedActor
 
     private void RecordChange(Configuration next, Value value, KvView view)
     {
-        _progress.MemberChanges.Add(_appliedConfiguration, next, value, member =>
+        _context.MemberChanges.Add(_appliedConfiguration, next, value, member =>
             view.Members.GetValueOrDefault(member.Value)?.Name
         );
         _appliedConfiguration = next;
@@ -407,7 +385,7 @@ internal sealed class LearnerActor : UntypedActor
 
         if (slices > 0)
         {
-            _progress.ReplaceView(_state.View);
+            _context.Applied.Update(applied => applied with { View = _state.View });
         }
     }
 
@@ -423,7 +401,7 @@ internal sealed class LearnerActor : UntypedActor
             _needsSnapshot |= _values.Bytes > 0;
             _appliedConfiguration = received.Base.Configurations[^1].Configuration;
             _checksums.Record(received.Base.Through, received.Base.Hash, _state.View.Checksum);
-            _progress.RecordApplied(_state.View, _context.Elapsed);
+            _context.RecordApplied(_state.View, _context.Elapsed);
             _snapshotTrigger.OnInstalled(received.Bytes);
             _facade.Tell(new StateInstalled(_state.View), ActorRefs.NoSender);
             _log.SnapshotInstalled(received.Base.Through.Number, received.Bytes);
@@ -460,7 +438,8 @@ internal sealed class LearnerActor : UntypedActor
 
     private void CompareChecksums()
     {
-        _checksums.Evaluate(_context.Newest, _progress.Leader is not 0 and var leader ? new MemberId(leader) : null);
+        var leader = _context.Facts.Value.Leader;
+        _checksums.Evaluate(_context.Newest, leader == 0 ? null : new MemberId(leader));
         _context.Routes.Send(_checksums.Outbox);
         _checksums.Outbox.Clear();
         foreach (var (member, differsAt) in _checksums.Differences)
@@ -503,12 +482,3 @@ internal sealed class LearnerActor : UntypedActor
 
 /// <summary>The log or state of another voter differs from that of a quorum.</summary>
 internal sealed record PeerDiffers(MemberId Member) : INoSerializationVerificationNeeded;
-
-/// <summary><see cref="ChecksumLedger.MayServe"/> has changed.</summary>
-internal sealed record ServingChange(bool MayServe) : INoSerializationVerificationNeeded;
-
-/// <summary>A timer fired.</summary>
-internal sealed record Tick : INoSerializationVerificationNeeded
-{
-    public static readonly Tick Instance = new();
-}

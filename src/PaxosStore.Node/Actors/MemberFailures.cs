@@ -1,4 +1,6 @@
 using PaxosStore.Node.Meeting;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Actors;
 

@@ -7,10 +7,13 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.History;
 using PaxosStore.Node.Joining;
-using PaxosStore.Node.Meeting;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
+using PaxosStore.Node.Values;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
@@ -35,7 +38,7 @@ internal sealed class MemberSupervisor : UntypedActor
         _services = services;
         _files = services.Start.Files;
         _facade = Context.ActorOf(
-            Props.Create(() => new KvFacadeActor(context, services.Store)),
+            Props.Create(() => new KvFacadeActor(context, services.Store, services.History)),
             Routes.GetActorName(Role.Facade)
         );
         services.Store.Attach(_facade);
@@ -71,7 +74,7 @@ internal sealed class MemberSupervisor : UntypedActor
         {
             if (failure is ApplyFailedException apply)
             {
-                _context.Values?.OnApplyFailed(apply);
+                _services.Values?.OnApplyFailed(apply);
             }
         }
     }
@@ -104,7 +107,7 @@ internal sealed class MemberSupervisor : UntypedActor
                 Start(m);
                 break;
             case AcceptorStarted when !_services.Directory.Identity.HasJournal:
-                Task.Run(() => _services.Directory.RecordLastJournalWrite(_context.Status.LastWrite))
+                Task.Run(() => _services.Directory.RecordLastJournalWrite(_context.Facts.Value.LastWrite))
                     .PipeTo(Self, failure: StartFailed);
                 break;
             case MemberFailure m:
@@ -131,7 +134,7 @@ internal sealed class MemberSupervisor : UntypedActor
     private void Load(JoinStep? joined)
     {
         var system = Context.System;
-        Task.Run(() => _services.Start.RunAsync(_context, system, joined, _services.Stopping))
+        Task.Run(() => _services.Start.RunAsync(_context, system, joined, _services.History, _services.Values, _services.Stopping))
             .PipeTo(
                 Self,
                 ActorRefs.NoSender,
@@ -147,7 +150,7 @@ internal sealed class MemberSupervisor : UntypedActor
     private MemberFailure MarkOutdated()
     {
         _services.Directory.MarkAsLost();
-        _context.Status.IsOutdated = true;
+        _context.Facts.Update(facts => facts with { IsOutdated = true });
         return MemberFailures.Outdated(_context);
     }
 
@@ -181,13 +184,13 @@ internal sealed class MemberSupervisor : UntypedActor
             members.Members.Length,
             _context.Settings.DataDirectory
         );
-        _services.Progress.RecordChosen(acceptor.Chosen.Number);
+        _context.RecordChosen(acceptor.Chosen.Number);
         if (m.State is not null)
         {
-            _services.Install(m.State);
+            Install(m.State);
 
             // If no entry follows the snapshot, this is the facade's only notification that it can serve reads.
-            _facade.Tell(new StateInstalled(_services.Progress.View), ActorRefs.NoSender);
+            _facade.Tell(new StateInstalled(_context.View), ActorRefs.NoSender);
         }
 
         _context.SetConfigurations(acceptor.Configurations);
@@ -202,11 +205,11 @@ internal sealed class MemberSupervisor : UntypedActor
         Context.Watch(_acceptor);
         Register(
             Role.Proposer,
-            Props.Create(() => new ProposerActor(_context, roles, _services.Progress, _facade, log))
+            Props.Create(() => new ProposerActor(_context, roles, _facade, log))
         );
         var snapshots = Context.ActorOf(
             Props.Create(() =>
-                new SnapshotActor(_context, _files, m.Snapshots, _services.Directory.Space, log, _services.Stopping)
+                new SnapshotActor(_context, _files, m.Snapshots, _services.Directory.Space, _services.History, log, _services.Stopping)
             ),
             "snapshots"
         );
@@ -221,17 +224,29 @@ internal sealed class MemberSupervisor : UntypedActor
                     startup,
                     _services.Directory,
                     _services.State,
-                    _services.Progress,
                     _facade,
                     snapshots,
                     self,
-                    log
+                    log,
+                    _services.History,
+                    _services.Values
                 )
             )
         );
         Context.ActorOf(Props.Create(() => new MeetingActor(_context, _services, members)), MeetingActor.Name);
-        _responder = new JoinResponder(_context, _services.Progress, log);
-        _context.Status.HasStarted = true;
+        _responder = new JoinResponder(_context, log);
+        _context.Facts.Update(facts => facts with { HasStarted = true });
+    }
+
+    /// <summary>Installs a state loaded from disk, unless the current state is newer.</summary>
+    private void Install(KvStateMachine loaded)
+    {
+        if (loaded.View.AppliedSlot >= _services.State.View.AppliedSlot)
+        {
+            _services.State.Install(loaded);
+        }
+
+        _context.RecordApplied(_services.State.View, TimeSpan.Zero);
     }
 
     private void Register(Role role, Props props) =>
@@ -265,7 +280,6 @@ internal sealed record AcceptorStarted : INoSerializationVerificationNeeded;
 /// <summary>The services that the supervisor passes to the role actors.</summary>
 internal sealed record MemberServices(
     KvStateMachine State,
-    MemberProgress Progress,
     PaxosKvStore Store,
     DataDirectory Directory,
     MemberStart Start,
@@ -274,14 +288,9 @@ internal sealed record MemberServices(
     CancellationToken Stopping
 )
 {
-    /// <summary>Installs a state loaded from disk, unless the current state is newer.</summary>
-    public void Install(KvStateMachine loaded)
-    {
-        if (loaded.View.AppliedSlot >= State.View.AppliedSlot)
-        {
-            State.Install(loaded);
-        }
+    /// <summary>Keeps the compacted history.</summary>
+    public HistoryWorker? History { get; init; }
 
-        Progress.RecordApplied(State.View, TimeSpan.Zero);
-    }
+    /// <summary>Writes and checks the large values.</summary>
+    public ValueWorker? Values { get; init; }
 }

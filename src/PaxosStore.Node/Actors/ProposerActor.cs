@@ -1,14 +1,12 @@
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Maintenance;
+using PaxosStore.Node.Joining;
 using PaxosStore.Node.Meeting;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
-
-/// <summary>The known leader has changed. A null value means that there is no leader.</summary>
-internal sealed record LeaderChange(MemberId? Leader) : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// Drives <see cref="Roles.Proposer"/>. On the leader, it also advances the log time so that key leases
@@ -16,9 +14,10 @@ internal sealed record LeaderChange(MemberId? Leader) : INoSerializationVerifica
 /// </summary>
 internal sealed class ProposerActor : UntypedActor
 {
+    private static readonly TimeSpan ContactResolution = TimeSpan.FromMilliseconds(20);
+
     private readonly MemberContext _context;
     private readonly Roles _roles;
-    private readonly MemberProgress _progress;
     private readonly IActorRef _facade;
     private readonly ILogger _log;
     private readonly LogTimeTrigger _logTimeTrigger = new();
@@ -31,16 +30,15 @@ internal sealed class ProposerActor : UntypedActor
     // The time of the next extra tick. Later deadlines are scheduled when it arrives.
     private TimeSpan _tickDeadline = TimeSpan.MaxValue;
 
-    public ProposerActor(MemberContext context, Roles roles, MemberProgress progress, IActorRef facade, ILogger log)
+    public ProposerActor(MemberContext context, Roles roles, IActorRef facade, ILogger log)
     {
         _context = context;
         _roles = roles;
-        _progress = progress;
         _facade = facade;
         _log = log;
         _firstClaims = new FirstClaims(context.Settings.Paxos, peer => roles.Introduce(peer) is null);
         _deadlineTimer = context.CreateTickTimer(Self);
-        Proposer.MayPromote = member => Promotion.FindObstacle(progress.View, context.Newest, member) is null;
+        Proposer.MayPromote = member => Promotion.FindObstacle(context.View, context.Newest, member) is null;
     }
 
     private Proposer Proposer => _roles.Proposer;
@@ -76,7 +74,7 @@ internal sealed class ProposerActor : UntypedActor
         }
 
         Dispatch(_roles.Tick(Role.Proposer, now), now);
-        var (view, appliedAt) = _progress.Applied;
+        var (view, appliedAt, _) = _context.Applied.Value;
         if (_logTimeTrigger.IsDue(Proposer.Chosen, view, appliedAt, now.Elapsed))
         {
             Dispatch(_roles.Step(Role.Proposer, _context.Self, new Propose(0, []), now), now);
@@ -105,7 +103,7 @@ internal sealed class ProposerActor : UntypedActor
             {
                 _log.Leading(Proposer.Ballot.Round);
             }
-            else if (_phase == ProposerPhase.Leading && !_context.Status.IsStopping)
+            else if (_phase == ProposerPhase.Leading && !_context.Facts.Value.IsStopping)
             {
                 _log.SteppedDown(Proposer.Ballot.Round);
             }
@@ -114,9 +112,9 @@ internal sealed class ProposerActor : UntypedActor
         }
 
         var contact = _phase == ProposerPhase.Leading ? _context.Elapsed : Proposer.LeaderSeenAt;
-        if (contact > _progress.LeaderContactAt)
+        if (contact - _context.Facts.Value.LeaderContactAt >= ContactResolution)
         {
-            _progress.LeaderContactAt = contact.Value;
+            PublishContact(contact!.Value);
         }
 
         if (Proposer.Leader == _leader)
@@ -125,7 +123,7 @@ internal sealed class ProposerActor : UntypedActor
         }
 
         _leader = Proposer.Leader;
-        _progress.Leader = _leader?.Value ?? 0;
+        _context.Facts.Update(facts => facts with { Leader = _leader?.Value ?? 0 });
         if (_leader is not null)
         {
             _firstClaims.OnLeader();
@@ -136,13 +134,15 @@ internal sealed class ProposerActor : UntypedActor
         {
             _log.Following(leader.ToString());
         }
-        else if (_leader is null && !_context.Status.IsStopping)
+        else if (_leader is null && !_context.Facts.Value.IsStopping)
         {
             _log.NoLeader();
         }
 
         _facade.Tell(new LeaderChange(_leader), ActorRefs.NoSender);
     }
+
+    private void PublishContact(TimeSpan at) => _context.Facts.Update(facts => facts with { LeaderContactAt = at });
 
     private void TickAt(TimeSpan time)
     {

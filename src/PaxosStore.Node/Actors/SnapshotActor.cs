@@ -4,7 +4,8 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
-using PaxosStore.Node.Hosting;
+using PaxosStore.Node.History;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;
 
@@ -62,6 +63,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     private readonly MemberContext _context;
     private readonly SnapshotFiles _files;
     private readonly DiskSpace _disk;
+    private readonly HistoryWorker? _history;
     private readonly ILogger _log;
     private readonly CancellationToken _stopping;
     private readonly LogThrottle _failures = new(TimeProvider.System);
@@ -79,6 +81,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         SnapshotFiles files,
         IReadOnlyList<SnapshotManifest> found,
         DiskSpace disk,
+        HistoryWorker? history,
         ILogger log,
         CancellationToken stopping
     )
@@ -86,6 +89,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         _context = context;
         _files = files;
         _disk = disk;
+        _history = history;
         _log = log;
         _stopping = stopping;
         _manifests = [.. found];
@@ -147,7 +151,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 
         MakeRoom(view.SnapshotBytes);
         _writingBytes = view.SnapshotBytes;
-        var after = Task.WhenAll(_deleting, _context.History?.FlushAsync() ?? Task.CompletedTask);
+        var after = Task.WhenAll(_deleting, _history?.FlushAsync() ?? Task.CompletedTask);
         WriteAsync(m, existing, GetKeptValueFiles(), after)
             .PipeTo(
                 Self,
@@ -248,7 +252,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 
     private void RecordOutcome(string? error)
     {
-        _context.Status.SnapshotError = error;
+        _context.Facts.Update(facts => facts with { SnapshotError = error });
         _disk.RecordSnapshot(hasFailed: error is not null);
     }
 

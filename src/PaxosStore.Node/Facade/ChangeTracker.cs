@@ -1,6 +1,7 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Actors;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Facade;
 

@@ -5,10 +5,8 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
-using PaxosStore.Node.Actors;
 using PaxosStore.Node.History;
-using PaxosStore.Node.Meeting;
-using PaxosStore.Node.Storage;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Facade;
@@ -33,18 +31,20 @@ internal sealed class KvFacadeActor : UntypedActor
 {
     private readonly MemberContext _context;
     private readonly PaxosKvStore _store;
+    private readonly HistoryWorker? _history;
     private readonly RequestTracker _requests;
     private readonly ChangeTracker _changes;
     private MemberId? _leader;
     private bool _mayServe;
     private bool _isSuspended;
 
-    public KvFacadeActor(MemberContext context, PaxosKvStore store)
+    public KvFacadeActor(MemberContext context, PaxosKvStore store, HistoryWorker? history)
     {
         _context = context;
         _store = store;
+        _history = history;
         _requests = new RequestTracker(
-            store.AppliedView,
+            context.View,
             context.Settings.RequestTimeout,
             context.Settings.ElectionTimeout,
             MemberIdentity.CreateRandomId
@@ -65,7 +65,7 @@ internal sealed class KvFacadeActor : UntypedActor
     protected override void OnReceive(object message)
     {
         var now = _context.Elapsed;
-        _requests.RefusesData = _context.Health.QuorumDiskLevel >= DiskLevel.RefusesData;
+        _requests.RefusesData = _context.Facts.Value.QuorumDiskLevel >= DiskLevel.RefusesData;
         switch (message)
         {
             case Execute m:
@@ -91,17 +91,11 @@ internal sealed class KvFacadeActor : UntypedActor
                 _changes.Step(rejected);
                 break;
             case PeerMessage { Message: HandOverRejected rejected }:
-                _context.Health.SetHandOverRejected(rejected.To, now);
-                break;
-            case PeerMessage { Message: MemberStatus status } m
-                when _context.Routes.Accepts(m) && _context.IsMember(m.From):
-                _context.Health.SetDiskLevel(m.From, status.Disk);
-                _context.Health.SetReport(m.From, status.Report, now);
-                _context.Health.CompareDisks(_context.Newest);
+                RecordRejection(rejected.To, now);
                 break;
             case PeerMessage { Message: HistoryRequest or HistoryPiece } m
                 when _context.Routes.Accepts(m) && _context.IsMember(m.From):
-                _context.History?.Post(m.From, m.Message);
+                _history?.Post(m.From, m.Message);
                 break;
             case PeerMessage m when _context.Routes.Accepts(m):
                 _requests.Step(m.Message, now);
@@ -140,6 +134,9 @@ internal sealed class KvFacadeActor : UntypedActor
         _requests.OnLeaderChanged(leader, now);
         _changes.OnLeaderChanged(leader, now);
     }
+
+    private void RecordRejection(MemberId successor, TimeSpan now) =>
+        _context.Facts.Update(facts => facts.WithPeer(successor, peer => peer with { HandOverRejectedAt = now }));
 
     private void Send(List<Outgoing> outbox)
     {

@@ -1,15 +1,13 @@
 using System.Threading.Channels;
 using Akka.Actor;
-using Google.Protobuf;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
-using PaxosStore.Node.Actors;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
-using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Facade;
 
@@ -34,10 +32,8 @@ internal sealed class PaxosKvStore : IKvStore
 
     private readonly MemberContext _context;
     private readonly KvStateMachine _state;
-    private readonly MemberProgress _progress;
     private readonly Func<long> _storageBytes;
     private readonly Channel<PendingWrite> _writes;
-    private volatile ByteString _load = ByteString.Empty;
     private readonly Channel<PendingChange> _changes = Channel.CreateBounded<PendingChange>(
         new BoundedChannelOptions(64) { SingleReader = true }
     );
@@ -48,12 +44,11 @@ internal sealed class PaxosKvStore : IKvStore
     private PendingRead? _nextRead;
     private volatile StorageSize? _storageSize;
 
-    public PaxosKvStore(MemberContext context, KvStateMachine state, MemberProgress progress, Func<long> storageBytes)
+    public PaxosKvStore(MemberContext context, KvStateMachine state, Func<long> storageBytes)
     {
         _context = context;
         _state = state;
         _state.Memory.LimitBytes = MemoryLimit.HeapBytes;
-        _progress = progress;
         _storageBytes = storageBytes;
         var bound = new BoundedChannelOptions(MaxPendingRequests) { SingleReader = true };
         _writes = Channel.CreateBounded<PendingWrite>(bound);
@@ -67,78 +62,61 @@ internal sealed class PaxosKvStore : IKvStore
     /// Whether the first linearizable read has completed. Journal replay is not enough to serve clients: the last
     /// entries may be chosen without being marked as such, and one of them may have enabled authentication.
     /// </summary>
-    public bool HasState => _progress.HasCaughtUp;
+    public bool HasState => _context.Facts.Value.HasCaughtUp;
 
-    public KvView View => HasState ? AppliedView : throw new KvException(KvErrorCode.NotReady);
+    public KvView View => HasState ? _context.View : throw new KvException(KvErrorCode.NotReady);
 
     public MemoryAccount Memory => _state.Memory;
 
-    /// <summary>The applied state, even if it is incomplete. It must not reach a client.</summary>
-    public KvView AppliedView => _progress.View;
+    /// <inheritdoc cref="StoreStatus.LacksVote"/>
+    public bool LacksVote => _context.Newest.IsVoter(_context.Self) && !_context.Facts.Value.MayVote;
+
+    /// <inheritdoc cref="StoreStatus.StorageBytes"/>
+    public long StorageBytes => GetStorageBytes();
 
     private KvStateMachine State => HasState ? _state : throw new KvException(KvErrorCode.NotReady);
 
     /// <summary>Pins the current state.</summary>
     public KvPin Pin() => State.PinView();
 
-    public TimeSpan LogTimeEstimate => _progress.EstimateLogTime(_context.Elapsed);
+    public TimeSpan LogTimeEstimate
+    {
+        get
+        {
+            var (view, appliedAt, _) = _context.Applied.Value;
+            return view.LogTime + (_context.Elapsed - appliedAt);
+        }
+    }
 
     public StoreStatus Status
     {
         get
         {
-            var view = AppliedView;
+            var (view, _, chosenSlot) = _context.Applied.Value;
+            var facts = _context.Facts.Value;
             var configuration = _context.Newest;
-            var isVoter = configuration.IsVoter(_context.Self);
-            var isLeader = _progress.Leader == _context.Self.Value;
-            var contactAt = _progress.LeaderContactAt;
-            var own = CreateReport();
             return new StoreStatus(
                 ClusterId: _context.ClusterId,
                 MemberId: _context.Self.Value,
-                LeaderId: _progress.Leader,
+                LeaderId: facts.Leader,
                 Term: view.Term,
-                ChosenSlot: _progress.ChosenSlot,
+                ChosenSlot: chosenSlot,
                 AppliedSlot: view.AppliedSlot,
-                StorageBytes: own.StorageBytes,
+                StorageBytes: StorageBytes,
                 StorageBytesInUse: view.Charged.Bytes,
-                IsNonVoting: !isVoter,
-                LacksVote: isVoter && !_context.Status.MayVote,
-                Members: [.. configuration.Members.Select(m => Describe(m, view, own))]
+                IsNonVoting: !configuration.IsVoter(_context.Self),
+                LacksVote: LacksVote,
+                Members: [.. configuration.Members.Select(m => Describe(m, view, facts))]
             )
             {
                 IsReplica = configuration.Find(_context.Self)?.Kind == MemberKind.ReadReplica,
-                IsDatabaseDown = _context.Health.IsDatabaseDown,
-                RefusesData = _context.Health.QuorumDiskLevel >= DiskLevel.RefusesData,
-                IsCopyingHistory = _context.History?.IsCopying == true,
-                ValueError = _context.Values?.Error,
-                HistoryError = _context.History?.Error,
-                SnapshotError = _context.Status.SnapshotError,
-                MissingDiskBytes = _context.Status.MissingDiskBytes,
-                FounderUrls = _context.Settings.FounderUrls,
-                StuckSlot = _progress.Watchdog.FindStuckSlot(_context.Elapsed),
-                TimeSinceLeaderContact = isLeader ? TimeSpan.Zero : _context.Elapsed - contactAt,
+                IsDatabaseDown = facts.IsDatabaseDown,
+                RefusesData = facts.QuorumDiskLevel >= DiskLevel.RefusesData,
+                StuckSlot = _context.Watchdog.FindStuckSlot(_context.Elapsed),
+                TimeSinceLeaderContact = _context.IsLeader ? TimeSpan.Zero : _context.Elapsed - facts.LeaderContactAt,
             };
         }
     }
-
-    /// <summary>Describes this member for the other members and for <see cref="Status"/>.</summary>
-    public MemberReport CreateReport()
-    {
-        var backupAt = _progress.LastBackupAt;
-        BackupStatus? backups = _context.Settings.Backups is { } schedule
-            ? new BackupStatus(schedule.Interval, _context.Elapsed - backupAt)
-            : null;
-        return new MemberReport(AppliedView.AppliedSlot, GetStorageBytes(), backups)
-        {
-            Load = _load,
-            HasDamagedValue = _context.Values?.HasDamage == true,
-            RequestsAuthOff = _context.Status.RequestsAuthOff,
-        };
-    }
-
-    /// <inheritdoc/>
-    public void PublishLoad(ReadOnlyMemory<byte> report) => _load = ByteString.CopyFrom(report.Span);
 
     /// <summary>Connects the facade actor and signals it to process requests that are already queued.</summary>
     public void Attach(IActorRef facade)
@@ -162,13 +140,13 @@ internal sealed class PaxosKvStore : IKvStore
             throw new KvException(KvErrorCode.PermissionDenied);
         }
 
-        if (command.RequiredLevel() > AppliedView.Cluster.Settings.FeatureLevel)
+        if (command.RequiredLevel() > _context.View.Cluster.Settings.FeatureLevel)
         {
             throw new KvException(KvErrorCode.FeatureLevelTooLow);
         }
 
         // The refusal comes before the log, whose remaining room is for deletes.
-        if (_context.Health.QuorumDiskLevel >= DiskLevel.RefusesData && command.AddsData())
+        if (_context.Facts.Value.QuorumDiskLevel >= DiskLevel.RefusesData && command.AddsData())
         {
             throw new KvException(KvErrorCode.NoSpace);
         }
@@ -192,7 +170,7 @@ internal sealed class PaxosKvStore : IKvStore
             _context.Metrics.ProposalsPending.Add(-1);
         }
 
-        return result.OrThrow(AppliedView);
+        return result.OrThrow(_context.View);
     }
 
     public async ValueTask<KvView> ReadAsync(ReadConsistency consistency, CancellationToken cancellationToken)
@@ -206,7 +184,11 @@ internal sealed class PaxosKvStore : IKvStore
         var read = Interlocked.CompareExchange(ref _nextRead, created, null) ?? created;
         Signal();
         var view = await read.Completion.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
-        _progress.RecordCaughtUp();
+        if (!HasState)
+        {
+            _context.Facts.Update(facts => facts with { HasCaughtUp = true });
+        }
+
         return view;
     }
 
@@ -283,9 +265,9 @@ internal sealed class PaxosKvStore : IKvStore
         return await change.AnswerAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    private MemberInfo Describe(Member member, KvView view, MemberReport own)
+    private MemberInfo Describe(Member member, KvView view, MemberFacts facts)
     {
-        var report = member.Id == _context.Self ? own : _context.Health.GetReport(member.Id, _context.Elapsed);
+        var peer = facts.GetPeer(member.Id);
         var published = view.Members.GetValueOrDefault(member.Id.Value);
         return new MemberInfo(
             member.Id.Value,
@@ -296,12 +278,8 @@ internal sealed class PaxosKvStore : IKvStore
         )
         {
             IsReplica = member.Kind == MemberKind.ReadReplica,
-            IsUnreachable = _context.Health.IsUnreachable(member.Id),
-            IsDiskFull = _context.Health.GetDiskLevel(member.Id) == DiskLevel.Full,
-            AppliedSlot = report?.AppliedSlot,
-            StorageBytes = report?.StorageBytes,
-            Backups = report?.Backups,
-            Load = report?.Load.Memory ?? default,
+            IsUnreachable = peer.IsUnreachable,
+            IsDiskFull = (member.Id == _context.Self ? facts.DiskLevel : peer.DiskLevel) == DiskLevel.Full,
         };
     }
 

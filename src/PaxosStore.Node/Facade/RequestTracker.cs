@@ -4,6 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Facade;
 

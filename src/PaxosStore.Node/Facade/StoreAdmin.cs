@@ -3,20 +3,20 @@ using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Actors;
-using PaxosStore.Node.Maintenance;
+using PaxosStore.Node.Joining;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Facade;
 
 /// <summary>Implements membership changes, leadership transfer and backups.</summary>
-internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, MemberProgress progress) : IStoreAdmin
+internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IStoreAdmin
 {
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan CatchUpTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan SnapshotTimeout = TimeSpan.FromSeconds(3);
 
-    public IReadOnlyList<MemberChange> MemberChanges => progress.MemberChanges.Latest;
+    public IReadOnlyList<MemberChange> MemberChanges => context.MemberChanges.Latest;
 
     public ValueTask<MemberInfo> AddMemberAsync(
         string peerUrl,
@@ -161,7 +161,7 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, Memb
                     throw new KvException(KvErrorCode.MemberIsReplica);
                 }
 
-                if (Promotion.FindObstacle(progress.View, current, member.Id) is { } obstacle)
+                if (Promotion.FindObstacle(context.View, current, member.Id) is { } obstacle)
                 {
                     throw new KvException(obstacle.Code);
                 }
@@ -174,7 +174,7 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, Memb
 
     public async ValueTask MoveLeaderAsync(ulong target, CancellationToken cancellationToken)
     {
-        if (progress.Leader != context.Self.Value)
+        if (!context.IsLeader)
         {
             throw new KvException(KvErrorCode.NotLeader);
         }
@@ -187,45 +187,38 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, Memb
 
         var began = context.Elapsed;
         var deadline = began + context.Settings.RequestTimeout;
-        for (
-            var asked = TimeSpan.MinValue;
-            progress.Leader != target;
-            await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false)
-        )
+        while (context.Facts.Value is var facts && facts.Leader != target)
         {
-            if (context.Health.IsHandOverRejected(successor, began))
+            if (IsRejected(facts))
             {
                 throw new KvException(KvErrorCode.LeaderTargetNotReady);
             }
 
-            if (context.Elapsed > deadline)
+            if (context.Elapsed >= deadline)
             {
                 throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
             }
 
-            if (
-                progress.Leader != context.Self.Value
-                || (asked != TimeSpan.MinValue && context.Elapsed - asked < context.Settings.ElectionTimeout)
-            )
+            if (context.IsLeader)
             {
-                continue;
+                context.Routes.Send(new Outgoing(context.Self, Role.Proposer, new HandOver(successor)));
             }
 
-            asked = context.Elapsed;
-            context.Routes.Send(new Outgoing(context.Self, Role.Proposer, new HandOver(successor)));
+            var wait = Math.Min(context.Settings.ElectionTimeout.Ticks, (deadline - context.Elapsed).Ticks);
+            await context
+                .Facts.WaitAsync(next => next.Leader == target || IsRejected(next), new(wait), cancellationToken)
+                .ConfigureAwait(false);
         }
+
+        bool IsRejected(MemberFacts facts) => facts.GetPeer(successor).HandOverRejectedAt >= began;
     }
 
     // Operators expect defragmentation to free space, so wait briefly for any running snapshot to release the compacted
     // data.
-    public async ValueTask DefragmentAsync(CancellationToken cancellationToken)
-    {
-        var deadline = context.Elapsed + SnapshotTimeout;
-        while (progress.View.HoldsCompacted && context.Elapsed < deadline)
-        {
-            await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false);
-        }
-    }
+    public async ValueTask DefragmentAsync(CancellationToken cancellationToken) =>
+        await context
+            .Applied.WaitAsync(applied => !applied.View.HoldsCompacted, SnapshotTimeout, cancellationToken)
+            .ConfigureAwait(false);
 
     public IStoreBackup OpenBackup() => new KvBackup(store.Pin(), context.Lineage);
 
@@ -243,7 +236,7 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, Memb
     )
     {
         var deadline = context.Elapsed + context.Settings.RequestTimeout;
-        var signature = Joining.MemberChanges.Encode(author ?? new Author(ChangeSource.Member, context.Settings.Name));
+        var signature = Runtime.MemberChanges.Encode(author ?? new Author(ChangeSource.Member, context.Settings.Name));
 
         // The leader's first refusal may be out of date: only later heartbeat replies show that a member is alive
         // and has caught up.
@@ -286,14 +279,12 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, Memb
     /// <summary>Waits until a quorum of a configuration's voters no longer needs the former ones.</summary>
     private async ValueTask WaitUntilDoneAsync(long version, TimeSpan deadline, CancellationToken cancellationToken)
     {
-        while (context.Status.DoneVersion < version)
+        var isDone = await context
+            .Facts.WaitAsync(facts => facts.DoneVersion >= version, deadline - context.Elapsed, cancellationToken)
+            .ConfigureAwait(false);
+        if (!isDone)
         {
-            if (context.Elapsed >= deadline)
-            {
-                throw new KvException(KvErrorCode.ChangeNotDone, KvOutcome.Unknown);
-            }
-
-            await Task.Delay(RetryAfter / 5, cancellationToken).ConfigureAwait(false);
+            throw new KvException(KvErrorCode.ChangeNotDone, KvOutcome.Unknown);
         }
     }
 

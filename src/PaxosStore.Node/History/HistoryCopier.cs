@@ -1,26 +1,9 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.History;
-
-/// <summary>Asks for a piece of a run.</summary>
-/// <param name="HistoryId">The sender's history.</param>
-/// <param name="Gap">The revisions that the sender lacks.</param>
-/// <param name="Name">The file of a copy that has begun; empty to ask for the newest run in the gap.</param>
-/// <param name="Offset">The position of the piece in that file.</param>
-/// <param name="End">The position at which the run ends.</param>
-internal sealed record HistoryRequest(
-    ulong HistoryId,
-    RevisionRange Gap,
-    string Name = "",
-    long Offset = 0,
-    long End = 0
-) : Message;
-
-/// <summary>Answers a <see cref="HistoryRequest"/>.</summary>
-/// <param name="Request">The request, with the file and the positions that the sender has chosen.</param>
-/// <param name="Data">The piece; empty if the sender has none.</param>
-internal sealed record HistoryPiece(HistoryRequest Request, ReadOnlyMemory<byte> Data) : DataMessage(Data);
 
 /// <summary>
 /// Fills a member's gaps with copies of its peers' runs, one piece at a time, and serves their requests. It asks each

@@ -5,9 +5,9 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Actors;
-using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.History;
 
@@ -27,7 +27,6 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     private static readonly TimeSpan MaxFlushWait = TimeSpan.FromSeconds(5);
 
     private readonly MemberContext _context;
-    private readonly MemberProgress _progress;
     private readonly DiskSpace _space;
     private readonly long _maxQueuedBytes;
     private readonly ILogger _log;
@@ -57,7 +56,6 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     /// <param name="maxQueuedBytes">The memory of the waiting compactions, without the largest one.</param>
     public HistoryWorker(
         MemberContext context,
-        MemberProgress progress,
         IHistoryDisk disk,
         DiskSpace space,
         long maxQueuedBytes,
@@ -65,7 +63,6 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     )
     {
         _context = context;
-        _progress = progress;
         _space = space;
         _maxQueuedBytes = maxQueuedBytes;
         _log = log;
@@ -81,14 +78,14 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     /// <summary>Completes when the worker has stopped, or at once if it never started.</summary>
     public Task Stopped { get; private set; } = Task.CompletedTask;
 
-    /// <inheritdoc cref="Kv.StoreStatus.IsCopyingHistory"/>
+    /// <inheritdoc cref="StorageStatus.IsCopyingHistory"/>
     public bool IsCopying
     {
         get => Volatile.Read(ref field);
         private set => Volatile.Write(ref field, value);
     }
 
-    /// <inheritdoc cref="Kv.StoreStatus.HistoryError"/>
+    /// <inheritdoc cref="StorageStatus.HistoryError"/>
     public string? Error => _writeError ?? _maintenanceError;
 
     public bool ExpectsOlderRuns
@@ -272,7 +269,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         var isFirst = true;
         foreach (var block in run.ReadBlocks())
         {
-            if (stopping.IsCancellationRequested || run.Revisions.Through <= _progress.View.Cluster.HistoryStart)
+            if (stopping.IsCancellationRequested || run.Revisions.Through <= _context.View.Cluster.HistoryStart)
             {
                 return;
             }
@@ -356,7 +353,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
 
     private void Maintain()
     {
-        var view = _progress.View;
+        var view = _context.View;
         if (_context.Elapsed >= _nextTickAt)
         {
             _nextTickAt = _context.Elapsed + (TickInterval / 2);
@@ -366,9 +363,9 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
 
         // A copy needs room for a whole file, or it would displace itself. A corrupt member's history may differ.
         var hasRoom = _space.Budget.HistoryExcessBytes + (2 * _files.FileBytes) < 0;
-        var mayCopy = hasRoom && _progress.HasCaughtUp && !view.HasAlarm(AlarmKind.Corrupt);
+        var mayCopy = hasRoom && _context.Facts.Value.HasCaughtUp && !view.HasAlarm(AlarmKind.Corrupt);
         var gaps = FindGaps(view);
-        var peers = _context.Newest.Voters.Where(v => v != _context.Self && !_context.Health.IsUnreachable(v)).ToList();
+        var peers = _context.Newest.Voters.Where(v => v != _context.Self && !_context.Facts.Value.GetPeer(v).IsUnreachable).ToList();
         if (_copier.Tick(view.Cluster.HistoryId, mayCopy ? gaps : [], peers, _context.Elapsed) is { } request)
         {
             _context.Routes.Send(request);
@@ -388,7 +385,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
 
     private void Erase()
     {
-        var view = _progress.View;
+        var view = _context.View;
         var id = view.Cluster.HistoryId;
         var unseen = _newest.Through > view.CompactRevision ? _newest.HistoryId : id;
         var expiredAt = view.LogTime - Settings.HistoryRetention;
@@ -411,7 +408,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
 
         // A replay shows older histories first.
-        bool IsCurrent(ulong other) => other == id || other == unseen || !_progress.HasCaughtUp;
+        bool IsCurrent(ulong other) => other == id || other == unseen || !_context.Facts.Value.HasCaughtUp;
     }
 
     /// <summary>Runs a step, and logs and returns its error, or null.</summary>

@@ -4,11 +4,11 @@ using Akka.Configuration;
 using Akka.Event;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using PaxosStore.Node.Diagnostics;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Tls;
 using PaxosStore.Node.Transport;
-using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Hosting;
 

@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Integrity;

@@ -1,6 +1,7 @@
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
-using PaxosStore.Node.Actors;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Joining;
 
@@ -62,6 +63,7 @@ internal sealed class JoinActor(MemberContext context, JoinAttempt attempt, ILog
             _reportAt = now + ReportInterval;
             _reported = status;
             log.Joining(status);
+            context.Facts.Update(facts => facts with { JoinProgress = status });
         }
     }
 }

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using Akka.Actor;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Joining;
 
@@ -35,8 +37,6 @@ internal sealed class JoinAttempt
 
     // A member that lags may not know this joiner yet, so only a lasting refusal counts.
     private const int RefusalTimeInElections = 5;
-
-    public static readonly TimeSpan DefaultListenTime = TimeSpan.FromSeconds(1);
 
     private readonly JoinRequest _request;
     private readonly PaxosOptions _options;
@@ -82,7 +82,7 @@ internal sealed class JoinAttempt
     /// Gets how long a founder listens for members that were added to its former cluster. The time must exceed their
     /// reconnect interval plus the time between two of their calls.
     /// </summary>
-    public TimeSpan ListenTime { get; init; } = DefaultListenTime;
+    public TimeSpan ListenTime { get; init; } = MemberSettings.DefaultListenTime;
 
     /// <summary>Gets whether the directory holds a backup. The joiner then only founds, and ignores callers.</summary>
     public bool Restores { get; init; }

@@ -2,6 +2,8 @@ using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Joining;
 

@@ -1,14 +1,15 @@
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Actors;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Joining;
 
 /// <summary>Answers joiners on behalf of a running member. <see cref="JoinPolicy"/> decides.</summary>
-internal sealed class JoinResponder(MemberContext context, MemberProgress progress, ILogger log)
+internal sealed class JoinResponder(MemberContext context, ILogger log)
 {
-    // Members report every second; see PeerPings.
+    // Members ask for each other's status every second.
     private static readonly TimeSpan MinSilence = TimeSpan.FromSeconds(3);
 
     private readonly TimeSpan _startedAt = context.Elapsed;
@@ -51,12 +52,12 @@ internal sealed class JoinResponder(MemberContext context, MemberProgress progre
             PeerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl),
             Token = context.Settings.ClusterToken,
             AllowsChange = context.Settings.AutoJoin,
-            DistrustsPeers = progress.View.Auth.Enabled && !context.Settings.AuthenticatesPeers,
+            DistrustsPeers = context.View.Auth.Enabled && !context.Settings.AuthenticatesPeers,
             MaxNonVoting = context.Settings.MaxNonVoting,
             ActiveConfigurations = context.ActiveConfigurations,
-            Leader = progress is { HasCaughtUp: true, Leader: not 0 and var leader } ? new MemberId(leader) : null,
-            NameOf = member => progress.View.Members.GetValueOrDefault(member.Value)?.Name,
-            SilenceOf = member => context.Elapsed - (context.Health.GetReportTime(member) ?? _startedAt),
+            Leader = context.Facts.Value is { HasCaughtUp: true, Leader: not 0 and var leader } ? new MemberId(leader) : null,
+            NameOf = member => context.View.Members.GetValueOrDefault(member.Value)?.Name,
+            SilenceOf = member => context.Elapsed - (context.Facts.Value.GetPeer(member).HeardAt ?? _startedAt),
             MinSilence = MinSilence,
         };
 }

@@ -4,6 +4,7 @@ using Akka.Actor.Setup;
 using Akka.Configuration;
 using Akka.Persistence;
 using Akka.Persistence.Journal;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Journal;
 

@@ -4,7 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
-using PaxosStore.Node.Actors;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Maintenance;
 
@@ -14,7 +14,7 @@ namespace PaxosStore.Node.Maintenance;
 /// </summary>
 internal sealed class AuthOffRequest(MemberContext context, IKvStore store, ILogger log)
 {
-    /// <summary>The time in which the requests of the other members arrive; see <see cref="PeerPings"/>.</summary>
+    /// <summary>The time in which the requests of the other members arrive.</summary>
     public static readonly TimeSpan ReportAge = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(10);
@@ -26,14 +26,14 @@ internal sealed class AuthOffRequest(MemberContext context, IKvStore store, ILog
     {
         var revision = store.View.Auth.Revision;
         var end = context.Elapsed + Lifetime;
-        context.Status.RequestsAuthOff = true;
+        context.Facts.Update(facts => facts with { RequestsAuthOff = true });
         while (store.View.Auth is { Enabled: true } auth && auth.Revision == revision && context.Elapsed < end)
         {
             await TrySwitchAsync(stopping).ConfigureAwait(false);
             await Task.Delay(context.Settings.HeartbeatInterval, stopping).ConfigureAwait(false);
         }
 
-        context.Status.RequestsAuthOff = false;
+        context.Facts.Update(facts => facts with { RequestsAuthOff = false });
         if (store.View.Auth.Enabled)
         {
             log.AuthOffEnded();
@@ -69,10 +69,7 @@ internal sealed class AuthOffRequest(MemberContext context, IKvStore store, ILog
 
     private bool Requests(MemberId voter) =>
         voter == context.Self
-        || (
-            context.Elapsed - context.Health.GetReportTime(voter) <= ReportAge
-            && context.Health.GetReport(voter, context.Elapsed) is { RequestsAuthOff: true }
-        );
+        || context.Facts.Value.GetPeer(voter).FindStatus(context.Elapsed, ReportAge) is { RequestsAuthOff: true };
 
     private void Report(string obstacle)
     {

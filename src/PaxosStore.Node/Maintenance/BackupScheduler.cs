@@ -4,9 +4,8 @@ using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
-using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Maintenance;
 
@@ -18,7 +17,6 @@ internal sealed partial class BackupScheduler
     private readonly BackupSettings _settings;
     private readonly MemberContext _context;
     private readonly PaxosKvStore _store;
-    private readonly MemberProgress _progress;
     private readonly ILogger _log;
     private readonly Counter<long> _failures;
 
@@ -26,27 +24,14 @@ internal sealed partial class BackupScheduler
         BackupSettings settings,
         MemberContext context,
         PaxosKvStore store,
-        MemberProgress progress,
         ILogger log
     )
     {
         _settings = settings;
         _context = context;
         _store = store;
-        _progress = progress;
         _log = log;
         _failures = context.Metrics.Counter("paxosstore_backup_failures_total", "Scheduled backups that failed.");
-        context.Metrics.Gauge(
-            "paxosstore_backup_age_seconds",
-            "Age of the newest verified backup; without one, the time since the member started.",
-            () => (context.Elapsed - progress.LastBackupAt.GetValueOrDefault()).TotalSeconds
-        );
-        context.Metrics.Gauge("paxosstore_has_backup", "Whether this member has a verified backup.", () =>
-            progress.LastBackupAt is null ? 0 : 1
-        );
-        context.Metrics.Gauge("paxosstore_backup_interval_seconds", "Time between two scheduled backups.", () =>
-            settings.Interval.TotalSeconds
-        );
     }
 
     private TimeSpan RetryDelay => _settings.Interval < MaxRetryDelay ? _settings.Interval : MaxRetryDelay;
@@ -69,7 +54,8 @@ internal sealed partial class BackupScheduler
             await Task.WhenAny(ready, Task.Delay(RetryDelay, stopping));
             while (true)
             {
-                if (_progress.LastBackupAt + _settings.Interval - _context.Elapsed is { Ticks: > 0 } remaining)
+                var due = _context.Facts.Value.LastBackupAt + _settings.Interval;
+                if (due - _context.Elapsed is { Ticks: > 0 } remaining)
                 {
                     await Task.Delay(remaining, stopping);
                 }
@@ -94,14 +80,14 @@ internal sealed partial class BackupScheduler
             var now = DateTimeOffset.UtcNow;
             if (Files.List().Find(file => file.Time <= now) is { Path: not null } newest)
             {
-                _progress.LastBackupAt = _context.Elapsed - (now - newest.Time);
+                RecordBackup(_context.Elapsed - (now - newest.Time));
                 BackupDirectory.Verify(newest.Path, stopping);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
         {
-            _progress.LastBackupAt = null;
-            _failures.Add(1);
+            RecordBackup(null);
+            CountFailure();
             LogUnreadable(_log, _settings.Directory, e.Message);
         }
     }
@@ -144,14 +130,22 @@ internal sealed partial class BackupScheduler
         var revision = pin.View.Revision;
         var backup = new KvBackup(pin, _context.Lineage);
         var file = Files.Write(backup, time, stopping);
-        _progress.LastBackupAt = startedAt;
+        RecordBackup(startedAt);
         LogWritten(_log, file.Path, revision, backup.Length);
         Files.Prune(file, _settings.Keep);
     }
 
-    private void RecordFailure(string reason)
+    private void RecordBackup(TimeSpan? at) => _context.Facts.Update(facts => facts with { LastBackupAt = at });
+
+    private void CountFailure()
     {
         _failures.Add(1);
+        _context.Facts.Update(facts => facts with { HasBackupFailed = true });
+    }
+
+    private void RecordFailure(string reason)
+    {
+        CountFailure();
         LogFailed(_log, _settings.Directory, reason);
     }
 

@@ -7,7 +7,8 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Actors;
+using PaxosStore.Node.Joining;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Maintenance;
@@ -26,7 +27,6 @@ namespace PaxosStore.Node.Maintenance;
 internal sealed partial class Housekeeper(
     MemberContext context,
     IKvStore store,
-    MemberProgress progress,
     DataDirectory directory,
     ILogger log
 )
@@ -46,8 +46,6 @@ internal sealed partial class Housekeeper(
     private PromotionObstacle? _loggedObstacle;
     private long _loggedEarlyCompaction;
     private TimeSpan _nextEarlyCompactionLog;
-
-    private bool IsLeader => progress.Leader == context.Self.Value;
 
     /// <summary>Proposes commands until the state holds this member's settings and they are in effect.</summary>
     /// <exception cref="KvException">The cluster did not decide a command.</exception>
@@ -74,7 +72,7 @@ internal sealed partial class Housekeeper(
         using var timer = new PeriodicTimer(context.Settings.ElectionTimeout);
         while (await timer.WaitForNextTickAsync(stopping))
         {
-            var view = progress.View;
+            var view = context.View;
             LogChanges(view);
             CheckFounders();
             LogObstacle(view);
@@ -87,7 +85,7 @@ internal sealed partial class Housekeeper(
 
                 await RecordPromotionAsync(stopping);
                 await CompactAsync(view, stopping);
-                if (context.Status.AwaitsSlot)
+                if (context.Facts.Value.AwaitsSlot)
                 {
                     await store.ExecuteAsync(new LeaseKeepAliveCommand([]) { Caller = Caller.Member }, stopping);
                 }
@@ -200,7 +198,7 @@ internal sealed partial class Housekeeper(
             return new ConfigureCommand(voters);
         }
 
-        if (IsLeader)
+        if (context.IsLeader)
         {
             var removed = view
                 .Members.Keys.Concat(view.Cluster.Published.Keys)
@@ -227,14 +225,14 @@ internal sealed partial class Housekeeper(
     {
         // Every member keeps the schedule, so that a new leader continues where the last one stopped.
         var target = _compaction.Target(view.Cluster.Settings.Retention, context.Elapsed, view.Revision);
-        if (context.Health.QuorumDiskLevel >= DiskLevel.Short && (view.Used - view.Charged).Bytes > MinHistoryBytes)
+        if (context.Facts.Value.QuorumDiskLevel >= DiskLevel.Short && (view.Used - view.Charged).Bytes > MinHistoryBytes)
         {
             // Snapshots and value files hold this history. Halving it leaves the newest to the watchers.
             target = Math.Max(target, view.Revision - ((view.Revision - view.CompactRevision) / 2));
         }
 
         var isFrozen = view.Cluster.IsStandby || view.HasAlarm(AlarmKind.Corrupt);
-        if (IsLeader && target > Math.Max(0, view.CompactRevision) && !isFrozen)
+        if (context.IsLeader && target > Math.Max(0, view.CompactRevision) && !isFrozen)
         {
             await store.ExecuteAsync(new CompactCommand(target) { Caller = Caller.Member }, cancellation);
         }

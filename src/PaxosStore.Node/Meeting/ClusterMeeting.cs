@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Meeting;
 

@@ -1,10 +1,7 @@
-using Akka.Actor;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Meeting;
-
-/// <summary>The process at a peer's address has accepted a connection, which took about one round trip.</summary>
-internal sealed record PeerConnected(MemberId Peer, TimeSpan RoundTrip) : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// Delays a member's first election while a successor of its cluster may still answer its first claim. The wait follows

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
 

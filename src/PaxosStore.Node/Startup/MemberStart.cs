@@ -6,12 +6,13 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Actors;
-using PaxosStore.Node.Hosting;
+using PaxosStore.Node.History;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Startup;
 
@@ -154,11 +155,15 @@ internal sealed class MemberStart
     /// <param name="context">The context, which receives the final identity.</param>
     /// <param name="system">The member's ActorSystem, which reads a journal in a database.</param>
     /// <param name="joined">The last step of the member's <see cref="JoinAttempt"/>, or null if it needed none.</param>
+    /// <param name="history">Gets the history that the replay compacts.</param>
+    /// <param name="values">Gets the large values of the replay.</param>
     /// <param name="cancellation">Ends the start.</param>
     public async Task<StartupState> RunAsync(
         MemberContext context,
         ActorSystem system,
         JoinStep? joined,
+        HistoryWorker? history,
+        ValueWorker? values,
         CancellationToken cancellation
     )
     {
@@ -243,10 +248,10 @@ internal sealed class MemberStart
         }
 
         var startup = new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.Usable);
-        context.History?.Start(cancellation);
-        context.Values?.BeginReplay(startup.Roles.Acceptor.Configurations[^1].Configuration);
-        startup = Replay(startup, source, context.History, cancellation);
-        context.Values?.Start(cancellation);
+        history?.Start(cancellation);
+        values?.BeginReplay(startup.Roles.Acceptor.Configurations[^1].Configuration);
+        startup = Replay(startup, source, history, cancellation);
+        values?.Start(cancellation);
         return startup;
     }
 
@@ -269,7 +274,7 @@ internal sealed class MemberStart
             cancellation.ThrowIfCancellationRequested();
             state ??= new KvStateMachine { Files = Files.Values.Appender };
             state.HistoryStore = history;
-            ApplyFailedException.ApplyOrThrow(state, LearnerActor.ToBatch(chosen));
+            ApplyFailedException.ApplyOrThrow(state, chosen.ToBatch());
             bytes += chosen.Value.Size;
             if (Stopwatch.GetElapsedTime(loggedAt) >= ProgressInterval)
             {

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
 
@@ -9,17 +10,15 @@ namespace PaxosStore.Node.Startup;
 /// The addresses that <c>--members-moved</c> puts in place of those in the member list. They let the members meet
 /// before a quorum can change the list.
 /// </summary>
-internal sealed class MovedMembers(ImmutableDictionary<(MemberId Member, string Listed), string> moves)
+internal static class MovedMembers
 {
-    public static MovedMembers None { get; } = new([]);
-
     /// <summary>Matches the members with the given addresses by name.</summary>
     /// <param name="addresses">The new peer URLs by name.</param>
     /// <param name="identity">Names the founders, whose own names may not have reached this member.</param>
     /// <param name="published">The names in the snapshot.</param>
     /// <param name="log">The log after the snapshot.</param>
     /// <param name="source">The journal.</param>
-    public static MovedMembers Find(
+    public static ImmutableDictionary<(MemberId Member, string Listed), string> Find(
         IReadOnlyDictionary<string, Uri> addresses,
         DirectoryIdentity identity,
         IEnumerable<KeyValuePair<ulong, MemberAttributes>> published,
@@ -47,9 +46,6 @@ internal sealed class MovedMembers(ImmutableDictionary<(MemberId Member, string 
             }
         }
 
-        return new MovedMembers(moves.ToImmutable());
+        return moves.ToImmutable();
     }
-
-    /// <summary>Returns where a member runs. A change of its listed address ends the override.</summary>
-    public string AddressOf(Member member) => moves.GetValueOrDefault((member.Id, member.Address), member.Address);
 }

@@ -5,8 +5,8 @@ using PaxosStore.Formats;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Actors;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;
 

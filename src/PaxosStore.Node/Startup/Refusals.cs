@@ -1,3 +1,6 @@
+using PaxosStore.Node.Meeting;
+using PaxosStore.Node.Storage;
+
 namespace PaxosStore.Node.Startup;
 
 /// <summary>Creates the error messages for a refused start. Each includes the remedy.</summary>

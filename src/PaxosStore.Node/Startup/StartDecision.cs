@@ -5,6 +5,8 @@ using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Storage;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Startup;
 

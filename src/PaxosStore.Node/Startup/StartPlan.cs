@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
 

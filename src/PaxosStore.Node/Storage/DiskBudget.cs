@@ -1,21 +1,5 @@
 namespace PaxosStore.Node.Storage;
 
-/// <summary>What a member gives up because its disk is short. Each level includes those before it.</summary>
-internal enum DiskLevel
-{
-    /// <summary>Nothing.</summary>
-    Ample,
-
-    /// <summary>History.</summary>
-    Short,
-
-    /// <summary>New data. The rest of the room is for deletes and renewals.</summary>
-    RefusesData,
-
-    /// <summary>Its vote.</summary>
-    Full,
-}
-
 /// <summary>
 /// Divides a member's disk between the journal, the snapshots and the value files. Only a snapshot frees the journal
 /// and the value files, so neither gets the room of the next snapshot. See <c>docs/reference/storage.md</c>.

@@ -7,7 +7,6 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Values;
 
 namespace PaxosStore.Node.Storage;

@@ -1,4 +1,3 @@
-using System.Diagnostics.Metrics;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
@@ -45,7 +44,7 @@ internal sealed class PeerTls
         return new PeerTls(TlsFiles.Open(tls, log, time), settings.PeerTls.IsSelfSigned, log, time);
     }
 
-    public void RegisterMetrics(Meter meter) => _files.RegisterMetrics(meter, "peer");
+    public CertificateExpiry[] DescribeCertificates() => _files.Describe(CertificateKind.PeerPort, CertificateKind.PeerCa);
 
     /// <summary>
     /// Secures a connection that a peer has opened. Blocks until the handshake or the connection ends.

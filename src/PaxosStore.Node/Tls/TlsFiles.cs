@@ -1,4 +1,3 @@
-using System.Diagnostics.Metrics;
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 
@@ -64,25 +63,12 @@ public sealed class TlsFiles
         return new TlsFiles(settings, log, time);
     }
 
-    /// <summary>Reports the expiry of the certificates in use, in seconds since 1970.</summary>
-    /// <param name="meter">The meter for the gauges.</param>
-    /// <param name="port">The part of the gauges' names that names the port: <c>client</c> or <c>peer</c>.</param>
-    public void RegisterMetrics(Meter meter, string port)
+    /// <summary>Returns when the certificate and the trusted CA that are in use expire.</summary>
+    public CertificateExpiry[] Describe(CertificateKind ofPort, CertificateKind ofAuthority)
     {
-        ArgumentNullException.ThrowIfNull(meter);
-        meter.CreateObservableGauge(
-            $"paxosstore_{port}_certificate_expiry_timestamp_seconds",
-            () => Current.Expiry.ToUnixTimeSeconds(),
-            description: $"The time at which the certificate of the {port} port expires."
-        );
-        if (Settings.IsMutual)
-        {
-            meter.CreateObservableGauge(
-                $"paxosstore_{port}_ca_expiry_timestamp_seconds",
-                () => Current.AuthorityExpiry.GetValueOrDefault().ToUnixTimeSeconds(),
-                description: $"The time at which the trusted CA of the {port} port expires."
-            );
-        }
+        var material = Current;
+        CertificateExpiry own = new(ofPort, material.Expiry);
+        return Settings.IsMutual && material.AuthorityExpiry is { } expiry ? [own, new(ofAuthority, expiry)] : [own];
     }
 
     private void Reload()

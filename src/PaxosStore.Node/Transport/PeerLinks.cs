@@ -3,7 +3,7 @@ using Akka.Actor;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Actors;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Transport;
@@ -12,7 +12,7 @@ namespace PaxosStore.Node.Transport;
 /// Implements the two <see cref="Lanes"/> to each peer. Messages go through Akka.Remote, which has one lane and no
 /// bound on its buffer. An ordered message that would delay heartbeats goes to the connection's data queue instead.
 /// </summary>
-internal sealed class PeerLinks(MemberContext context, ILogger log)
+internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
 {
     private const int MaxAkkaBytes = 64 << 10;
     private const int MaxCallers = 64;
@@ -26,7 +26,7 @@ internal sealed class PeerLinks(MemberContext context, ILogger log)
     private readonly ConcurrentDictionary<string, bool> _callers = new();
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
 
-    /// <summary>The peer URLs of the first members that have connected to this one.</summary>
+    /// <inheritdoc/>
     public IEnumerable<string> Callers => _callers.Keys;
 
     public void AddCaller(string peerUrl)
@@ -40,7 +40,7 @@ internal sealed class PeerLinks(MemberContext context, ILogger log)
     /// <summary>Uses an established outbound connection for all later messages to its peer.</summary>
     public void Attach(PeerConnection connection) => GetLink(connection.RemoteAddress).Connection = connection;
 
-    /// <summary>Sends a message, or drops it if the link has no room. The protocol detects the loss.</summary>
+    /// <inheritdoc/>
     public void Send(IActorRef target, PeerMessage message)
     {
         var link = GetLink(target.Path.Address);
@@ -86,7 +86,7 @@ internal sealed class PeerLinks(MemberContext context, ILogger log)
     /// <summary>Reports a peer that has accepted a connection, before any handshake.</summary>
     public void OnPeerConnected(Address peer, TimeSpan roundTrip) => context.Routes.OnPeerConnected(peer, roundTrip);
 
-    /// <summary>Reports a process that speaks as a member from another address. It gets no answers.</summary>
+    /// <inheritdoc/>
     public void OnOtherAddress(Member member, string senderUrl)
     {
         if (_logThrottle.ShouldLog(senderUrl))

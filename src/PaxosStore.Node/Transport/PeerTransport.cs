@@ -6,7 +6,6 @@ using Akka.Actor;
 using Akka.Configuration;
 using Akka.Remote.Transport;
 using Microsoft.Extensions.Logging;
-using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Tls;
 using PaxosStore.Platform.Options;
 

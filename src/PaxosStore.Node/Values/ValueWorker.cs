@@ -3,9 +3,7 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Actors;
-using PaxosStore.Node.Hosting;
-using PaxosStore.Node.Storage;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Values;
 
@@ -14,14 +12,12 @@ namespace PaxosStore.Node.Values;
 /// does. Each task has a thread of its own, because it waits for the disk.
 /// </summary>
 /// <param name="context">The member.</param>
-/// <param name="progress">Its state.</param>
 /// <param name="files">Its value files.</param>
 /// <param name="log">The log.</param>
 /// <param name="replace">Stops the member, so that its next start replaces it. It gets the reason.</param>
 /// <param name="fail">Stops the member.</param>
 internal sealed partial class ValueWorker(
     MemberContext context,
-    MemberProgress progress,
     ValueFiles files,
     ILogger log,
     Action<string> replace,
@@ -45,7 +41,7 @@ internal sealed partial class ValueWorker(
     /// <summary>Whether so many values wait for the disk that the learner must apply no more.</summary>
     public bool IsBehind => files.Appender.BacklogBytes >= MaxBacklogBytes;
 
-    /// <inheritdoc cref="Kv.StoreStatus.ValueError"/>
+    /// <inheritdoc cref="StorageStatus.ValueError"/>
     public string? Error => files.Damage ?? _writeError;
 
     /// <summary>Whether a file that is still needed has a damaged value.</summary>
@@ -57,7 +53,7 @@ internal sealed partial class ValueWorker(
     /// </summary>
     public void OnApplyFailed(ApplyFailedException failure)
     {
-        var members = context.Status.HasStarted ? context.Newest : _membersAtStart!;
+        var members = context.Facts.Value.HasStarted ? context.Newest : _membersAtStart!;
         if (
             failure.InnerException is KvException { Code: KvErrorCode.ValueDamaged }
             && members.Voters.Count(voter => voter != context.Self) >= members.QuorumSize
@@ -173,7 +169,7 @@ internal sealed partial class ValueWorker(
 
     private ReadOnlyMemory<byte> Scrub(ReadOnlyMemory<byte> from)
     {
-        var (keys, next) = StoredValues.GetPage(progress.View, from, ScrubBytesPerTick);
+        var (keys, next) = StoredValues.GetPage(context.View, from, ScrubBytesPerTick);
         var buffer = new byte[keys.Max(key => (int?)key.Stored.Length) ?? 0];
         try
         {
@@ -198,12 +194,13 @@ internal sealed partial class ValueWorker(
 
     private bool MayGiveUp()
     {
-        var (members, health, now) = (context.Newest, context.Health, context.Elapsed);
+        var (members, facts, now) = (context.Newest, context.Facts.Value, context.Elapsed);
         var others =
             from voter in members.Voters
-            where voter != context.Self && now - health.GetReportTime(voter) <= DamageRule.MaxReportAge
-            where !health.IsUnreachable(voter) && health.GetDiskLevel(voter) != DiskLevel.Full
-            select new WorkingVoter(voter, health.GetReport(voter, now)!.HasDamagedValue);
+            let peer = facts.GetPeer(voter)
+            let status = peer.FindStatus(now, DamageRule.MaxReportAge)
+            where !peer.IsUnreachable && status is { Storage.Level: not DiskLevel.Full }
+            select new WorkingVoter(voter, status.Storage.HasDamagedValue);
         return DamageRule.MayGiveUp(members, context.Self, [.. others]);
     }
 

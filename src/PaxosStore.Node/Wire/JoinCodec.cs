@@ -1,6 +1,5 @@
 using PaxosStore.Consensus;
 using PaxosStore.Formats;
-using PaxosStore.Node.Joining;
 
 namespace PaxosStore.Node.Wire;
 

@@ -1,5 +1,4 @@
 using PaxosStore.Formats;
-using PaxosStore.Node.Meeting;
 
 namespace PaxosStore.Node.Wire;
 

@@ -1,9 +1,6 @@
 using Akka.Actor;
-using Google.Protobuf;
 using PaxosStore.Consensus;
-using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Wire;
 
@@ -48,23 +45,35 @@ internal sealed record StateChecksum(Slot Slot, UInt128 Checksum, bool WantsRepl
     public Slot VersionSlot { get; init; }
 }
 
-/// <summary>The sender's condition. Members send it with each ping.</summary>
-/// <param name="Disk">What the sender gives up for lack of disk space.</param>
-/// <param name="Report">What status displays show about the sender.</param>
-internal sealed record MemberStatus(DiskLevel Disk, MemberReport Report) : Message;
-
-/// <summary>A member's progress, storage and backups. Quorums never use them.</summary>
-/// <param name="AppliedSlot">The highest applied slot.</param>
-/// <param name="StorageBytes">The size of the journal and the snapshots.</param>
-/// <param name="Backups">Null if the member has no schedule.</param>
-internal sealed record MemberReport(long AppliedSlot, long StorageBytes, BackupStatus? Backups)
+/// <summary>Asks the process at a member's address for its status.</summary>
+/// <param name="To">The member that the sender expects there.</param>
+/// <param name="SentAt">The sender's elapsed time.</param>
+internal sealed record StatusRequest(MemberId To, TimeSpan SentAt) : Message
 {
-    /// <inheritdoc cref="MemberInfo.Load"/>
-    public ByteString Load { get; init; } = ByteString.Empty;
-
-    /// <summary>Whether the member's directory asks to disable authentication.</summary>
-    public bool RequestsAuthOff { get; init; }
-
-    /// <summary>Whether the member has a damaged value; see <see cref="Values.DamageRule"/>.</summary>
-    public bool HasDamagedValue { get; init; }
+    /// <summary>The users for <see cref="ServingStatus.LastSeen"/>.</summary>
+    public IReadOnlyList<string> Users { get; init; } = [];
 }
+
+/// <summary>The sender's status.</summary>
+/// <param name="Request">The request that it answers; null if the sender reports a change by itself.</param>
+/// <param name="Status">The result of <see cref="MemberStatus.Encode"/>.</param>
+internal sealed record StatusReply(StatusRequest? Request, ReadOnlyMemory<byte> Status) : Message;
+
+/// <summary>Asks for a piece of a run.</summary>
+/// <param name="HistoryId">The sender's history.</param>
+/// <param name="Gap">The revisions that the sender lacks.</param>
+/// <param name="Name">The file of a copy that has begun; empty to ask for the newest run in the gap.</param>
+/// <param name="Offset">The position of the piece in that file.</param>
+/// <param name="End">The position at which the run ends.</param>
+internal sealed record HistoryRequest(
+    ulong HistoryId,
+    RevisionRange Gap,
+    string Name = "",
+    long Offset = 0,
+    long End = 0
+) : Message;
+
+/// <summary>Answers a <see cref="HistoryRequest"/>.</summary>
+/// <param name="Request">The request, with the file and the positions that the sender has chosen.</param>
+/// <param name="Data">The piece; empty if the sender has none.</param>
+internal sealed record HistoryPiece(HistoryRequest Request, ReadOnlyMemory<byte> Data) : DataMessage(Data);

@@ -4,8 +4,6 @@ using Google.Protobuf.Collections;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.History;
-using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Wire;
 
@@ -191,9 +189,15 @@ internal static class WireCodec
             case HistoryPiece b:
                 wire.HistoryPiece = ToWire(b.Request, b.Data);
                 break;
-            case MemberStatus b:
-                wire.Status = ToWire(b.Report);
-                wire.Status.DiskLevel = (int)b.Disk;
+            case StatusRequest b:
+                wire.StatusRequest = ToWire(b);
+                break;
+            case StatusReply b:
+                wire.StatusReply = new WireStatusReply
+                {
+                    Request = b.Request is null ? null : ToWire(b.Request),
+                    Status = UnsafeByteOperations.UnsafeWrap(b.Status),
+                };
                 break;
             case StateChecksum b:
                 wire.StateChecksum = new WireStateChecksum
@@ -359,7 +363,11 @@ internal static class WireCodec
                 w.ReconfigureRejected.Number,
                 (Rejection)w.ReconfigureRejected.Reason
             ),
-            WirePeerMessage.BodyOneofCase.Status => new MemberStatus((DiskLevel)w.Status.DiskLevel, FromWire(w.Status)),
+            WirePeerMessage.BodyOneofCase.StatusRequest => FromWire(w.StatusRequest),
+            WirePeerMessage.BodyOneofCase.StatusReply => new StatusReply(
+                w.StatusReply.Request is { } request ? FromWire(request) : null,
+                w.StatusReply.Status.Memory
+            ),
             WirePeerMessage.BodyOneofCase.StateChecksum => new StateChecksum(
                 new Slot(w.StateChecksum.Slot),
                 new UInt128(w.StateChecksum.High, w.StateChecksum.Low),
@@ -615,40 +623,14 @@ internal static class WireCodec
     private static HistoryRequest FromWire(WireHistoryPiece w) =>
         new(w.History, new(w.After, w.Through), w.Name, w.Offset, w.End);
 
-    private static WireMemberStatus ToWire(MemberReport report)
-    {
-        var wire = new WireMemberStatus
+    private static WireStatusRequest ToWire(StatusRequest request) =>
+        new()
         {
-            AppliedSlot = report.AppliedSlot,
-            StorageBytes = report.StorageBytes,
-            Load = report.Load,
-            RequestsAuthOff = report.RequestsAuthOff,
-            HasDamagedValue = report.HasDamagedValue,
+            To = request.To.Value,
+            SentAtTicks = request.SentAt.Ticks,
+            Users = { request.Users },
         };
-        if (report.Backups is { } backups)
-        {
-            wire.BackupIntervalTicks = backups.Interval.Ticks;
-        }
 
-        if (report.Backups?.Age is { } age)
-        {
-            wire.BackupAgeTicks = age.Ticks;
-        }
-
-        return wire;
-    }
-
-    private static MemberReport FromWire(WireMemberStatus w)
-    {
-        TimeSpan? age = w.HasBackupAgeTicks ? new TimeSpan(w.BackupAgeTicks) : null;
-        BackupStatus? backups = w.HasBackupIntervalTicks
-            ? new BackupStatus(new TimeSpan(w.BackupIntervalTicks), age)
-            : null;
-        return new MemberReport(w.AppliedSlot, w.StorageBytes, backups)
-        {
-            Load = w.Load,
-            RequestsAuthOff = w.RequestsAuthOff,
-            HasDamagedValue = w.HasDamagedValue,
-        };
-    }
+    private static StatusRequest FromWire(WireStatusRequest w) =>
+        new(new MemberId(w.To), new TimeSpan(w.SentAtTicks)) { Users = [.. w.Users] };
 }

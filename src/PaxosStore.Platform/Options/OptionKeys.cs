@@ -22,4 +22,26 @@ public static class OptionKeys
     public static readonly OptionKey<Uri[]> Join = new("join");
     public static readonly OptionKey<TimeSpan> HeartbeatInterval = new("heartbeat-interval");
     public static readonly OptionKey<TimeSpan> ElectionTimeout = new("election-timeout");
+
+    /// <summary>Gets the options that all members must share. None of them holds a secret.</summary>
+    public static IReadOnlyList<string> Shared { get; } =
+    [
+        "heartbeat-interval",
+        "election-timeout",
+        "max-request-bytes",
+        "max-txn-ops",
+        "quota-backend-bytes",
+        "auto-compaction-mode",
+        "auto-compaction-retention",
+        "history-retention",
+        "auth-token-ttl",
+        "consul-datacenter",
+        "consul-domain",
+        "consul-shared-node",
+        "zookeeper-tick-time",
+        "zookeeper-min-session-timeout",
+        "zookeeper-max-session-timeout",
+        "zookeeper-enforce-quota",
+        "zookeeper-require-sasl",
+    ];
 }

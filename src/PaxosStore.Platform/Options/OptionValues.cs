@@ -55,6 +55,15 @@ public sealed class OptionValues : Dictionary<string, ConfiguredValue>
     /// <inheritdoc cref="Has(string)"/>
     public bool Has<T>(OptionKey<T> option) => Has(option.Name);
 
+    /// <summary>
+    /// Returns the values that differ from their defaults and cannot be secret: numbers, durations, switches, and the
+    /// <see cref="OptionKeys.Shared"/> options.
+    /// </summary>
+    public IReadOnlyDictionary<string, string> DescribePublic() =>
+        this.Where(given => given.Value.Value is ValueType || OptionKeys.Shared.Contains(given.Key))
+            .Where(given => !given.Value.Value.Equals(Options[given.Key].Type.Read(Options[given.Key].Default)))
+            .ToDictionary(given => given.Key, given => Format(given.Value.Value));
+
     /// <summary>Sets a value.</summary>
     public void Set<T>(OptionKey<T> option, T value)
         where T : notnull => this[option.Name] = new ConfiguredValue(value, option.Flag);
@@ -76,4 +85,13 @@ public sealed class OptionValues : Dictionary<string, ConfiguredValue>
             Remove(option.Name);
         }
     }
+
+    private static string Format(object value) =>
+        value switch
+        {
+            bool isOn => isOn ? "true" : "false",
+            TimeSpan { Milliseconds: not 0 } time => FormattableString.Invariant($"{time.TotalMilliseconds}ms"),
+            TimeSpan time => FormattableString.Invariant($"{time.TotalSeconds}s"),
+            _ => FormattableString.Invariant($"{value}"),
+        };
 }

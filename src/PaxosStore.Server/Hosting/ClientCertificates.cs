@@ -1,9 +1,9 @@
-using System.Diagnostics.Metrics;
 using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Common;
+using PaxosStore.Diagnostics;
 using PaxosStore.Node.Tls;
 using PaxosStore.Server.Logging;
 using PaxosStore.Server.Options;
@@ -50,8 +50,9 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         _suites = Suites();
     }
 
-    /// <summary>Reports the expiry of the certificates, if <see cref="Open"/> loaded any.</summary>
-    internal void RegisterMetrics(Meter meter) => _files?.RegisterMetrics(meter, "client");
+    /// <inheritdoc/>
+    public override IEnumerable<CertificateExpiry> DescribeCertificates() =>
+        _files?.Describe(CertificateKind.ClientPort, CertificateKind.ClientCa) ?? [];
 
     /// <inheritdoc/>
     protected override void ConfigureHandshake(SslServerAuthenticationOptions tls)

@@ -1,4 +1,3 @@
-using System.Diagnostics.Metrics;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -37,6 +36,7 @@ internal static class ServerApp
             provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server.Tls"),
             provider.GetRequiredService<TimeProvider>()
         ));
+        builder.Services.AddSingleton<ClientTls>(provider => provider.GetRequiredService<ClientCertificates>());
         builder.Services.AddHostedService<MemoryReleaser>();
         builder.Services.AddPaxosMember(options.Member);
         builder.Services.AddHostedService<AccessReporter>();
@@ -51,8 +51,6 @@ internal static class ServerApp
     {
         // The exporter must listen before the member records its first measurements.
         app.Services.GetRequiredService<MeterProvider>();
-        var meter = app.Services.GetRequiredService<IMeterFactory>().Create("PaxosStore.Server");
-        app.Services.GetRequiredService<ClientCertificates>().RegisterMetrics(meter);
         HttpAccessControl.Use(app, options);
         DashboardHosting.Map(app, options);
         app.MapApis();

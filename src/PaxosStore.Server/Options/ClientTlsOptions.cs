@@ -1,6 +1,6 @@
 using System.Net.Security;
 using System.Security.Authentication;
-using PaxosStore.Node.Tls;
+using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;
 

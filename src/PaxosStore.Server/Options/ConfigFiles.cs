@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 using Akka.Configuration;
-using PaxosStore.Node.Hosting;
+using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;
 

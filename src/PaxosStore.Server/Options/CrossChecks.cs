@@ -1,6 +1,5 @@
 using System.Security.Authentication;
 using PaxosStore.Node;
-using PaxosStore.Node.Tls;
 using PaxosStore.Server.Hosting;
 
 namespace PaxosStore.Server.Options;

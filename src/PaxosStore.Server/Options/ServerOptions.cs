@@ -3,7 +3,6 @@ using PaxosStore.Api;
 using PaxosStore.Api.Common;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
-using PaxosStore.Node.Journal;
 using PaxosStore.Sql;
 
 namespace PaxosStore.Server.Options;

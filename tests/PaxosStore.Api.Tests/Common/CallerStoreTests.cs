@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Api.Common;
+using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
@@ -26,6 +27,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
         services.AddLogging();
         services.AddSingleton<IKvStore>(_store);
         services.AddSingleton<IStoreAdmin>(_store);
+        services.AddSingleton<IStatusSource>(_store);
         services.AddCommon(new CommonOptions { BcryptCost = 4 });
         _services = services.BuildServiceProvider();
         KvCommand[] setup =

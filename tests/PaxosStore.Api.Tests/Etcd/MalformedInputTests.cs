@@ -6,9 +6,12 @@ using System.Net.Http.Headers;
 using System.Net.Sockets;
 using Etcdserverpb;
 using Google.Protobuf;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Api.Common;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd;
@@ -114,7 +117,8 @@ public sealed class MalformedInputTests : IAsyncLifetime
         byte[] input = [.. new byte[24], .. Enumerable.Repeat(stream, 1_000).SelectMany(bytes => bytes)];
         var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 0));
         using var account = new ConnectionAccount(_api.Services.GetRequiredService<ClientAccounts>(), null, () => { });
-        var pacer = new StreamPacer(new DuplexPipe(pipe.Reader, pipe.Writer), account, CancellationToken.None);
+        await using var connection = new DefaultConnectionContext();
+        var pacer = new StreamPacer(new DuplexPipe(pipe.Reader, pipe.Writer), account, connection);
         var received = new List<byte>();
         foreach (var packet in input.Chunk(packetBytes))
         {
@@ -130,6 +134,31 @@ public sealed class MalformedInputTests : IAsyncLifetime
 
         Assert.Equal(input, received);
         Assert.Equal(1_000 * ConnectionAccount.RequestBytes, account.Bytes);
+    }
+
+    [Fact]
+    public async Task The_waiting_streams_of_a_client_that_has_left_are_dropped()
+    {
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        using var client = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await client.ConnectAsync(listener.LocalEndpoint);
+        using var accepted = await listener.AcceptSocketAsync();
+        await using var connection = new DefaultConnectionContext();
+        connection.Features.Set<IConnectionSocketFeature>(new SocketFeature(accepted));
+        var pipe = new Pipe();
+        var streams = Enumerable.Repeat(Frame(length: 0, type: 1, stream: 1), 1_000).SelectMany(bytes => bytes);
+        await pipe.Writer.WriteAsync((byte[])[.. new byte[24], .. streams]);
+        using var account = new ConnectionAccount(_api.Services.GetRequiredService<ClientAccounts>(), null, () => { });
+        var pacer = new StreamPacer(new DuplexPipe(pipe.Reader, pipe.Writer), account, connection);
+        pacer.AdvanceTo((await pacer.ReadAsync()).Buffer.End);
+        Assert.Equal(2 * ConnectionAccount.RequestBytes, account.Bytes);
+        pacer.AdvanceTo((await pacer.ReadAsync()).Buffer.End);
+
+        client.Close(timeout: 0);
+        await Poll.UntilAsync("the reset arrives", () => accepted.Poll(0, SelectMode.SelectRead));
+
+        await Assert.ThrowsAsync<ConnectionAbortedException>(() => pacer.ReadAsync().AsTask());
     }
 
     [Fact]
@@ -309,4 +338,6 @@ public sealed class MalformedInputTests : IAsyncLifetime
     }
 
     private sealed record DuplexPipe(PipeReader Input, PipeWriter Output) : IDuplexPipe;
+
+    private sealed record SocketFeature(Socket Socket) : IConnectionSocketFeature;
 }

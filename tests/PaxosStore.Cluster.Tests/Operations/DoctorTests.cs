@@ -3,6 +3,8 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
+using PaxosStore.Diagnostics;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Processes;
 
@@ -85,18 +87,74 @@ public sealed class DoctorTests : IDisposable
             );
             var refused = await RunAsync(["put", "more", "--timeout=50"], new string('x', 900_000));
             Assert.Contains("space exceeded", refused.Error, StringComparison.Ordinal);
-            planted.RemoveAll(problem => problem.Check == "versions");
             planted.Add(new("quorum", "n3 does not answer on its peer port", "the network"));
             planted.Add(new("alarms", "NOSPACE", "raise --quota-backend-bytes"));
             await ExpectAsync([.. planted]);
 
             cluster.Nodes[1].Kill();
+            await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "check the network"));
+            third.Kill();
             await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "paxosctl offline recover"));
 
             // Without a quorum, an empty directory gets no place.
             Directory.Delete(cluster.Nodes[1].DataDirectory, recursive: true);
             cluster.Nodes[1].Start();
-            await ExpectAmongAsync(new Problem("quorum", "n2 cannot vote yet", "waits for a place"));
+            await ExpectAmongAsync(new Problem("quorum", "n2 has not started: it waits for a place", "Stop no"));
+        });
+    }
+
+    /// <summary>The protocol's <c>ToleranceTests</c> try all patterns. This shows that members see their links.</summary>
+    [SkippableFact]
+    public async Task Five_members_whose_links_form_a_ring_tolerate_the_one_failure_that_doctor_states()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd has no health report");
+        using var network = new PeerNetwork(new FaultCounts());
+        await using var cluster = TestCluster.Prepare(new ClusterPlan("ring", 5) { Ports = network.NewPorts });
+        network.Serve(() => cluster.Nodes);
+        await cluster.RunAsync(async () =>
+        {
+            await cluster.StartAllAsync();
+            var nodes = cluster.Nodes;
+            _environment["PAXOSCTL_ENDPOINTS"] = string.Join(',', nodes.Select(node => node.ClientUrl));
+            foreach (var (i, node) in nodes.Index())
+            {
+                network.Impose(new LinkRule { Refused = true }, from => from == node, to => to == nodes[(i + 2) % 5]);
+            }
+
+            await ExpectAmongAsync(new Problem("quorum", "members n1 and n3 cannot reach each other", "firewall"));
+            foreach (var node in nodes)
+            {
+                await Poll.UntilAsync("doctor states one failure", async () => await ReadToleranceAsync() == 1);
+                node.Kill();
+                await Poll.UntilAsync($"a write without {node}", TryWriteAsync);
+                node.Start();
+            }
+
+            async Task<bool> TryWriteAsync()
+            {
+                var put = new Etcdserverpb.PutRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("k") };
+                var deadline = MemberClient.Within(TimeSpan.FromSeconds(1));
+                Task[] writes = [.. cluster.Clients.Select(c => c.Kv.PutAsync(put, deadline: deadline).ResponseAsync)];
+                await Task.WhenAll(writes).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                return writes.Any(write => write.IsCompletedSuccessfully);
+            }
+
+            async Task<int?> ReadToleranceAsync()
+            {
+                var observations = new List<Observation>();
+                foreach (var node in nodes)
+                {
+                    using var client = new EtcdClient(node.ClientUrl);
+                    var report = await Poll.RetryAsync(
+                        () => client.Report.HealthAsync(new()).ResponseAsync,
+                        error => error is Grpc.Core.RpcException
+                    );
+                    observations.Add(Observation.TryDecode(report.Observation.Span)!);
+                }
+
+                var diagnosis = new Diagnosis(observations, ports: [], TimeProvider.System.GetUtcNow());
+                return diagnosis.IsToleranceExact ? diagnosis.Tolerance : null;
+            }
         });
     }
 
@@ -191,7 +249,7 @@ public sealed class DoctorTests : IDisposable
             File.Copy(file, Path.Combine(copy, Path.GetFileName(file)));
         }
 
-        var library = Path.Combine(copy, "PaxosStore.Api.dll");
+        var library = Path.Combine(copy, "PaxosStore.Diagnostics.dll");
         var version = FileVersionInfo.GetVersionInfo(library).ProductVersion!;
         var content = File.ReadAllBytes(library);
         content[content.AsSpan().IndexOf(Encoding.UTF8.GetBytes(version))] = (byte)'9';

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Text.Json;
 using Google.Protobuf;
 using Grpc.Core;
+using PaxosStore.Diagnostics;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Blackbox.Faults;
@@ -21,10 +22,10 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
 {
     private const int UntilHealed = 600;
 
-    private static readonly Diagnosis Healthy = new(NotReady: []);
+    private static readonly Expectation Healthy = new(NotReady: []);
 
     // A silent member counts as lost only after some seconds, so two of the five fail at once.
-    private static readonly (PlannedFault[] Faults, Diagnosis Expected)[] Cases =
+    private static readonly (PlannedFault[] Faults, Expectation Expected)[] Cases =
     [
         (
             [
@@ -172,7 +173,7 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
         SmallDisk.Free(node);
     }
 
-    private async Task DiagnoseAsync(FaultContext context, PlannedFault[] faults, Diagnosis expected)
+    private async Task DiagnoseAsync(FaultContext context, PlannedFault[] faults, Expectation expected)
     {
         var kinds = string.Join(", ", faults.Select(fault => fault.Kind));
         var clock = Stopwatch.StartNew();
@@ -205,7 +206,7 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
         output.WriteLine($"{kinds}: {diagnosed.TotalSeconds:F1} s, healed after {clock.Elapsed.TotalSeconds:F1} s");
     }
 
-    private static async Task ExpectAsync(TestCluster cluster, string fault, Diagnosis expected)
+    private static async Task ExpectAsync(TestCluster cluster, string fault, Expectation expected)
     {
         // The flush check also measures this machine's disk, and the cluster has neither users nor backups.
         string[] skipped = expected.Problems.Any(problem => problem.Advice == "SSD")
@@ -254,11 +255,12 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
                 new HealthRequest(),
                 deadline: MemberClient.Within(TimeSpan.FromSeconds(2))
             );
+            var seen = Observation.TryDecode(report.Observation.Span)!;
             return
             [
-                .. from finding in report.Findings
-                where finding.Verdict == Finding.Types.Verdict.Problem && !skipped.Contains(finding.Check)
-                select new Problem(finding.Message, finding.Advice),
+                .. from finding in new Diagnosis([seen], ports: [], TimeProvider.System.GetUtcNow()).Problems
+                where !skipped.Contains(finding.Check)
+                select new Problem(finding.Message, finding.Advice!),
             ];
         }
         catch (RpcException)
@@ -271,7 +273,7 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
     private sealed record Problem(string Message, string Advice, string Status = "problem");
 
     /// <summary>The members that fail <c>/readyz</c>, and the problems that explain it.</summary>
-    private sealed record Diagnosis(string[] NotReady, params Problem[] Problems)
+    private sealed record Expectation(string[] NotReady, params Problem[] Problems)
     {
         /// <summary>Only doctor asks the client ports, so its advice says more than the dashboard's.</summary>
         public bool Matches(Problem[] found, bool withAdvice) =>

@@ -30,6 +30,12 @@ public class ChangesTests(Chromium chromium)
         await Expect(page.Locator(".changes .author").First).ToHaveTextAsync("127.0.0.1 · consul");
         await page.CaptureAsync("dashboard-changes");
 
+        await cluster.SetAsync("config/timeout", "30s");
+        await Expect(page.Locator(".changes tr").First).ToContainTextAsync("config/timeout");
+        await page.Button("Hide heartbeats").ClickAsync();
+        await Expect(page.Locator(".changes tr").First).ToContainTextAsync("300 keys in consul/flags/*");
+        await page.Button("Show heartbeats").ClickAsync();
+
         await RevertOf(page, "300 keys").ClickAsync();
         await Expect(page.Locator(".revert tr")).ToHaveCountAsync(301);
         await cluster.SetAsync("consul/flags/001", "unseen");

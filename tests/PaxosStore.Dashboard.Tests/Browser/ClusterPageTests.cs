@@ -20,7 +20,7 @@ public class ClusterPageTests(Chromium chromium)
     private static async Task KillMembersAsync(AllApisCluster cluster, IBrowserContext profile)
     {
         var page = await profile.OpenAsync(cluster, "");
-        await page.SetViewportSizeAsync(1280, 1020);
+        await page.SetViewportSizeAsync(1280, 1320);
         var verdict = page.Locator(".verdict");
         var third = page.Having(".members tr", "n3").Locator(".state");
         await Expect(verdict).ToContainTextAsync("The cluster works, but its setup is unsafe");
@@ -39,6 +39,10 @@ public class ClusterPageTests(Chromium chromium)
                 .ToHaveTextAsync([Positive, Positive, Positive]);
             await Expect(page.Having(".clients tr", "consul/load/")).ToContainTextAsync("127.0.0.1 · consul");
             await Expect(page.Having(".clients tr", "etcd")).ToContainTextAsync("load/");
+            await Expect(page.Locator(".members .requests")).ToHaveTextAsync([Percentiles, Percentiles, Percentiles]);
+            await Expect(page.Locator(".members .flushes")).ToHaveTextAsync([Percentiles, Percentiles, Percentiles]);
+            await Expect(page.Having(".links .success", " ms")).ToHaveCountAsync(6);
+            await Expect(page.Having(".members tr", "n3")).ToContainTextAsync(new Regex(@"\d+%\s+[\d.]+ MiB"));
 
             // A screenshot needs charts that are full.
             await Task.Delay(TimeSpan.FromMinutes(Pages.ScreenshotDirectory is null ? 0 : 1.7));
@@ -57,6 +61,7 @@ public class ClusterPageTests(Chromium chromium)
         await page.ReloadAsync();
         await Expect(page.Locator(".timeline")).ToContainTextAsync("n3 became unreachable");
         await Expect(page.Locator(".chart").First.Locator(".line").Last).ToHaveAttributeAsync("d", Positive);
+        await Expect(page.Having(".links .error", "No answer")).ToHaveCountAsync(4);
         await page.CaptureAsync("dashboard-failure");
 
         cluster.Cluster.Nodes[1].Kill();
@@ -67,8 +72,12 @@ public class ClusterPageTests(Chromium chromium)
 
         cluster.Process.Kill();
         await Expect(page.Locator("#offline")).ToBeVisibleAsync();
-        await cluster.Cluster.StartAllAsync();
-        await Expect(page.Locator("#offline")).ToBeHiddenAsync();
+        cluster.Process.Start();
+        await Expect(page.Locator(".message")).ToContainTextAsync("Member n3 does not answer on its peer port");
+        await page.CaptureAsync("dashboard-not-ready");
+
+        cluster.Cluster.Nodes[1].Start();
+        cluster.Cluster.Nodes[2].Start();
         await Expect(verdict).ToContainTextAsync("The cluster works, but its setup is unsafe");
 
         await cluster.Grpc.Maintenance.AlarmAsync(
@@ -79,6 +88,8 @@ public class ClusterPageTests(Chromium chromium)
         await Expect(page.Locator(".timeline")).ToContainTextAsync("The alarm NOSPACE was raised");
         await page.CaptureAsync("dashboard-alarm");
     }
+
+    private static Regex Percentiles => new(@"[\d.]+ / [\d.]+");
 
     private static Regex Positive => new("[1-9]");
 

@@ -120,11 +120,16 @@ public class OtherApisTests(Chromium chromium)
         );
         await waiter.DoAsync(ZkRequest.Create("/election/a-", "hbase-2", ZkMode.EphemeralSequential));
 
+        var patroni = await cluster.GrantLeaseAsync();
+        await cluster.SetAsync("/service/orders/leader", "pg-2", patroni);
+        await cluster.SetAsync("/service/orders/members/pg-2", """{"role":"primary","state":"running"}""", patroni);
+
         await page.Link("Locks and sessions").ClickAsync();
+        await Expect(page.Having(".leased tr", "members/pg-2")).ToContainTextAsync("primary");
         await Expect(page.Locator(".locks tbody tr"))
-            .ToContainTextAsync(["worker-1", "worker-2", "app-3", "hbase-1", "hbase-2"]);
-        await Expect(page.Locator(".locks .state")).ToHaveTextAsync(["Holds", "Waits", "Holds", "Holds", "Waits"]);
-        await Expect(page.Locator(".sessions tbody tr")).ToHaveCountAsync(5);
+            .ToContainTextAsync(["pg-2", "worker-1", "worker-2", "app-3", "hbase-1", "hbase-2"]);
+        await Expect(page.Locator(".locks .state")).ToHaveTextAsync(["Holds", "Holds", "Waits", "Holds", "Holds", "Waits"]);
+        await Expect(page.Locator(".sessions tbody tr")).ToHaveCountAsync(6);
         await page.CaptureAsync("dashboard-locks");
         await holder.DoAsync(ZkRequest.CloseSession());
         await Expect(page.Having(".locks tr", "hbase-2")).ToContainTextAsync("Holds");

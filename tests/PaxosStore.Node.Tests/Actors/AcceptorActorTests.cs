@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
@@ -188,7 +189,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         _node.Routes.Register(Role.Acceptor, acceptor);
         using var ticks = _node.StartTicks();
         Volatile.Write(ref _hasDiskSpace, false);
-        AwaitCondition(() => _node.Health.GetDiskLevel(_node.Self) == DiskLevel.Full);
+        AwaitCondition(() => _node.Facts.Value.DiskLevel == DiskLevel.Full);
         var large = new byte[1 << 20];
         var bound = (int)new DiskBudget(0, 0).MaxBacklogBytes;
         var sent = (bound / large.Length) + 20;

@@ -6,8 +6,8 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
-using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
@@ -22,20 +22,17 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     );
     private readonly MemberContext _node = TestMember.Context();
     private readonly KvStateMachine _state = new();
-    private readonly MemberProgress _progress;
 
     public RoleActorTests()
         : base(JournalControl.Config)
     {
         JournalControl.Current = new JournalControl();
-        _progress = new MemberProgress(_state.View);
     }
 
     [Fact]
     public void The_learner_applies_chosen_values_and_notifies_the_facade_and_acceptor()
     {
         var node = _node;
-        var progress = _progress;
         var facade = CreateTestProbe();
         var acceptor = CreateTestProbe();
         node.Routes.Register(Role.Acceptor, acceptor);
@@ -47,7 +44,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         var applied = facade.ExpectMsg<AppliedBatch>();
         Assert.Equal(1, applied.View.AppliedSlot);
         Assert.Equal(7UL, Assert.Single(applied.Commands).ClientId);
-        Assert.Same(applied.View, progress.View);
+        Assert.Same(applied.View, node.View);
         Assert.Equal(new Slot(1), ((Learned)acceptor.ExpectMsg<PeerMessage>().Message).Through);
     }
 
@@ -77,6 +74,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
                     files,
                     new List<SnapshotManifest>(),
                     new DiskSpace(TimeProvider.System, () => ValueTuple.Create(0L, 1L << 40), () => 0),
+                    null,
                     NullLogger.Instance,
                     CancellationToken.None
                 )
@@ -109,7 +107,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         var facade = CreateTestProbe();
         Lead(_node, acceptor, facade);
         Assert.Equal(_node.Self, facade.ExpectMsg<LeaderChange>().Leader);
-        Assert.Equal(_node.Self.Value, _progress.Leader);
+        Assert.Equal(_node.Self.Value, _node.Facts.Value.Leader);
     }
 
     /// <summary>The heartbeat interval is ten minutes, so no regular tick can flush the batch.</summary>
@@ -136,11 +134,10 @@ public sealed class RoleActorTests : LongTimeoutTestKit
 
     private (IActorRef Proposer, Ballot Ballot) Lead(MemberContext node, TestProbe acceptor, TestProbe facade)
     {
-        var progress = _progress;
         var roles = Roles(node, []);
         node.Routes.Register(Role.Acceptor, acceptor);
         var proposer = Sys.ActorOf(
-            Props.Create(() => new ProposerActor(node, roles, progress, facade.Ref, NullLogger.Instance))
+            Props.Create(() => new ProposerActor(node, roles, facade.Ref, NullLogger.Instance))
         );
         node.Routes.Register(Role.Proposer, proposer);
         var interval = node.Settings.HeartbeatInterval;
@@ -176,7 +173,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     public async Task A_role_that_throws_stops_the_node()
     {
         var (reason, supervisor) = await StartNodeAsync();
-        var far = new Slot(_progress.View.AppliedSlot + 1);
+        var far = new Slot(_node.View.AppliedSlot + 1);
         var garbage = new Entries(
             far,
             [.. Enumerable.Range(0, 1_000).Select(_ => TestMember.Value([255, 254]))],
@@ -232,11 +229,10 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         var startup = new StartupState(Roles(_node, journal), null, []);
         var directory = _directory;
         var state = _state;
-        var progress = _progress;
         var unused = CreateTestProbe().Ref;
         return Sys.ActorOf(
             Props.Create(() =>
-                new LearnerActor(node, startup, directory, state, progress, facade, unused, unused, NullLogger.Instance)
+                new LearnerActor(node, startup, directory, state, facade, unused, unused, NullLogger.Instance, null, null)
             )
         );
     }
@@ -252,14 +248,14 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var reason = new TaskCompletionSource<string>();
         var supervisor = StartSupervisor(reason);
-        await AwaitConditionAsync(() => Task.FromResult(_progress.View.AppliedSlot > 0), TimeSpan.FromSeconds(10));
+        await AwaitConditionAsync(() => Task.FromResult(_node.View.AppliedSlot > 0), TimeSpan.FromSeconds(10));
         return (reason.Task, supervisor);
     }
 
     private IActorRef StartSupervisor(TaskCompletionSource<string> reason)
     {
         var node = _node;
-        var store = new PaxosKvStore(node, _state, _progress, () => 0);
+        var store = new PaxosKvStore(node, _state, () => 0);
         var start = new MemberStart(
             node.Settings with
             {
@@ -271,7 +267,6 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         _directory.Claim();
         var services = new MemberServices(
             _state,
-            _progress,
             store,
             _directory,
             start,

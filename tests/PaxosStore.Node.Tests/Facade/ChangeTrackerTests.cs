@@ -1,7 +1,7 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Tests.Facade;
 

@@ -6,8 +6,8 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
-using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Wire;
 using static PaxosStore.Testing.Commands;
 
@@ -18,20 +18,18 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
 {
     private readonly MemberContext _node = TestMember.Context("request-timeout = 2s");
     private readonly KvStateMachine _state = new();
-    private readonly MemberProgress _progress;
     private readonly TestProbe _proposer;
     private readonly IActorRef _facade;
     private readonly PaxosKvStore _store;
 
     public KvFacadeActorTests()
     {
-        _progress = new MemberProgress(_state.View);
         _proposer = CreateTestProbe();
         _node.Routes.Register(Role.Proposer, _proposer);
-        _progress.RecordCaughtUp();
+        _node.Facts.Update(facts => facts with { HasCaughtUp = true });
         var node = _node;
-        var store = new PaxosKvStore(_node, _state, _progress, () => 0);
-        _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(node, store)));
+        var store = new PaxosKvStore(_node, _state, () => 0);
+        _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(node, store, null)));
         _store = store;
         store.Attach(_facade);
         _node.Routes.Register(Role.Facade, _facade);
@@ -136,7 +134,7 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
     private void Apply(ReadOnlyMemory<byte>[] commands)
     {
         var applied = _state.Apply(new LogBatch(_state.View.AppliedSlot + 1, 1, TimeSpan.Zero, 0, commands));
-        _progress.RecordApplied(_state.View, _node.Elapsed);
+        _node.RecordApplied(_state.View, _node.Elapsed);
         _facade.Tell(new AppliedBatch(_state.View, applied));
     }
 }

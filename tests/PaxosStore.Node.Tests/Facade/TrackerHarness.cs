@@ -3,6 +3,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Tests.Facade;
 

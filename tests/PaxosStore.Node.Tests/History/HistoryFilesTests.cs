@@ -6,6 +6,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.History;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.History;
 

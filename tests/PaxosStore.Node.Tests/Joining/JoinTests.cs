@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Joining;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Joining;
 
@@ -36,7 +37,7 @@ public sealed class JoinTests
         var found = Assert.IsType<JoinStep.Found>(Run(Attempt(First, "b", "c")));
 
         Assert.Equal([0xA1UL, 'b', 'c'], found.Directories.OrderBy(entry => entry.Key).Select(entry => entry.Value));
-        Assert.InRange(_now, JoinAttempt.DefaultListenTime, 2 * JoinAttempt.DefaultListenTime);
+        Assert.InRange(_now, MemberSettings.DefaultListenTime, 2 * MemberSettings.DefaultListenTime);
     }
 
     [Fact]

@@ -1,6 +1,5 @@
-using PaxosStore.Kv;
-using PaxosStore.Node.Maintenance;
 using PaxosStore.Node.Tests.MultiNode;
+
 
 namespace PaxosStore.Node.Tests.Maintenance;
 
@@ -14,13 +13,13 @@ public sealed class BackupSchedulerTests
         await using var cluster = new InProcessCluster();
         var schedule = new BackupSettings(cluster.DirectoryOf("backups"), TimeSpan.FromHours(1), Keep: 1);
         Start(cluster, "a", ["a"], schedule);
-        await cluster.EventuallyAsync("a backup", () => Member(cluster, "a", "a").Backups?.Age is not null);
+        await cluster.EventuallyAsync("a backup", () => Member(cluster, "a", "a")?.Backups?.Age is not null);
         await cluster.StopAsync("a");
         var file = Backdate(Assert.Single(Directory.GetFiles(schedule.Directory)), TimeSpan.FromMinutes(30));
 
         Start(cluster, "a", ["a"], schedule);
         await cluster.ReadyAsync("a");
-        await cluster.EventuallyAsync("the old age", () => Member(cluster, "a", "a").Backups?.Age?.TotalMinutes >= 30);
+        await cluster.EventuallyAsync("the old age", () => Member(cluster, "a", "a")?.Backups?.Age?.TotalMinutes >= 30);
         await cluster.FillAsync("a", "key", 20);
         await cluster.StopAsync("a");
         Assert.Equal([file], Directory.GetFiles(schedule.Directory));
@@ -48,11 +47,11 @@ public sealed class BackupSchedulerTests
         await cluster.PutAsync("a", "key", "value");
         var slot = cluster["a"].Store.Status.AppliedSlot;
         await cluster.EventuallyAsync("b has a's report", () =>
-            Member(cluster, "b", "a") is { StorageBytes: > 0, Backups.Age: not null } a && a.AppliedSlot >= slot
+            Member(cluster, "b", "a") is { Storage.Bytes: > 0, Backups.Age: not null } a && a.AppliedSlot >= slot
         );
-        Assert.Equal(schedule.Interval, Member(cluster, "b", "a").Backups?.Interval);
-        await cluster.EventuallyAsync("a has b's report", () => Member(cluster, "a", "b").AppliedSlot >= slot);
-        Assert.Null(Member(cluster, "a", "b").Backups);
+        Assert.Equal(schedule.Interval, Member(cluster, "b", "a")?.Backups?.Interval);
+        await cluster.EventuallyAsync("a has b's report", () => Member(cluster, "a", "b")?.AppliedSlot >= slot);
+        Assert.Null(Member(cluster, "a", "b")?.Backups);
 
         await cluster.StopAsync("b");
         var failures = Count(cluster, "a", Failed);
@@ -60,7 +59,7 @@ public sealed class BackupSchedulerTests
         var files = Directory.GetFiles(schedule.Directory);
         await cluster.EventuallyAsync("another failure", () => Count(cluster, "a", Failed) > failures + 1);
         Assert.Equal(files, Directory.GetFiles(schedule.Directory));
-        Assert.True(Member(cluster, "a", "a").Backups?.Age > schedule.Interval);
+        Assert.True(Member(cluster, "a", "a")?.Backups?.Age > schedule.Interval);
     }
 
     [Theory]
@@ -78,8 +77,8 @@ public sealed class BackupSchedulerTests
     private static void Start(InProcessCluster cluster, string name, string[] members, BackupSettings schedule) =>
         cluster.Start(name, members, adjust: settings => settings with { Backups = schedule });
 
-    private static MemberInfo Member(InProcessCluster cluster, string observer, string name) =>
-        cluster[observer].Store.Status.Members.Single(member => member.PeerUrls[0] == cluster.PeerUrl(name));
+    private static MemberStatus? Member(InProcessCluster cluster, string observer, string name) =>
+        cluster[observer].Status.Observe().GetStatuses().Select(aged => aged.Status).SingleOrDefault(s => s.Name == name);
 
     private static int Count(InProcessCluster cluster, string name, string text) =>
         cluster.LogOf(name).Count(line => line.Contains(text, StringComparison.Ordinal));

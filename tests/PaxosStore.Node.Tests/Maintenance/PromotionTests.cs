@@ -2,7 +2,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Maintenance;
+using PaxosStore.Node.Joining;
 
 namespace PaxosStore.Node.Tests.Maintenance;
 

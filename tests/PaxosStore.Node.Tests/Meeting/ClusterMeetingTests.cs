@@ -2,6 +2,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Formats;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Meeting;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Meeting;
 

@@ -4,7 +4,7 @@ using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Startup;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Tests.Meeting;
 

@@ -18,7 +18,7 @@ public sealed class FoundingScenarios
         await cluster.ReadyAsync("a");
         await cluster.PutAsync("a", "k", "v");
         await GrowAsync(cluster);
-        Assert.Empty(cluster["a"].Store.Status.FounderUrls);
+        Assert.Empty(cluster["a"].Status.Observe().Own.FounderUrls);
         await Task.WhenAll(Three.Select(cluster.StopAsync));
         cluster.Wipe("a");
 
@@ -82,7 +82,7 @@ public sealed class FoundingScenarios
         await cluster.StopAsync("a");
         cluster.Start("a", ["a"], adjust: s => s with { JoinUrls = [.. peers.Select(peer => new Uri(peer))] });
         await cluster.ReadyAsync("a");
-        Assert.Empty(cluster["a"].Store.Status.FounderUrls);
+        Assert.Empty(cluster["a"].Status.Observe().Own.FounderUrls);
 
         int CountWarnings(string name) =>
             cluster.LogOf(name).Count(line => line.Contains(Warning, StringComparison.Ordinal));

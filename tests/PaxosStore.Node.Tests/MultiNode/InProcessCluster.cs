@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Storage;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.MultiNode;

@@ -1,6 +1,5 @@
 using Akka.Actor;
 using Akka.Remote;
-using PaxosStore.Node.Hosting;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 

@@ -3,7 +3,7 @@ using Npgsql;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Startup;
+using PaxosStore.Node.Storage;
 using PaxosStore.Sql;
 using PaxosStore.Testing.Processes;
 

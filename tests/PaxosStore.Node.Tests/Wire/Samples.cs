@@ -4,10 +4,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
-using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
-using PaxosStore.Node.Meeting;
-using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Tests.Wire;
@@ -166,20 +163,14 @@ internal static class Samples
                     Configuration.With([new Member(Ballot.Member, MemberKind.Voter) { Replaces = new(5) }], 1)
                 )
             ),
-            (
-                "MemberStatus+AuthOff",
-                new MemberStatus(default, new MemberReport(5, 6, null) { RequestsAuthOff = true })
-            ),
-            ("HistoryRequest", new Node.History.HistoryRequest(1, new(3, 9), "f", 4, 5)),
-            ("HistoryPiece", new Node.History.HistoryPiece(new(1, new(3, 9), "f", 4, 5), new byte[] { 6 })),
+            ("StatusRequest", new StatusRequest(new(5), new TimeSpan(6)) { Users = ["a"] }),
+            ("HistoryRequest", new HistoryRequest(1, new(3, 9), "f", 4, 5)),
+            ("HistoryPiece", new HistoryPiece(new(1, new(3, 9), "f", 4, 5), new byte[] { 6 })),
             ("NotMember", new NotMember(4)),
             ("TakeOver", new TakeOver(Ballot)),
             ("Reconfigure", new Reconfigure(6, Configuration)),
             ("ReconfigureRejected", new ReconfigureRejected(6, Rejection.NotCaughtUp)),
-            (
-                "MemberStatus",
-                new MemberStatus(DiskLevel.Full, new MemberReport(5, 6, new(new TimeSpan(7), TimeSpan.Zero)))
-            ),
+            ("StatusReply", new StatusReply(new StatusRequest(new(5), new TimeSpan(6)), new byte[] { 7 })),
             ("StateChecksum+WantsReply", new StateChecksum(new Slot(1), 2, WantsReply: true)),
             ("StateChecksum+Version", new StateChecksum(new Slot(1), 2) { Version = 3, VersionSlot = new Slot(4) }),
             ("SnapshotPiece+Hash", new SnapshotPiece(Base with { Hash = new LogHash(0x55) }, 1, 0, default, default)),

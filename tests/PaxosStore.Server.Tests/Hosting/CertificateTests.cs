@@ -1,6 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging.Testing;
 using Microsoft.Extensions.Time.Testing;
+using PaxosStore.Node;
 using PaxosStore.Node.Tls;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;

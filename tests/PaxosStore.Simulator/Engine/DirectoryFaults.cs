@@ -2,6 +2,7 @@ using System.Numerics;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Startup;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Simulator;
 

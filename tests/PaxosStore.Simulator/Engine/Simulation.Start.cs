@@ -1,5 +1,5 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Startup;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Simulator;
 

@@ -1,5 +1,5 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Actors;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Simulator;

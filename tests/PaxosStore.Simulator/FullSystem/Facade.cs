@@ -7,6 +7,7 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Integrity;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Simulator.FullSystem;
 

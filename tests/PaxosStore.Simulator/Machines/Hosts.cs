@@ -1,5 +1,7 @@
 using PaxosStore.Consensus;
 using PaxosStore.Node.Joining;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Simulator;
 

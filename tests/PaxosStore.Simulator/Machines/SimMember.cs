@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Node;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Startup;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Simulator;
 

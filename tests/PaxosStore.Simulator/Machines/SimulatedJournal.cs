@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Journal;
-using PaxosStore.Node.Startup;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Simulator;
 

@@ -5,6 +5,8 @@ using PaxosStore.Node;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Startup;
+using PaxosStore.Node.Storage;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Simulator.Meetings;
 

@@ -3,7 +3,9 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Integrity;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Meeting;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Startup;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Simulator.Meetings;

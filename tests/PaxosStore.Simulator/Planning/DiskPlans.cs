@@ -1,5 +1,4 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Simulator;
 

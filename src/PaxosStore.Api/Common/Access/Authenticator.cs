@@ -51,6 +51,7 @@ internal sealed class Authenticator(
     TokenRenewer renewer,
     StartupGate gate,
     RequestMonitor monitor,
+    UserActivity activity,
     IOptions<CommonOptions> options,
     TimeProvider time
 )
@@ -65,6 +66,8 @@ internal sealed class Authenticator(
     internal bool SignsTokens => _jwt is not null;
 
     internal RequestMonitor Monitor => monitor;
+
+    internal UserActivity Activity => activity;
 
     /// <summary>Returns the store for one client.</summary>
     /// <param name="source">The API that the client uses.</param>

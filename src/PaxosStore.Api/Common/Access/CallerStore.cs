@@ -309,6 +309,7 @@ internal sealed class CallerStore(
             }
 
             LastCaller = current;
+            authenticator.Activity.Record(current.User, view.Auth);
             return new CallerView(view, current);
         }
 
@@ -329,6 +330,7 @@ internal sealed class CallerStore(
             return callerView;
         }
 
+        authenticator.Activity.Record(found.User, callerView.View.Auth);
         if (!found.IsAnonymous)
         {
             connection?.SignIn(found.User);

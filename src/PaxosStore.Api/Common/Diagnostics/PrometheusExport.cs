@@ -41,7 +41,8 @@ internal static class PrometheusExport
             (provider, metrics) =>
             {
                 var meters = provider.GetRequiredService<IMeterFactory>();
-                metrics.AddView(instrument => View(instrument, meters));
+                Meter[] added = [.. provider.GetServices<Meter>()];
+                metrics.AddView(instrument => View(instrument, meters, added));
                 AddMissingProcessMetrics(meters.CreateApiMeter());
             }
         );
@@ -72,15 +73,15 @@ internal static class PrometheusExport
         );
     }
 
-    private static MetricStreamConfiguration? View(Instrument instrument, IMeterFactory meters)
+    private static MetricStreamConfiguration? View(Instrument instrument, IMeterFactory meters, Meter[] added)
     {
         if (ProcessNames.TryGetValue(instrument.Name, out var name))
         {
             return new MetricStreamConfiguration { Name = name, CardinalityLimit = 1 };
         }
 
-        // Several hosts may share a process, and each exports only its own meters.
-        if (instrument.Meter.Scope != meters)
+        // Several hosts may share a process, and each exports only its own meters and those among its services.
+        if (instrument.Meter.Scope != meters && !added.Contains(instrument.Meter))
         {
             return MetricStreamConfiguration.Drop;
         }

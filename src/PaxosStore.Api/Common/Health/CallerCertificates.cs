@@ -1,7 +1,6 @@
 using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
-using Paxosstorepb;
 
 namespace PaxosStore.Api.Common;
 
@@ -63,12 +62,7 @@ internal sealed class CallerCertificates(TimeProvider time)
                 .. _callers
                     .OrderBy(caller => caller.Value.Expiry)
                     .Take(MaxReported)
-                    .Select(caller => new CertificateExpiry
-                    {
-                        Use = CertificateExpiry.Types.Use.Caller,
-                        UnixSeconds = caller.Value.Expiry.ToUnixTimeSeconds(),
-                        Caller = caller.Key,
-                    }),
+                    .Select(caller => new CertificateExpiry(CertificateKind.Caller, caller.Value.Expiry, caller.Key)),
             ];
         }
     }

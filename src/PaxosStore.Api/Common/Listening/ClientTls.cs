@@ -20,6 +20,9 @@ public abstract class ClientTls
     /// <summary>The server's current certificate.</summary>
     protected abstract X509Certificate2 Certificate { get; }
 
+    /// <summary>Returns when the certificate and the trusted CA expire, or nothing if no port uses TLS.</summary>
+    public abstract IEnumerable<CertificateExpiry> DescribeCertificates();
+
     /// <summary>
     /// Adds TLS to <paramref name="port"/>. Middleware added after it reads and writes cleartext. ALPN offers clients
     /// the port's <see cref="ListenOptions.Protocols"/>; set them to <see cref="HttpProtocols.None"/> first for a

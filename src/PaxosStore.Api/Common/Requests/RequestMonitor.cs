@@ -22,6 +22,9 @@ internal sealed class RequestMonitor(
 
     public RequestTable Table { get; } = new(time);
 
+    /// <summary>Gets the durations of the requests that do not wait for a change.</summary>
+    public LatencyHistogram Times { get; } = new();
+
     public AuditLog Audit => audit;
 
     /// <summary>Returns the beginning of a key, as text that cannot forge a line of a log.</summary>
@@ -43,6 +46,11 @@ internal sealed class RequestMonitor(
     public void Record(Author client, string operation, ReadOnlySpan<byte> key, in RequestCounts counts)
     {
         Table.Add(client, key.IsEmpty ? operation : RequestTable.PrefixOf(key), counts);
+        if (counts.Timed > 0)
+        {
+            Times.Record(counts.Time / counts.Timed);
+        }
+
         if (_slowTime > TimeSpan.Zero && counts.Time >= _slowTime && _slowLines.Allows(client))
         {
             var (ms, user, shown) = ((long)counts.Time.TotalMilliseconds, Show(client.User), Show(key));

@@ -11,7 +11,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Consul.Endpoints;
 
 /// <summary><c>/v1/status/</c> and <c>/v1/operator/</c>: the leader, the members and their health.</summary>
-internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options) : IConsulEndpoint
+internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options, HealthMonitor monitor) : IConsulEndpoint
 {
     private const int MaxImportedKeys = 128;
 
@@ -53,11 +53,9 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options)
         var hasQuorum = await HasQuorumAsync(call);
         var acceptsWrites = hasQuorum && store.View.Alarms.Count == 0;
         var status = store.Status;
-        var voters = status.Members.Where(member => !member.IsNonVoting).ToList();
-        var spareVoters = ((voters.Count - 1) / 2) - voters.Count(member => !member.IsHealthy);
         var health = new ClusterHealth(
             Healthy: acceptsWrites && status.Members.All(member => member.IsHealthy || member.IsReplica),
-            FailureTolerance: hasQuorum ? Math.Max(0, spareVoters) : 0,
+            FailureTolerance: hasQuorum ? monitor.Diagnose(withNames: false).Tolerance : 0,
             Servers: [.. status.Members.Select(member => new ServerHealth(member, status, acceptsWrites))]
         );
         await call.WriteJsonAsync(

@@ -7,7 +7,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Etcd.Metrics;
 
 /// <summary>Gauges of the member and its state, with the names that etcd's dashboards and alert rules use.</summary>
-internal sealed class StoreMetrics(Meter meter, IKvStore store, HealthMonitor health, EtcdApiOptions options)
+internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions options)
 {
     private static readonly RangeOp CountKeys = new(new KeyRange(new byte[1], ReadOnlyMemory<byte>.Empty))
     {
@@ -23,7 +23,7 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, HealthMonitor he
         Info("etcd_server_version", "The etcd version that this member reports.", "server_version", () =>
             options.ReportedVersion
         );
-        Info("paxosstore_build_info", "The version of PaxosStore.", "version", () => SelfObserver.Version);
+        Info("paxosstore_build_info", "The version of PaxosStore.", "version", () => MemberStatus.ProgramVersion);
         Info("etcd_server_id", "The id of this member.", "server_id", () => $"{store.Status.MemberId:x}");
 
         Flag("etcd_server_has_leader", "Whether a leader is known.", status => status.LeaderId != 0);
@@ -52,11 +52,6 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, HealthMonitor he
             store.Memory.CapacityBytes
         );
 
-        meter.CreateObservableGauge("paxosstore_problems", CountProblems, description: "Problems that doctor shows.");
-        meter.Gauge("paxosstore_fault_tolerance", "Voting members that may still fail.", () =>
-            health.Examine(withNames: false).Tolerance
-        );
-
         Peers("etcd_network_known_peers", "The other members.", _ => true);
         Peers("etcd_network_active_peers", "Whether a member answers pings.", member => !member.IsUnreachable);
 
@@ -81,18 +76,6 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, HealthMonitor he
 
     private static double Quota(KvView view) =>
         view.Cluster.Settings.QuotaBytes == 0 ? double.PositiveInfinity : view.Cluster.Settings.QuotaBytes;
-
-    private IEnumerable<Measurement<int>> CountProblems()
-    {
-        var problems = health
-            .Examine(withNames: false)
-            .Findings.Where(finding => finding.Verdict == Paxosstorepb.Finding.Types.Verdict.Problem)
-            .ToLookup(finding => finding.Check);
-        return Diagnosis.CheckNames.Select(check => new Measurement<int>(
-            problems[check].Count(),
-            new KeyValuePair<string, object?>("check", check)
-        ));
-    }
 
     private void Info(string name, string description, string label, Func<object?> value) =>
         meter.CreateObservableGauge(

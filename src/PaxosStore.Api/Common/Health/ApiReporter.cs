@@ -1,0 +1,78 @@
+using Microsoft.Extensions.Options;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>Adds the APIs, their load and their certificates to this member's status.</summary>
+internal sealed class ApiReporter(
+    IOptions<CommonOptions> options,
+    RequestMonitor monitor,
+    UserActivity activity,
+    CallerCertificates callers,
+    BlockedPorts blocked,
+    IEnumerable<ClientTls> ports,
+    TimeProvider time
+)
+{
+    private const int MaxClients = 6;
+
+    // Every peer asks, and a summary reads the whole table of requests.
+    private static readonly TimeSpan SummaryMaxAge = TimeSpan.FromSeconds(0.5);
+
+    private readonly long _startedAt = time.GetTimestamp();
+    private volatile Summary? _summary;
+
+    /// <inheritdoc cref="ApiDescriber"/>
+    public MemberStatus Describe(MemberStatus status, IReadOnlyList<string> users)
+    {
+        var now = time.GetElapsedTime(_startedAt);
+        if (_summary is not { } summary || now - summary.At >= SummaryMaxAge)
+        {
+            _summary = summary = new Summary(now, Summarize(now));
+        }
+
+        return status with
+        {
+            Apis = summary.Apis with { LastSeen = users.Count == 0 ? null : activity.Find(users) },
+            Certificates =
+            [
+                .. status.Certificates,
+                .. ports.SelectMany(port => port.DescribeCertificates()),
+                .. callers.Read(),
+            ],
+        };
+    }
+
+    private static ClientLoad ToLoad(IEnumerable<RequestRow> rows, double seconds)
+    {
+        var (client, prefix, _) = rows.MaxBy(row => row.Counts.Requests);
+        var sum = rows.Aggregate(default(RequestCounts), (sum, row) => sum.Add(row.Counts));
+        return new ClientLoad(
+            client.Source,
+            client.User,
+            client.Address,
+            prefix,
+            Math.Round(sum.Requests / seconds, 2),
+            Math.Round(sum.Bytes / seconds),
+            Math.Round(sum.Errors / seconds, 2)
+        );
+    }
+
+    private ServingStatus Summarize(TimeSpan now)
+    {
+        var (duration, rows) = monitor.Table.Read();
+        var seconds = Math.Max(1, duration.TotalSeconds);
+        var clients = rows.GroupBy(row => row.Client).Select(client => ToLoad(client, seconds));
+        return new ServingStatus(
+            options.Value.ServedApis,
+            [.. options.Value.TakeOverUrls.Select(url => url.OriginalString)],
+            [.. blocked.All]
+        )
+        {
+            RequestsPerSecond = Math.Round(rows.Sum(row => row.Counts.Requests) / seconds, 2),
+            Requests = monitor.Times.Read(now),
+            Clients = [.. clients.OrderByDescending(client => client.Requests).Take(MaxClients)],
+        };
+    }
+
+    private sealed record Summary(TimeSpan At, ServingStatus Apis);
+}

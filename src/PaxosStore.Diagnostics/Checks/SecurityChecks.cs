@@ -1,0 +1,130 @@
+using PaxosStore.Kv.Auth;
+using static PaxosStore.Diagnostics.Diagnosis;
+using static PaxosStore.Diagnostics.Finding;
+
+namespace PaxosStore.Diagnostics.Checks;
+
+/// <summary>Checks certificates and access to the ports.</summary>
+internal static class SecurityChecks
+{
+    private static readonly TimeSpan ExpiryWarning = TimeSpan.FromDays(30);
+
+    public static IEnumerable<Finding> CheckCertificates(Diagnosis cluster)
+    {
+        // The last status of a silent member counts too: an expired certificate may be why it is silent.
+        var ofPorts =
+            from member in cluster.Members
+            from file in member.Last?.Status.Certificates ?? []
+            where file.Kind != CertificateKind.Caller
+            select (Member: (MemberCondition?)member, File: file);
+        var inUse = ofPorts
+            .Concat(FindCallers(cluster).Select(file => (Member: (MemberCondition?)null, File: file)))
+            .OrderBy(found => found.File.Time)
+            .ToList();
+        var summary = inUse is [var first, ..]
+            ? $"the first certificate {DescribeExpiry(first.File, cluster)}"
+            : "no member uses TLS";
+        return inUse
+            .Where(found => found.File.Time - cluster.Now < ExpiryWarning)
+            .Select(found => Explain(found.Member, found.File, cluster))
+            .Concat(cluster.NotChecked(status => status.Apis is not null))
+            .DefaultIfEmpty(Ok(summary));
+    }
+
+    public static IEnumerable<Finding> CheckAccess(Diagnosis cluster)
+    {
+        if (cluster.State is not { } state)
+        {
+            return [StorageChecks.WithoutState];
+        }
+
+        Finding?[] problems =
+        [
+            .. CheckApis(cluster, state),
+            Report(
+                cluster.Started.Where(member => member.Info.ClientUrls.Any(IsCleartext)),
+                "client traffic crosses the network unencrypted at",
+                "Create certificates with 'paxosctl init' (docs/operate/tls.md), and use https:// in "
+                    + "--listen-client-urls."
+            ),
+            Report(
+                cluster.Started.Where(member => member.Info.PeerUrls.Any(IsCleartext)),
+                "the peer port accepts any unencrypted connection at",
+                "Restrict the peer ports to the members, or restore a backup into a cluster with TLS "
+                    + "(docs/operate/tls.md)."
+            ),
+            Report(
+                cluster.Members.Where(m => Has(m, CertificateKind.PeerPort) && !Has(m, CertificateKind.PeerCa)),
+                "the peer port does not check certificates at",
+                "Set --peer-trusted-ca-file, so that only members can vote."
+            ),
+        ];
+        return problems
+            .OfType<Finding>()
+            .Select(problem => problem with { IsSetup = true })
+            .Concat(cluster.NotChecked(status => status.Apis is not null))
+            .DefaultIfEmpty(Ok("authentication is enabled, and every published URL uses TLS or loopback"));
+
+        static bool Has(MemberCondition member, CertificateKind kind) =>
+            member.Status?.Certificates.Any(file => file.Kind == kind) == true;
+    }
+
+    /// <summary>
+    /// A client that has a new certificate may not have shown it to every member, and only some observations have names.
+    /// </summary>
+    private static IEnumerable<CertificateExpiry> FindCallers(Diagnosis cluster)
+    {
+        var all = cluster
+            .Observations.SelectMany(seen => seen.GetStatuses())
+            .SelectMany(aged => aged.Status.Certificates)
+            .Where(file => file.Kind == CertificateKind.Caller)
+            .ToLookup(file => file.Caller is not null);
+        var named = all[true].GroupBy(file => file.Caller).Select(same => same.MaxBy(file => file.Time));
+        return named.Concat(all[false].ExceptBy(all[true].Select(file => file.Time), file => file.Time));
+    }
+
+    private static IEnumerable<Finding> CheckApis(Diagnosis cluster, StateStatus state)
+    {
+        if (state.OpenApis.Contains(ClientApi.Etcd))
+        {
+            const string Advice = "Run 'paxosctl user add root' and 'paxosctl auth enable'.";
+            return [Problem("authentication is disabled, so every client that can connect has full access", Advice)];
+        }
+
+        return from api in cluster.Reporting.SelectMany(found => found.Status.Apis?.Served ?? []).Intersect(state.OpenApis)
+            let name = api.ToString().ToLowerInvariant()
+            select Problem(
+                $"the {name} API gives its own data to every client that can connect",
+                $"When its clients have credentials, run 'paxosctl auth enable --api {name}'."
+            );
+    }
+
+    private static Finding? Report(IEnumerable<MemberCondition> affected, string message, string advice) =>
+        Names(affected) is { Length: > 0 } names ? Problem($"{message} {names}", advice) : null;
+
+    private static bool IsCleartext(string url) =>
+        Uri.TryCreate(url, UriKind.Absolute, out var address) && address is { Scheme: "http", IsLoopback: false };
+
+    private static string DescribeExpiry(CertificateExpiry file, Diagnosis cluster) =>
+        (file.Time - cluster.Now).TotalSeconds is var seconds && seconds > 0
+            ? $"expires in {Units.Duration(seconds)}"
+            : $"expired {Units.Duration(-seconds)} ago";
+
+    private static Finding Explain(MemberCondition? member, CertificateExpiry file, Diagnosis cluster)
+    {
+        const string Renew = "Renew it, for example with 'paxosctl tls renew --all', and ";
+        const string CopyToMember = Renew + "copy it over the old file. Members need no restart.";
+        const string ReplaceAuthority =
+            "Create a new CA, trust both CAs on every member, and then replace all certificates.";
+        var caller = file.Caller is null ? "" : $" ({file.Caller})";
+        var (name, advice) = file.Kind switch
+        {
+            CertificateKind.ClientPort => ($"--cert-file of {member?.Name}", CopyToMember),
+            CertificateKind.PeerPort => ($"--peer-cert-file of {member?.Name}", CopyToMember),
+            CertificateKind.ClientCa => ($"--trusted-ca-file of {member?.Name}", ReplaceAuthority),
+            CertificateKind.PeerCa => ($"--peer-trusted-ca-file of {member?.Name}", ReplaceAuthority),
+            _ => ($"the certificate of a client{caller}", Renew + "make the client connect with the new file."),
+        };
+        return Problem($"{name} {DescribeExpiry(file, cluster)}", advice, member is null ? [] : [member]);
+    }
+}

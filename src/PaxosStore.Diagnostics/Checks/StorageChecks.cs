@@ -1,0 +1,259 @@
+using PaxosStore.Kv.Machine;
+using static PaxosStore.Diagnostics.Finding;
+
+namespace PaxosStore.Diagnostics.Checks;
+
+/// <summary>Checks disks, the quota, alarms, migrations and backups.</summary>
+internal static class StorageChecks
+{
+    // The number of intervals after which a scheduled backup is overdue.
+    private const int MissedBackups = 2;
+
+    // A few slow flushes, as during a start, are normal.
+    private const int MinSlowFlushes = 3;
+
+    /// <summary>Gets the finding of a check that needs the state, while no member has it.</summary>
+    public static Finding WithoutState { get; } =
+        Unknown("not checked, because no member that answers has caught up", mayPass: true);
+
+    public static IEnumerable<Finding> CheckFlushes(Diagnosis cluster)
+    {
+        var all = cluster.Reporting.Select(found => (found.Member, Flushes: found.Status.Storage.Flushes ?? default));
+
+        // A long uptime dilutes the share, so a disk that is slow right now counts too.
+        var problems =
+            from found in all
+            let flushes = found.Flushes
+            where flushes.Slow >= MinSlowFlushes && (flushes.Slow > flushes.Count / 100 || flushes.IsSlowNow)
+            select Problem(
+                $"{flushes.Slow} of {flushes.Count} flushes on {found.Member.Name} since its start took more than "
+                    + Units.Duration(FlushStatus.SlowTime.TotalSeconds),
+                "Every write waits for a flush. Move its data directory to a local SSD that no busy program shares.",
+                found.Member
+            );
+        var slowest = all.Max(found => found.Flushes.Total.TotalSeconds / Math.Max(1, found.Flushes.Count));
+        return problems
+            .Concat(cluster.NotChecked(status => status.Storage.Flushes is not null))
+            .DefaultIfEmpty(Ok($"a flush takes {Units.Duration(slowest)} on average on the slowest disk"));
+    }
+
+    public static IEnumerable<Finding> CheckSpace(Diagnosis cluster)
+    {
+        var findings = cluster
+            .Reporting.SelectMany(found => CheckDisk(found.Member, found.Status.Storage))
+            .Concat(cluster.NotChecked(status => status.Storage.FreeBytes is not null));
+        if (cluster.State is not { } state)
+        {
+            return findings.Append(WithoutState);
+        }
+
+        if (cluster.Reachable.Any(member => member.Status is { Storage.RefusesData: true }))
+        {
+            var problem = Problem(
+                "the store refuses new data, because too few members have room for it",
+                "Free space on their disks, or mend their snapshots. Deletes keep working."
+            );
+            findings = findings.Prepend(problem with { StopsWrites = true });
+        }
+
+        var usage =
+            $"the data takes {Units.Size(state.Bytes)}"
+            + (state.QuotaBytes > 0 ? $" of a quota of {Units.Size(state.QuotaBytes)}" : " and has no quota");
+        if (state.IsAlmostFull)
+        {
+            findings = findings.Prepend(cluster.NeedsQuorum(AdviseOnSpace(cluster, state, usage)));
+        }
+        else if (state.IsShortOfMemory)
+        {
+            var keys =
+                $"the keys take {Units.Size(state.MemoryBytes)} of the {Units.Size(state.MemoryLimitBytes)} of memory "
+                + "that the smallest voter has for them";
+            findings = findings.Prepend(cluster.NeedsQuorum(AdviseOnSpace(cluster, state, keys)));
+        }
+
+        var leastFree = cluster.Reporting.Min(found => found.Status.Storage.FreeBytes) ?? 0;
+        return findings.DefaultIfEmpty(Ok($"{usage}; every disk has at least {Units.Size(leastFree)} free"));
+    }
+
+    public static IEnumerable<Finding> CheckAlarms(Diagnosis cluster)
+    {
+        if (cluster.State is not { } state)
+        {
+            return [WithoutState];
+        }
+
+        Finding?[] stops = [ExplainStandby(state), .. state.Alarms.Select(alarm => Explain(alarm, cluster, state))];
+        return stops
+            .OfType<Finding>()
+            .Select(problem => problem with { StopsWrites = true })
+            .Concat(CheckTakeover(cluster, state))
+            .Concat(CheckBlockedPorts(cluster))
+            .Select(cluster.NeedsQuorum)
+            .DefaultIfEmpty(Ok("no alarm is active"));
+    }
+
+    public static IEnumerable<Finding> CheckBackups(Diagnosis cluster)
+    {
+        var scheduled = cluster.Reporting.Where(found => found.Status.Backups is not null).ToList();
+        var findings = scheduled
+            .Select(found => CheckBackup(cluster, found.Member, found.Status))
+            .OfType<Finding>()
+            .Concat(cluster.NotChecked());
+        if (scheduled.Count > 0)
+        {
+            var (member, status) = scheduled.MinBy(found => found.Status.Backups?.Age ?? TimeSpan.MaxValue);
+            var age = Units.Duration(status.Backups?.Age?.TotalSeconds ?? 0);
+            return findings.DefaultIfEmpty(Ok($"the newest verified backup is {age} old, on {member.Name}"));
+        }
+
+        var problem = Problem(
+            "no member has a backup schedule",
+            "Start the members with --backup-dir, or run 'paxosctl snapshot save' regularly."
+        );
+        return findings.DefaultIfEmpty(problem with { IsSetup = true });
+    }
+
+    private static IEnumerable<Finding> CheckDisk(MemberCondition member, StorageStatus storage)
+    {
+        if (storage.MissingBytes > 0)
+        {
+            yield return Problem(
+                $"the disk of {member.Name} has only {Units.Size(storage.FreeBytes ?? 0)} free",
+                $"Free at least {Units.Size(storage.MissingBytes)} on the disk of its data directory. Until then, "
+                    + "history gives way.",
+                member
+            );
+        }
+
+        if (storage.HistoryError is not null)
+        {
+            yield return Problem(
+                $"member {member.Name} can't write its history files: {storage.HistoryError}",
+                "It can't undo older changes. Mend the cause, and it copies what it lacks from its peers.",
+                member
+            );
+        }
+
+        if (storage.ValueError is not null)
+        {
+            yield return Problem(
+                $"member {member.Name} has a fault in its value files: {storage.ValueError}",
+                "Check its disk. For a damaged value it replaces itself once the other voters are a quorum. With fewer "
+                    + "than three members, overwrite or delete the key that its log names, and then compact.",
+                member
+            );
+        }
+
+        if (storage.SnapshotError is not null)
+        {
+            yield return Problem(
+                $"member {member.Name} can't write snapshots: {storage.SnapshotError}",
+                "Its log grows until it must stop voting. Mend the cause, and the member tries again by itself.",
+                member
+            );
+        }
+    }
+
+    /// <summary>A compaction ends the watches that lag, so only a store that it would help gets that advice.</summary>
+    private static Finding AdviseOnSpace(Diagnosis cluster, StateStatus state, string message)
+    {
+        var raise = state.IsAlmostFull ? "--quota-backend-bytes" : "the memory limit";
+        if (state.NeedsCompaction)
+        {
+            var advice =
+                $"The history takes {Units.Size(state.CompactableBytes)}. Raise {raise} on every member, or compact it.";
+            return Problem(message, advice) with { Command = $"paxosctl compact {state.Revision}" };
+        }
+
+        var largest = cluster.Observations.Select(seen => seen.Largest).FirstOrDefault(parts => parts is [_, ..]);
+        var where = largest is null
+            ? "The user root sees the largest prefixes here."
+            : $"The largest parts are {string.Join(", ", largest.Select(p => $"{p.Name} ({Units.Size(p.Bytes)})"))}.";
+        return Problem(message, $"Delete keys, or raise {raise} on every member. {where}");
+    }
+
+    private static Finding Explain(AlarmInfo alarm, Diagnosis cluster, StateStatus state)
+    {
+        const string NoSpace = "alarm NOSPACE: the store refuses new data";
+        if (alarm.Kind == AlarmKind.NoSpace && (state.IsAlmostFull || state.IsShortOfMemory))
+        {
+            return AdviseOnSpace(cluster, state, NoSpace);
+        }
+
+        var named = cluster.Members.Where(member => member.Id == alarm.MemberId).ToList();
+        var problem =
+            alarm.Kind == AlarmKind.NoSpace
+                ? Problem(
+                    NoSpace,
+                    "The quota has room, so a client raised the alarm or one large write did not fit. Disarm it."
+                )
+                : Problem(
+                    $"alarm CORRUPT: the state of {named.FirstOrDefault()?.Name ?? "a member"} differs from the others",
+                    "If alarms name a majority, restore the last good backup. Otherwise keep that member's directory, "
+                        + "start it on a new one, and disarm the alarm.",
+                    named
+                );
+        return problem with { Command = "paxosctl alarm disarm" };
+    }
+
+    private static Finding? ExplainStandby(StateStatus state) =>
+        state.Migration switch
+        {
+            MigrationPhase.Waiting or MigrationPhase.Copied => Problem(
+                "the cluster is on standby for a migration from etcd",
+                "If no migration is running, run 'paxosctl migrate etcd' again. After a crash of paxosctl, 'paxosctl "
+                    + "migrate thaw' returns to etcd, and 'paxosctl migrate switch' ends the move."
+            ),
+            MigrationPhase.Retired => Problem(
+                "the cluster was retired by 'paxosctl migrate back'",
+                "Stop and disable its members. To use it again instead, stop etcd and run 'paxosctl migrate switch'."
+            ),
+            _ => null,
+        };
+
+    /// <summary>A cluster that was created from a backup does not know that it has replaced etcd.</summary>
+    private static IEnumerable<Finding> CheckTakeover(Diagnosis cluster, StateStatus state) =>
+        from found in cluster.Reporting
+        where state is { Migration: MigrationPhase.None, HasData: true }
+        from url in found.Status.Apis?.TakeOverUrls.Take(1) ?? []
+        select Problem(
+            $"member {found.Member.Name} does not listen on {url}, where etcd's clients connect",
+            "If this cluster has replaced etcd, run 'paxosctl migrate switch' with etcd's addresses.",
+            found.Member
+        );
+
+    private static IEnumerable<Finding> CheckBlockedPorts(Diagnosis cluster) =>
+        from found in cluster.Reporting
+        from port in found.Status.Apis?.BlockedPorts ?? []
+        select Problem(
+            $"member {found.Member.Name} can't listen on {port}, where etcd's clients connect",
+            "If etcd runs there again, stop and disable it. To return to etcd instead, restore it from the file of "
+                + "'paxosctl migrate back'.",
+            found.Member
+        );
+
+    private static Finding? CheckBackup(Diagnosis cluster, MemberCondition member, MemberStatus status)
+    {
+        var (interval, age, hasFailed) = status.Backups.GetValueOrDefault();
+        if (age <= MissedBackups * interval)
+        {
+            return null;
+        }
+
+        if (age is null && !hasFailed && status.Process.Uptime <= MissedBackups * interval)
+        {
+            return Unknown($"member {member.Name} has not finished its first backup", mayPass: true);
+        }
+
+        var problem = Problem(
+            age is { TotalSeconds: var seconds }
+                ? $"the last backup of {member.Name} is {Units.Duration(seconds)} old, but its interval is "
+                    + Units.Duration(interval.TotalSeconds)
+                : $"member {member.Name} has no backup yet",
+            "Its log gives the reason after 'a scheduled backup failed'. Check that --backup-dir is writable and has "
+                + "room. Until then, save one yourself.",
+            member
+        );
+        return cluster.NeedsQuorum(problem with { Command = "paxosctl snapshot save FILE" });
+    }
+}

@@ -1,0 +1,57 @@
+using System.Text.Json;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Diagnostics;
+
+/// <summary>A status, and the time since its member built it.</summary>
+public sealed record AgedStatus(MemberStatus Status, TimeSpan Age)
+{
+    /// <summary>The age after which a status decides nothing. Members ask each other every second.</summary>
+    public static readonly TimeSpan MaxAge = TimeSpan.FromSeconds(3);
+
+    /// <summary>Gets whether the status is recent enough to be relied on.</summary>
+    public bool IsCurrent => Age <= MaxAge;
+}
+
+/// <summary>A prefix or a kind of data, and its size.</summary>
+public readonly record struct DataPart(string Name, long Bytes);
+
+/// <summary>The cluster as one member sees it.</summary>
+/// <param name="Own">The member's status.</param>
+/// <param name="Members">Its member list.</param>
+/// <param name="Peers">The last status of each peer that has sent one.</param>
+public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Members, IReadOnlyList<AgedStatus> Peers)
+{
+    /// <summary>Gets the largest parts of a store that is almost full, if the reader may learn names.</summary>
+    public IReadOnlyList<DataPart>? Largest { get; init; }
+
+    /// <summary>Reads what <see cref="Encode"/> has written. Returns null if the bytes are malformed.</summary>
+    public static Observation? TryDecode(ReadOnlySpan<byte> bytes) =>
+        StatusJson.TryDecode(bytes, StatusJson.Default.Observation) is { Own: not null } found ? found : null;
+
+    /// <summary>Returns the observation as bytes.</summary>
+    public byte[] Encode() => JsonSerializer.SerializeToUtf8Bytes(this, StatusJson.Default.Observation);
+
+    /// <summary>Returns the member's own status, and then those of its peers.</summary>
+    public IEnumerable<AgedStatus> GetStatuses() => Peers.Prepend(new AgedStatus(Own, TimeSpan.Zero));
+
+    /// <summary>Removes the names of keys, users and clients.</summary>
+    public Observation WithoutNames()
+    {
+        // Without names, a reader could not tell that a client has shown a new certificate to another member.
+        var expiries = GetStatuses()
+            .SelectMany(aged => aged.Status.Certificates)
+            .ToLookup(certificate => certificate.Caller, certificate => certificate.Time);
+        return new Observation(Hide(Own), Members, [.. Peers.Select(peer => peer with { Status = Hide(peer.Status) })]);
+
+        MemberStatus Hide(MemberStatus status) =>
+            status with
+            {
+                Apis = status.Apis is { } apis ? apis with { Clients = null, LastSeen = null } : null,
+                Certificates = [.. status.Certificates.Select(HideCaller)],
+            };
+
+        CertificateExpiry HideCaller(CertificateExpiry certificate) =>
+            certificate.Caller is null ? certificate : new(certificate.Kind, expiries[certificate.Caller].Max());
+    }
+}

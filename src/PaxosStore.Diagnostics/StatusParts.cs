@@ -1,0 +1,261 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Diagnostics;
+
+/// <summary>Whether requests and their answers pass between two members.</summary>
+public enum LinkState
+{
+    /// <summary>There is no recent answer, but it is too early to give up.</summary>
+    Unknown,
+
+    /// <summary>The peer has just answered.</summary>
+    Up,
+
+    /// <summary>The peer has not answered for five seconds.</summary>
+    Down,
+}
+
+/// <summary>A member's link to one peer.</summary>
+/// <param name="Peer">The ID of the peer.</param>
+/// <param name="State">Whether the peer answers.</param>
+/// <param name="RoundTrip">The time of the last answer, if the link is up.</param>
+/// <param name="Stranger">The process that answers at the peer's address instead, or null.</param>
+public readonly record struct PeerLink(
+    ulong Peer,
+    LinkState State,
+    TimeSpan RoundTrip = default,
+    Stranger? Stranger = null
+)
+{
+    /// <summary>Gets whether a round trip takes more than half a second.</summary>
+    public bool IsSlow => RoundTrip.TotalSeconds > 0.5;
+}
+
+/// <summary>A process at a member's address that has not started, or is another member.</summary>
+/// <param name="ClusterId">Its cluster, or 0 while it has none.</param>
+/// <param name="Name">Its name.</param>
+/// <param name="WaitReason">See <see cref="MemberStatus.WaitReason"/>.</param>
+public sealed record Stranger(ulong ClusterId, string Name, string? WaitReason);
+
+/// <summary>What a member gives up because its disk is short. Each level includes those before it.</summary>
+public enum DiskLevel
+{
+    /// <summary>Nothing.</summary>
+    Ample,
+
+    /// <summary>History.</summary>
+    Short,
+
+    /// <summary>New data. The rest of the room is for deletes and renewals.</summary>
+    RefusesData,
+
+    /// <summary>Its vote.</summary>
+    Full,
+}
+
+/// <summary>A member's disk and files.</summary>
+public readonly record struct StorageStatus
+{
+    /// <summary>Gets the size of the journal, the snapshots and the value files.</summary>
+    public long Bytes { get; init; }
+
+    /// <summary>Gets the size of the data that counts against the quota.</summary>
+    public long BytesInUse { get; init; }
+
+    /// <summary>Gets the free space of the disk, or null if it can't be examined.</summary>
+    public long? FreeBytes { get; init; }
+
+    /// <summary>Gets the free space that the disk lacks for the snapshots and the log.</summary>
+    public long MissingBytes { get; init; }
+
+    /// <summary>Gets what the member gives up for lack of space.</summary>
+    public DiskLevel Level { get; init; }
+
+    /// <summary>Gets whether the member refuses new data, because too few reachable voters have room.</summary>
+    public bool RefusesData { get; init; }
+
+    /// <summary>Gets whether the database of the journal refuses writes.</summary>
+    public bool IsDatabaseDown { get; init; }
+
+    /// <summary>Gets whether the member is still copying history files that its peers have.</summary>
+    public bool IsCopyingHistory { get; init; }
+
+    /// <summary>Gets whether a file that is still needed has a damaged value.</summary>
+    public bool HasDamagedValue { get; init; }
+
+    /// <summary>Gets why the last snapshot has failed, or null.</summary>
+    public string? SnapshotError { get; init; }
+
+    /// <summary>Gets why the last write of a history file has failed, or null.</summary>
+    public string? HistoryError { get; init; }
+
+    /// <summary>Gets the description of a damaged value or of a failed write to a value file, or null.</summary>
+    public string? ValueError { get; init; }
+
+    /// <summary>Gets the flushes of the journal, or null if there is no journal.</summary>
+    public FlushStatus? Flushes { get; init; }
+}
+
+/// <summary>The flushes of a journal.</summary>
+/// <param name="Count">The number since the member's start.</param>
+/// <param name="Slow">The number of those that took longer than <see cref="SlowTime"/>.</param>
+/// <param name="Total">The duration of all.</param>
+/// <param name="IsSlowNow">Whether at least half of the recent ones were slow.</param>
+/// <param name="Recent">The durations in the last seconds, or null if there was no flush.</param>
+public readonly record struct FlushStatus(long Count, long Slow, TimeSpan Total, bool IsSlowNow, Latency? Recent)
+{
+    /// <summary>The limit of the alert etcdHighFsyncDurations.</summary>
+    public static readonly TimeSpan SlowTime = TimeSpan.FromSeconds(0.5);
+}
+
+/// <summary>The resources of a member's process. An embedded member shares them with its application.</summary>
+/// <param name="Uptime">The time since the member's start.</param>
+/// <param name="Cpu">The cores that the process has used in the last seconds.</param>
+/// <param name="Cores">The cores that it may use.</param>
+/// <param name="MemoryBytes">Its resident memory.</param>
+/// <param name="HeapLimitBytes">The limit of its heap.</param>
+public readonly record struct ProcessStatus(
+    TimeSpan Uptime,
+    double Cpu,
+    int Cores,
+    long MemoryBytes,
+    long HeapLimitBytes
+);
+
+/// <summary>A member's scheduled backups.</summary>
+/// <param name="Interval">The time between two backups.</param>
+/// <param name="Age">The age of the newest backup that passed verification; null if there is none.</param>
+/// <param name="HasFailed">Whether a backup has failed since the member's start.</param>
+public readonly record struct BackupStatus(TimeSpan Interval, TimeSpan? Age, bool HasFailed = false);
+
+/// <summary>The purpose of a certificate.</summary>
+public enum CertificateKind
+{
+    /// <summary>The member presents it to clients.</summary>
+    ClientPort,
+
+    /// <summary>The member presents it to peers.</summary>
+    PeerPort,
+
+    /// <summary>The member checks clients against it.</summary>
+    ClientCa,
+
+    /// <summary>The member checks peers against it.</summary>
+    PeerCa,
+
+    /// <summary>A client has presented it.</summary>
+    Caller,
+}
+
+/// <summary>The end of a certificate.</summary>
+/// <param name="Kind">Its purpose.</param>
+/// <param name="Time">When it expires.</param>
+/// <param name="Caller">The subject and the address of a client, or null.</param>
+public readonly record struct CertificateExpiry(CertificateKind Kind, DateTimeOffset Time, string? Caller = null);
+
+/// <summary>The facts of the replicated state that a diagnosis needs.</summary>
+public sealed record StateStatus
+{
+    private const double AlmostFull = 0.8;
+
+    /// <summary>Gets the revision.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>Gets whether the store has any data.</summary>
+    public bool HasData { get; init; }
+
+    /// <summary>Gets the size that counts against <see cref="QuotaBytes"/>.</summary>
+    public long Bytes { get; init; }
+
+    /// <summary>Gets the quota, or 0 for none.</summary>
+    public long QuotaBytes { get; init; }
+
+    /// <summary>Gets the memory that counts against <see cref="MemoryLimitBytes"/>.</summary>
+    public long MemoryBytes { get; init; }
+
+    /// <summary>Gets the memory that the smallest voter has for keys, or 0 if it is unknown.</summary>
+    public long MemoryLimitBytes { get; init; }
+
+    /// <summary>Gets the size of the history that only a client's compaction frees.</summary>
+    public long CompactableBytes { get; init; }
+
+    /// <summary>Gets the active alarms.</summary>
+    public required IReadOnlyList<AlarmInfo> Alarms { get; init; }
+
+    /// <summary>Gets the phase of a migration from etcd.</summary>
+    public MigrationPhase Migration { get; init; }
+
+    /// <summary>Gets the APIs that serve callers without credentials.</summary>
+    public required IReadOnlyList<ClientApi> OpenApis { get; init; }
+
+    /// <summary>Gets whether the data is near the quota.</summary>
+    public bool IsAlmostFull => QuotaBytes > 0 && Bytes > QuotaBytes * AlmostFull;
+
+    /// <summary>Gets whether the keys are near their limit of memory.</summary>
+    public bool IsShortOfMemory => MemoryLimitBytes > 0 && MemoryBytes > MemoryLimitBytes * AlmostFull;
+
+    /// <summary>Gets whether a compaction would bring the store well below its limits.</summary>
+    public bool NeedsCompaction => CompactableBytes > Bytes * (1 - AlmostFull);
+
+    /// <summary>Summarizes a view.</summary>
+    public static StateStatus Of(KvView view) =>
+        new()
+        {
+            Revision = view.Revision,
+            HasData = view.DataBytes > 0,
+            Bytes = view.Charged.Bytes,
+            QuotaBytes = view.Cluster.Settings.QuotaBytes,
+            MemoryBytes = view.Charged.MemoryBytes,
+            MemoryLimitBytes = view.Cluster.Settings.MemoryBytes,
+            CompactableBytes = view.Cluster.Settings.Retention.IsAutomatic ? 0 : view.Used.Bytes - view.DataBytes,
+            Alarms = [.. view.Alarms],
+            Migration = view.Cluster.Move,
+            OpenApis = [.. Enum.GetValues<ClientApi>().Where(api => !view.Auth.Enabled || view.Auth.IsOpen(api))],
+        };
+}
+
+/// <summary>A member's APIs and their load.</summary>
+/// <param name="Served">The APIs that the member has ports for.</param>
+/// <param name="TakeOverUrls">The client URLs of etcd that it takes after a migration.</param>
+/// <param name="BlockedPorts">The ports of etcd that it should serve, but can't bind.</param>
+public sealed record ServingStatus(
+    IReadOnlyList<ClientApi> Served,
+    IReadOnlyList<string> TakeOverUrls,
+    IReadOnlyList<string> BlockedPorts
+)
+{
+    /// <summary>Gets the rate of requests in the last seconds.</summary>
+    public double RequestsPerSecond { get; init; }
+
+    /// <summary>Gets their durations, without those that wait for a change. Null if there was none.</summary>
+    public Latency? Requests { get; init; }
+
+    /// <summary>Gets the busiest clients, or null if the reader may learn no names.</summary>
+    public IReadOnlyList<ClientLoad>? Clients { get; init; }
+
+    /// <summary>
+    /// Gets the time since the last request of each user that the reader has asked about, or null if it has asked about
+    /// none. The time is null for a user that the member has not seen since its start.
+    /// </summary>
+    public IReadOnlyDictionary<string, TimeSpan?>? LastSeen { get; init; }
+}
+
+/// <summary>The load of one client, per second.</summary>
+/// <param name="Source">Its API.</param>
+/// <param name="User">Its user, which may be empty.</param>
+/// <param name="Address">Its address.</param>
+/// <param name="Prefix">The prefix that it asks for most.</param>
+/// <param name="Requests">The requests.</param>
+/// <param name="Bytes">The size of the requests and their replies.</param>
+/// <param name="Errors">The failed requests.</param>
+public sealed record ClientLoad(
+    ChangeSource Source,
+    string User,
+    string Address,
+    string Prefix,
+    double Requests,
+    double Bytes,
+    double Errors
+);

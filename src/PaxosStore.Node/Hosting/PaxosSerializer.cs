@@ -1,0 +1,72 @@
+using System.Diagnostics.Metrics;
+using Akka.Actor;
+using Akka.Serialization;
+using Google.Protobuf;
+using PaxosStore.Node.Journal;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Transport;
+using PaxosStore.Node.Wire;
+
+namespace PaxosStore.Node.Hosting;
+
+/// <summary>The only serializer of the product. Its manifests are short and must never change.</summary>
+internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWithStringManifest(system)
+{
+    private const string PeerManifest = "P";
+    private const string JournalManifest = "J";
+    private const string JoinRequestManifest = "JQ";
+    private const string JoinAnswerManifest = "JR";
+    private const string ClaimManifest = "MC";
+    private const string SupersededManifest = "MS";
+
+    private readonly MemberMetrics? _metrics = system.Settings.Setup.Get<MemberSetup>().Value?.Metrics;
+
+    public override int Identifier => AkkaNames.SerializerId;
+
+    public override string Manifest(object o) =>
+        o switch
+        {
+            PeerMessage => PeerManifest,
+            JournalBatch => JournalManifest,
+            JoinRequest => JoinRequestManifest,
+            JoinAnswer => JoinAnswerManifest,
+            AddressClaim => ClaimManifest,
+            Superseded => SupersededManifest,
+            _ => throw new ArgumentException($"no manifest for {o.GetType()}", nameof(o)),
+        };
+
+    public override byte[] ToBinary(object obj) =>
+        obj switch
+        {
+            PeerMessage m => Counted(_metrics?.PeerBytesSent, m.Encoded ??= WireCodec.ToWire(m).ToByteArray()),
+            JournalBatch b => JournalCodec.Encode(b),
+            JoinRequest r => JoinCodec.ToWire(r).ToByteArray(),
+            JoinAnswer r => JoinCodec.ToWire(r).ToByteArray(),
+            AddressClaim m => MeetingCodec.ToWire(m).ToByteArray(),
+            Superseded m => MeetingCodec.ToWire(m).ToByteArray(),
+            _ => throw new ArgumentException($"cannot serialize {obj.GetType()}", nameof(obj)),
+        };
+
+    public override object FromBinary(byte[] bytes, string manifest) =>
+        manifest switch
+        {
+            PeerManifest => WireCodec.FromWire(
+                WirePeerMessage.Parser.ParseFrom(Counted(_metrics?.PeerBytesReceived, bytes))
+            ),
+            JournalManifest => JournalCodec.Decode(bytes),
+            JoinRequestManifest => JoinCodec.FromWire(WireJoinRequest.Parser.ParseFrom(bytes)),
+            JoinAnswerManifest => JoinCodec.FromWire(WireJoinAnswer.Parser.ParseFrom(bytes)),
+            ClaimManifest => MeetingCodec.FromWire(WireAddressClaim.Parser.ParseFrom(bytes)),
+            SupersededManifest => MeetingCodec.FromWire(WireSuperseded.Parser.ParseFrom(bytes)),
+            _ => throw new ArgumentException(
+                $"unknown manifest '{manifest}': is a newer member talking to an older one?",
+                nameof(manifest)
+            ),
+        };
+
+    private static byte[] Counted(Counter<long>? counter, byte[] bytes)
+    {
+        counter?.Add(bytes.Length);
+        return bytes;
+    }
+}

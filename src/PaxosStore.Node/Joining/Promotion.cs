@@ -1,0 +1,104 @@
+using System.Collections.Immutable;
+using PaxosStore.Consensus;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Node.Joining;
+
+/// <summary>Why a member must not get a vote yet.</summary>
+/// <param name="Code">The error for an administrator who promotes it.</param>
+/// <param name="Advice">What the member's log tells the operator.</param>
+internal sealed record PromotionObstacle(KvErrorCode Code, string Advice);
+
+/// <summary>
+/// Decides whether the cluster can bear a member's settings. They count only from its promotion on, so that is the
+/// moment at which a small member could stop the writes.
+/// </summary>
+internal static class Promotion
+{
+    private const long MinFreeBytes = 4 << 20;
+
+    /// <summary>Returns what speaks against a vote for a member that has none, or null.</summary>
+    public static PromotionObstacle? FindObstacle(KvView view, Configuration members, MemberId member)
+    {
+        var cluster = view.Cluster;
+        if (!cluster.Published.TryGetValue(member.Value, out var own))
+        {
+            return new(KvErrorCode.NonVotingNotReady, "it has not published its settings yet");
+        }
+
+        var voters = GetVoterIds(members);
+        if (own.SupportedLevel < cluster.SupportedLevel(voters))
+        {
+            return new(
+                KvErrorCode.MemberDoesNotFit,
+                "it supports a lower feature level than the voters: run a newer version, or remove --max-feature-level"
+            );
+        }
+
+        var before = cluster.Combine(voters);
+        var after = cluster.Combine(voters.Add(member.Value));
+
+        // A replacement may have the settings of its predecessor, unless the data has outgrown them since.
+        var former =
+            members.Find(member)?.Replaces?.Value is { } id && view.Charged.IsWithin(cluster.Combine([id]).Limit)
+                ? cluster.Combine(voters.Add(id))
+                : before;
+        if (IsShorter(after.Retention, before.Retention) && IsShorter(after.Retention, former.Retention))
+        {
+            return new(
+                KvErrorCode.MemberDoesNotFit,
+                "its --auto-compaction-retention would shorten the history: give it the retention of the voters"
+            );
+        }
+
+        var chargesHistory = before.Retention.IsAutomatic && !after.Retention.IsAutomatic;
+        if (chargesHistory && !view.Used.Select(WithRoom).IsWithin(after.Limit))
+        {
+            return new(
+                KvErrorCode.MemberDoesNotFit,
+                "its --auto-compaction-retention of 0 would count the history against the quota, and fill the store: "
+                    + "give it the retention of the voters"
+            );
+        }
+
+        // The history of a busy store fills its limits, and equal machines derive slightly different ones.
+        var mostHistory = view.Used.Select(static bytes => bytes - (bytes / 8));
+        var required = Footprint.Max(view.Charged.Select(WithRoom), mostHistory);
+        if (after.Limit.Bytes < Math.Min(former.Limit.Bytes, required.Bytes))
+        {
+            return new(
+                KvErrorCode.MemberDoesNotFit,
+                $"its quota of {Units.Size(own.QuotaBytes)} is too small for the cluster's data and history: give it "
+                    + "the --quota-backend-bytes and the disk of a voter"
+            );
+        }
+
+        return after.Limit.MemoryBytes < Math.Min(former.Limit.MemoryBytes, required.MemoryBytes)
+            ? new(
+                KvErrorCode.MemberDoesNotFit,
+                $"its {Units.Size(after.Limit.MemoryBytes)} of memory for keys are too small for the cluster's data "
+                    + "and history: give it the memory of a voter"
+            )
+            : null;
+    }
+
+    /// <summary>Returns the members whose settings count.</summary>
+    public static ImmutableArray<ulong> GetVoterIds(Configuration members) =>
+        [.. members.Voters.Select(voter => voter.Value)];
+
+    /// <summary>Returns the members whose settings must be kept, with the voters that candidates replace.</summary>
+    public static IEnumerable<ulong> GetRememberedIds(Configuration members) =>
+        members
+            .Members.Where(member => member.Kind == MemberKind.Candidate)
+            .Select(member => member.Replaces)
+            .OfType<MemberId>()
+            .Concat(members.MemberIds)
+            .Select(id => id.Value);
+
+    /// <summary>A number of revisions may cover any time, so it does not make up for a lower age.</summary>
+    private static bool IsShorter(Retention one, Retention other) =>
+        one.IsAutomatic && (!other.IsAutomatic || one.Age < other.Age);
+
+    private static long WithRoom(long bytes) => bytes + Math.Max(bytes / 4, MinFreeBytes);
+}

@@ -1,0 +1,160 @@
+using Akka.Actor;
+using PaxosStore.Consensus;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Wire;
+
+namespace PaxosStore.Node.Reporting;
+
+/// <summary>
+/// Asks each peer for its status every second, which also tests the link in both directions, and answers their
+/// requests. It sends an important change at once.
+/// </summary>
+internal sealed class StatusActor(MemberContext context, StatusBuilder builder) : UntypedActor, IWithTimers, IDisposable
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    // Two members whose answers get lost must not keep each other asking.
+    private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(100);
+
+    private readonly CancellationTokenSource _stopped = new();
+    private readonly Dictionary<MemberId, TimeSpan> _askedAt = [];
+
+    public ITimerScheduler Timers { get; set; } = null!;
+
+    private IEnumerable<Member> Peers =>
+        context.Facts.Value.HasStarted ? context.Newest.Members.Where(member => member.Id != context.Self) : [];
+
+    /// <inheritdoc/>
+    public void Dispose() => _stopped.Dispose();
+
+    protected override void PreStart()
+    {
+        Timers.StartPeriodicTimer("tick", Tick.Instance, Interval);
+        Self.Tell(new Changed());
+    }
+
+    protected override void PostStop() => _stopped.Cancel();
+
+    protected override void OnReceive(object message)
+    {
+        switch (message)
+        {
+            case Tick:
+                OnTick();
+                break;
+            case Changed:
+                OnChanged();
+                break;
+            case PeerMessage { Message: StatusRequest request } m:
+                OnRequest(m, request);
+                break;
+            case PeerMessage { Message: StatusReply reply } m when MemberStatus.TryDecode(reply.Status.Span) is { } status:
+                OnReply(m, reply.Request, status);
+                break;
+        }
+    }
+
+    /// <summary>At full speed, the writes of one interval would take the room that a short disk keeps.</summary>
+    private static (bool, bool, bool, ulong, DiskLevel, bool) GetUrgentPart(MemberFacts facts) =>
+        (facts.HasStarted, facts.HasCaughtUp, facts.MayVote, facts.Leader, facts.DiskLevel, facts.RequestsAuthOff);
+
+    private void OnTick()
+    {
+        // The windows of the rates and percentiles advance only when they are read.
+        builder.Describe(users: []);
+        var former = context.Facts.Value.Peers.Keys.Except(Peers.Select(peer => peer.Id)).ToList();
+        context.Facts.Update(facts => facts with { Peers = facts.Peers.RemoveRange(former) });
+        former.ForEach(peer => _askedAt.Remove(peer));
+        foreach (var peer in Peers)
+        {
+            Ask(peer);
+            if (context.Facts.Value.GetPeer(peer.Id).IsUnreachable)
+            {
+                context.Metrics.RecordPingFailure(peer.Id);
+            }
+        }
+    }
+
+    private void OnChanged()
+    {
+        var known = context.Facts.Value;
+        context
+            .Facts.WaitAsync(facts => GetUrgentPart(facts) != GetUrgentPart(known), _stopped.Token)
+            .PipeTo(Self, success: () => new Changed());
+        PeerMessage? report = null;
+        foreach (var peer in Peers.Where(peer => !known.GetPeer(peer.Id).IsUnreachable))
+        {
+            report ??= Wrap(new StatusReply(Request: null, builder.Describe(users: []).Encode()));
+            context.Routes.StatusActorOf(peer)?.Tell(report, Self);
+            AskIfNotUp(peer);
+        }
+    }
+
+    private void OnRequest(PeerMessage message, StatusRequest request)
+    {
+        var status = message.ClusterId == context.ClusterId ? builder.Describe(request.Users) : builder.Identify();
+        Sender.Tell(Wrap(new StatusReply(request with { Users = [] }, status.Encode())), Self);
+        if (FindSender(message) is { } peer)
+        {
+            Update(peer.Id, facts => facts with { HeardAt = context.Elapsed });
+            AskIfNotUp(peer);
+        }
+    }
+
+    private void OnReply(PeerMessage message, StatusRequest? request, MemberStatus status)
+    {
+        var now = context.Elapsed;
+
+        // A request from the future is one of an earlier process.
+        if (request?.SentAt > now)
+        {
+            return;
+        }
+
+        if (FindSender(message) is not { } peer || !status.HasStarted || (request is not null && request.To != peer.Id))
+        {
+            if (request is not null && context.IsMember(request.To))
+            {
+                Update(request.To, facts => facts.OnStranger(status, now));
+            }
+
+            return;
+        }
+
+        Update(peer.Id, facts => facts with { Last = (status, request?.SentAt ?? now), HeardAt = now });
+        if (request is not null)
+        {
+            Update(peer.Id, facts => facts.OnAnswer(request.SentAt, now));
+            context.Metrics.RecordPingReply(peer.Id, now - request.SentAt);
+        }
+    }
+
+    private Member? FindSender(PeerMessage message) =>
+        message.ClusterId == context.ClusterId ? Peers.FirstOrDefault(peer => peer.Id == message.From) : null;
+
+    /// <summary>A peer that has just started must not count as unreachable for another interval.</summary>
+    private void AskIfNotUp(Member peer)
+    {
+        var now = context.Elapsed;
+        var isUp = context.Facts.Value.GetPeer(peer.Id).GetLink(peer.Id.Value, now).State == LinkState.Up;
+        if (!isUp && (!_askedAt.TryGetValue(peer.Id, out var askedAt) || now - askedAt >= MinInterval))
+        {
+            Ask(peer);
+        }
+    }
+
+    private void Ask(Member peer)
+    {
+        var now = _askedAt[peer.Id] = context.Elapsed;
+        Update(peer.Id, facts => facts.OnAsked(now));
+        var request = new StatusRequest(peer.Id, now) { Users = builder.AskedUsers };
+        context.Routes.StatusActorOf(peer)?.Tell(Wrap(request), Self);
+    }
+
+    private void Update(MemberId peer, Func<PeerFacts, PeerFacts> change) =>
+        context.Facts.Update(facts => facts.WithPeer(peer, change).CompareDisks(context.Self, context.Newest));
+
+    private PeerMessage Wrap(Message message) => new(context.ClusterId, context.Self, message);
+
+    private sealed record Changed : INoSerializationVerificationNeeded;
+}

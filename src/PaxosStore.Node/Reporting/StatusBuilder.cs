@@ -1,0 +1,180 @@
+using System.Collections.Immutable;
+using PaxosStore.Node.Facade;
+using PaxosStore.Node.History;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Storage;
+using PaxosStore.Node.Tls;
+using PaxosStore.Node.Values;
+
+namespace PaxosStore.Node.Reporting;
+
+/// <summary>Builds the member's <see cref="MemberStatus"/> when somebody asks for it. Thread-safe.</summary>
+/// <param name="context">The member.</param>
+/// <param name="store">Its store.</param>
+/// <param name="disk">Its disk.</param>
+/// <param name="history">The writer of its history files.</param>
+/// <param name="values">The writer of its value files.</param>
+/// <param name="tls">The certificates of its peer port, or null.</param>
+internal sealed class StatusBuilder(
+    MemberContext context,
+    PaxosKvStore store,
+    DiskSpace disk,
+    HistoryWorker history,
+    ValueWorker values,
+    PeerTls? tls
+) : IStatusSource
+{
+    // Every peer asks, and a sample takes some system calls.
+    private static readonly TimeSpan SampleMaxAge = TimeSpan.FromSeconds(0.5);
+    private static readonly TimeSpan QuestionLifetime = TimeSpan.FromSeconds(5);
+
+    private readonly Lock _gate = new();
+    private readonly Lookback<long> _appliedSlots = new(AgedStatus.MaxAge + TimeSpan.FromSeconds(1), 0);
+    private readonly Lookback<TimeSpan> _cpuTimes = new(TimeSpan.FromSeconds(5), Environment.CpuUsage.TotalTime);
+    private ImmutableList<(string User, TimeSpan At)> _questions = [];
+    private volatile ApiDescriber? _describeApis;
+    private Sample? _sample;
+
+    /// <summary>Gets the remedy for an empty directory that may found no cluster, or null.</summary>
+    public string? FoundingAdvice { get; init; }
+
+    /// <summary>Gets the users that <see cref="AskAbout"/> has named in the last seconds.</summary>
+    public IReadOnlyList<string> AskedUsers =>
+        [.. _questions.Where(asked => context.Elapsed - asked.At < QuestionLifetime).Select(asked => asked.User)];
+
+    /// <inheritdoc/>
+    public Observation Observe()
+    {
+        var members = store.Status.Members;
+        var (facts, now) = (context.Facts.Value, context.Elapsed);
+        var peers =
+            from member in members
+            let last = facts.GetPeer(new(member.Id)).Last
+            where last is not null
+            select new AgedStatus(last.Value.Status, now - last.Value.At);
+        return new Observation(Describe(AskedUsers), members, [.. peers]);
+    }
+
+    /// <inheritdoc/>
+    public void AskAbout(IEnumerable<string> users)
+    {
+        var added = users.Select(user => (User: user, At: context.Elapsed)).ToList();
+        ImmutableInterlocked.Update(ref _questions, older =>
+            [.. added.Concat(older).DistinctBy(asked => asked.User).Take(IStatusSource.MaxUsers)]
+        );
+    }
+
+    /// <inheritdoc/>
+    public void Attach(ApiDescriber describe) => _describeApis = describe;
+
+    /// <summary>Returns only who this process is, for a caller from another cluster.</summary>
+    public MemberStatus Identify()
+    {
+        // The identity is final before the start is published.
+        var facts = context.Facts.Value;
+        var reasons = string.Join("; ", ((string?[])[facts.JoinProgress, FoundingAdvice]).OfType<string>());
+        return new MemberStatus
+        {
+            ClusterId = context.ClusterId,
+            Id = context.Self.Value,
+            Name = context.Settings.Name,
+            Version = MemberStatus.ProgramVersion,
+            WaitReason =
+                facts.HasStarted ? null
+                : context.ClusterId != 0 ? "it reads its journal"
+                : reasons.Length == 0 ? "it waits for a place in a cluster"
+                : $"it waits for a place in a cluster ({reasons})",
+        };
+    }
+
+    /// <param name="users">The users for <see cref="ServingStatus.LastSeen"/>.</param>
+    public MemberStatus Describe(IReadOnlyList<string> users)
+    {
+        var (facts, applied, now) = (context.Facts.Value, context.Applied.Value, context.Elapsed);
+        var sample = TakeSample();
+        var status = Identify() with
+        {
+            LacksVote = store.LacksVote,
+            LeaderId = facts.Leader,
+            Term = applied.View.Term,
+            ChosenSlot = applied.ChosenSlot,
+            AppliedSlot = applied.View.AppliedSlot,
+            SettledSlot = sample.SettledSlot,
+            StuckSlot = context.Watchdog.FindStuckSlot(now),
+            RequestsAuthOff = facts.RequestsAuthOff,
+            Links = [.. facts.Peers.Select(peer => peer.Value.GetLink(peer.Key.Value, now))],
+            Options = context.Settings.PublicOptions,
+            FounderUrls = context.Settings.FounderUrls,
+            Certificates = tls?.DescribeCertificates() ?? [],
+            Storage = DescribeStorage(facts, sample),
+            Process = sample.Process with { Uptime = now },
+            Backups = context.Settings.Backups is { } schedule
+                ? new BackupStatus(schedule.Interval, now - facts.LastBackupAt, facts.HasBackupFailed)
+                : null,
+            State = facts.HasCaughtUp ? StateStatus.Of(applied.View) : null,
+        };
+        return _describeApis?.Invoke(status, users) ?? status;
+    }
+
+    private StorageStatus DescribeStorage(MemberFacts facts, Sample sample) =>
+        new()
+        {
+            Bytes = store.StorageBytes,
+            BytesInUse = context.View.Charged.Bytes,
+            FreeBytes = sample.Disk?.FreeBytes,
+            MissingBytes = facts.HasStarted ? Math.Max(0, sample.Disk?.ShortBytes ?? 0) : 0,
+            Level = facts.DiskLevel,
+            RefusesData = facts.QuorumDiskLevel >= DiskLevel.RefusesData,
+            IsDatabaseDown = facts.IsDatabaseDown,
+            IsCopyingHistory = history.IsCopying,
+            HasDamagedValue = values.HasDamage,
+            SnapshotError = facts.SnapshotError,
+            HistoryError = history.Error,
+            ValueError = values.Error,
+            Flushes = sample.Flushes,
+        };
+
+    private Sample TakeSample()
+    {
+        lock (_gate)
+        {
+            var now = context.Elapsed;
+            if (_sample is not null && now - _sample.At < SampleMaxAge)
+            {
+                return _sample;
+            }
+
+            var cpuTime = Environment.CpuUsage.TotalTime;
+            var earlier = _cpuTimes.Advance(now, cpuTime);
+            var cpu = Math.Round((cpuTime - earlier.Value) / (now - earlier.At), 3);
+            return _sample = new Sample(
+                now,
+                _appliedSlots.Advance(now, context.View.AppliedSlot).Value,
+                MeasureDisk(),
+                context.Metrics.ReadFlushes(now),
+                new ProcessStatus(now, cpu, Environment.ProcessorCount, Environment.WorkingSet, store.Memory.LimitBytes)
+            );
+        }
+    }
+
+    private DiskBudget? MeasureDisk()
+    {
+        try
+        {
+            return disk.Budget is { TotalBytes: > 0 } budget ? budget : null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The check of the space says that it lacks data.
+            return null;
+        }
+    }
+
+    private sealed record Sample(
+        TimeSpan At,
+        long SettledSlot,
+        DiskBudget? Disk,
+        FlushStatus Flushes,
+        ProcessStatus Process
+    );
+}

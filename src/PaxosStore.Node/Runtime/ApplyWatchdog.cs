@@ -1,0 +1,70 @@
+using Microsoft.Extensions.Logging;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Node.Runtime;
+
+/// <summary>Tracks the batch that the learner is applying, so that other threads can report a hang.</summary>
+internal sealed class ApplyWatchdog
+{
+    private static readonly TimeSpan SlowAfter = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan StuckAfter = TimeSpan.FromMinutes(1);
+
+    private volatile Running? _running;
+
+    public void Begin(in LogBatch batch, TimeSpan now) => _running = new Running(batch, now);
+
+    public void End(TimeSpan now, ILogger log)
+    {
+        LogIfSlow(now, log);
+        _running = null;
+    }
+
+    public void LogIfSlow(TimeSpan now, ILogger log)
+    {
+        if (_running is { } running && now - running.Since >= SlowAfter)
+        {
+            log.SlowApply(running.Batch.Slot, running.Batch.Describe(), (long)(now - running.Since).TotalMilliseconds);
+        }
+    }
+
+    /// <summary>Returns the slot that has been applying for too long; null if there is none.</summary>
+    public long? FindStuckSlot(TimeSpan now) =>
+        _running is { } running && now - running.Since >= StuckAfter ? running.Batch.Slot : null;
+
+    private sealed record Running(LogBatch Batch, TimeSpan Since);
+}
+
+/// <summary>
+/// The exception thrown when a log entry cannot be decoded or applied. The message gives the slot and the remedy.
+/// </summary>
+internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
+    : Exception(
+        $"slot {batch.Slot} ({batch.Describe()}) can't be applied: {cause.Message} "
+            + (
+                cause switch
+                {
+                    OutOfMemoryException => "Raise the memory limit and start the member again.",
+                    KvException { Code: KvErrorCode.ValueDamaged } =>
+                        "A member with two peers or more replaces itself; any other needs 'paxosctl offline recover'.",
+                    _ => "If a newer version wrote it, run that version.",
+                }
+            )
+            + " Otherwise save the state before it with 'paxosctl offline export FILE --data-dir "
+            + $"DIR --slot {batch.Slot - 1}' and give FILE to 'paxosctl offline restore'",
+        cause
+    )
+{
+    /// <summary>Applies a batch and wraps any exception. The state must not be used after a failure.</summary>
+    public static IReadOnlyList<AppliedCommand> ApplyOrThrow(KvStateMachine state, in LogBatch batch)
+    {
+        try
+        {
+            return state.Apply(batch);
+        }
+        catch (Exception e)
+        {
+            throw new ApplyFailedException(batch, e);
+        }
+    }
+}

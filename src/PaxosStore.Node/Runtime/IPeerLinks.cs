@@ -1,0 +1,18 @@
+using Akka.Actor;
+using PaxosStore.Consensus;
+using PaxosStore.Node.Wire;
+
+namespace PaxosStore.Node.Runtime;
+
+/// <summary>The connections through which <see cref="Routes"/> reaches the peers.</summary>
+internal interface IPeerLinks
+{
+    /// <summary>The peer URLs of the first members that have connected to this one.</summary>
+    IEnumerable<string> Callers { get; }
+
+    /// <summary>Sends a message, or drops it if the link has no room. The protocol detects the loss.</summary>
+    void Send(IActorRef target, PeerMessage message);
+
+    /// <summary>Reports a process that speaks as a member from another address. It gets no answers.</summary>
+    void OnOtherAddress(Member member, string senderUrl);
+}

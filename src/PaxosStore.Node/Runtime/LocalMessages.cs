@@ -1,0 +1,38 @@
+using Akka.Actor;
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+
+namespace PaxosStore.Node.Runtime;
+
+/// <summary>The state machine has applied a batch of the log.</summary>
+internal sealed record AppliedBatch(KvView View, IReadOnlyList<AppliedCommand> Commands)
+    : INoSerializationVerificationNeeded;
+
+/// <summary>A snapshot has replaced the state. The commands that it covers are not reported individually.</summary>
+internal sealed record StateInstalled(KvView View) : INoSerializationVerificationNeeded;
+
+/// <summary>
+/// The learner has applied a membership change. The change has no effect if an earlier change has the same
+/// configuration version.
+/// </summary>
+internal sealed record ConfigurationDecided(Configuration Configuration, bool IsSuperseded)
+    : INoSerializationVerificationNeeded;
+
+/// <summary>The member's log has been found to match the others', or may differ again.</summary>
+internal sealed record ServingChange(bool MayServe) : INoSerializationVerificationNeeded;
+
+/// <summary>A timer fired.</summary>
+internal sealed record Tick : INoSerializationVerificationNeeded
+{
+    public static readonly Tick Instance = new();
+}
+
+/// <summary>The known leader has changed. A null value means that there is no leader.</summary>
+internal sealed record LeaderChange(MemberId? Leader) : INoSerializationVerificationNeeded;
+
+/// <summary>The facade must hold back all requests, or may serve them again.</summary>
+internal sealed record SuspensionChange(bool IsSuspended) : INoSerializationVerificationNeeded;
+
+/// <summary>The process at a peer's address has accepted a connection, which took about one round trip.</summary>
+internal sealed record PeerConnected(MemberId Peer, TimeSpan RoundTrip) : INoSerializationVerificationNeeded;

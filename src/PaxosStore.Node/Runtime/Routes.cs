@@ -1,0 +1,263 @@
+using System.Collections.Immutable;
+using Akka.Actor;
+using PaxosStore.Consensus;
+using PaxosStore.Node.Wire;
+using PaxosStore.Platform.Options;
+
+namespace PaxosStore.Node.Runtime;
+
+/// <summary>
+/// Delivers messages to the roles of this member and of its peers. A route is an actor path without a UID, so it also
+/// reaches a restarted process. A role actor must never be recreated within one ActorSystem, because the receiver
+/// caches the resolved path.
+/// </summary>
+internal sealed class Routes(MemberContext context)
+{
+    // Bounds the routes to senders that no known configuration lists.
+    private const int MaxRoutes = 1024;
+
+    private readonly string _peerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
+    private readonly IActorRef?[] _local = new IActorRef?[4];
+    private readonly Lock _gate = new();
+    private volatile ImmutableDictionary<MemberId, Route> _peers = ImmutableDictionary<MemberId, Route>.Empty;
+    private IActorRefProvider? _provider;
+
+    public IPeerLinks? Links { get; set; }
+
+    /// <summary>Overrides the listed addresses of members. Startup sets it before any role runs.</summary>
+    public ImmutableDictionary<(MemberId Member, string Listed), string> Moved
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    } = [];
+
+    private MemberId Self => context.Self;
+
+    /// <summary>Lets the member send messages through this ActorSystem.</summary>
+    public void Connect(ActorSystem system)
+    {
+        _provider = ((ExtendedActorSystem)system).Provider;
+        Add(context.ActiveConfigurations);
+    }
+
+    /// <summary>
+    /// Adds routes to the members of the configurations. Routes to removed members remain, so that they can be
+    /// notified. A new member may load a snapshot with former addresses, which must not replace the current ones.
+    /// </summary>
+    public void Add(ImmutableArray<EffectiveConfiguration> configurations)
+    {
+        lock (_gate)
+        {
+            foreach (var (_, configuration) in configurations)
+            {
+                foreach (var member in configuration.Members.Where(member => member.Id != Self))
+                {
+                    var isOutdated = _peers.GetValueOrDefault(member.Id)?.Version > configuration.Version;
+                    if (!isOutdated && Uri.TryCreate(AddressOf(member), UriKind.Absolute, out var url))
+                    {
+                        _peers = _peers.SetItem(member.Id, CreateRoute(url, configuration.Version));
+                    }
+                }
+            }
+        }
+    }
+
+    /// <summary>The root actor of the member at a peer URL.</summary>
+    public IActorRef RootAt(Uri url) => _provider!.ResolveActorRef(Root(url).ToString());
+
+    /// <summary>The actor of a role of the member at a peer URL.</summary>
+    public IActorRef RoleAt(Uri url, Role role) => ActorAt(url, GetActorName(role));
+
+    /// <summary>A child of the root actor of the member at a peer URL.</summary>
+    public IActorRef ActorAt(Uri url, string name) => _provider!.ResolveActorRef((Root(url) / name).ToString());
+
+    /// <summary>The status actor of the process at a member's address, or null if the address is malformed.</summary>
+    public IActorRef? StatusActorOf(Member member) =>
+        Uri.TryCreate(AddressOf(member), UriKind.Absolute, out var url)
+            ? _provider!.ResolveActorRef((Root(url).Parent / AkkaNames.StatusActor).ToString())
+            : null;
+
+    public void Register(Role role, IActorRef actor) => _local[(int)role] = actor;
+
+    public static string GetActorName(Role role) =>
+        role switch
+        {
+            Role.Proposer => "proposer",
+            Role.Acceptor => "acceptor",
+            Role.Learner => "learner",
+            _ => AkkaNames.FacadeActor,
+        };
+
+    /// <summary>
+    /// Sends the messages, local ones first, so that the local roles work while the rest are transmitted.
+    /// </summary>
+    public void Send(IReadOnlyList<Outgoing> messages)
+    {
+        for (var i = 0; i < messages.Count; i++)
+        {
+            if (messages[i].To == Self)
+            {
+                Send(messages[i]);
+            }
+        }
+
+        // The serializer encodes a PeerMessage once, so all receivers of a message share one.
+        PeerMessage? last = null;
+        for (var i = 0; i < messages.Count; i++)
+        {
+            var message = messages[i];
+            if (message.To == Self)
+            {
+                continue;
+            }
+
+            if (!ReferenceEquals(last?.Message, message.Message))
+            {
+                last = Wrap(message.Message);
+            }
+
+            Send(message, last!);
+        }
+    }
+
+    public void Send(Outgoing message) => Send(message, Wrap(message.Message));
+
+    /// <summary>Tells the proposer that the process at an address seems to have ended.</summary>
+    public void OnPeerDown(Address address)
+    {
+        foreach (var peer in FindPeersAt(address))
+        {
+            Send(new Outgoing(Self, Role.Proposer, new PeerDown(peer)));
+        }
+    }
+
+    /// <summary>Tells the proposer that the process at an address has accepted a connection.</summary>
+    public void OnPeerConnected(Address address, TimeSpan roundTrip)
+    {
+        foreach (var peer in FindPeersAt(address))
+        {
+            Forward(new PeerConnected(peer, roundTrip), Role.Proposer);
+        }
+    }
+
+    /// <summary>Returns whether only the cluster's predecessor had a member at an address.</summary>
+    public bool IsVacated(Address address) =>
+        !FindPeersAt(address).Any(context.IsMember)
+        && (context.Lineage.Predecessor?.PeerUrls ?? [])
+            .Select(OptionValue.ParseUrl)
+            .Any(url => (url?.Host, url?.Port) == (address.Host, address.Port));
+
+    /// <summary>Forwards a message to another role of this member.</summary>
+    public void Forward(object message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
+
+    /// <summary>
+    /// Returns whether a message comes from this cluster, and remembers how to answer a sender that is unknown or has
+    /// moved. A member that has missed a membership change may need that sender for a quorum.
+    /// </summary>
+    public bool Accepts(PeerMessage message)
+    {
+        if (message.ClusterId != context.ClusterId)
+        {
+            return false;
+        }
+
+        if (message.SenderUrl.Length == 0 || message.From == Self)
+        {
+            return true;
+        }
+
+        AddRoute(message.From, message.SenderUrl, message.SenderVersion);
+        if (
+            message.SenderVersion <= context.Newest.Version
+            && context.Newest.Find(message.From) is { } member
+            && AddressOf(member) != message.SenderUrl
+        )
+        {
+            // The position of a copy's journal would make the original look outdated.
+            Links?.OnOtherAddress(member, message.SenderUrl);
+            return message.Message is not JournalReport;
+        }
+
+        return true;
+    }
+
+    public void TickRoles()
+    {
+        foreach (var role in _local)
+        {
+            role?.Tell(Tick.Instance, ActorRefs.NoSender);
+        }
+    }
+
+    /// <summary>Returns where a member runs. A change of its listed address ends the override.</summary>
+    private string AddressOf(Member member) => Moved.GetValueOrDefault((member.Id, member.Address), member.Address);
+
+    private IEnumerable<MemberId> FindPeersAt(Address address) =>
+        _peers
+            .Where(peer =>
+                peer.Value.Roles[0].Path.Address is var at && (at.Host, at.Port) == (address.Host, address.Port)
+            )
+            .Select(peer => peer.Key);
+
+    private void AddRoute(MemberId peer, string peerUrl, long version)
+    {
+        lock (_gate)
+        {
+            var isNewer = _peers.TryGetValue(peer, out var known) ? version > known.Version : _peers.Count < MaxRoutes;
+            if (isNewer && OptionValue.ParseUrl(peerUrl) is { } url)
+            {
+                _peers = _peers.SetItem(peer, CreateRoute(url, version));
+            }
+        }
+    }
+
+    private void Send(Outgoing message, PeerMessage wrapped)
+    {
+        if (Target(message) is not { } target)
+        {
+            return;
+        }
+
+        if (message.To != Self && Links is not null)
+        {
+            Links.Send(target, wrapped);
+        }
+        else
+        {
+            target.Tell(wrapped, ActorRefs.NoSender);
+        }
+    }
+
+    private PeerMessage Wrap(Message message)
+    {
+        if (!PeerMessage.NeedsSenderUrl(message))
+        {
+            return new PeerMessage(context.ClusterId, Self, message);
+        }
+
+        var newest = context.Newest;
+        var version = newest.Find(Self)?.Address == _peerUrl ? newest.Version : 0;
+        return new PeerMessage(context.ClusterId, Self, message) { SenderUrl = _peerUrl, SenderVersion = version };
+    }
+
+    private IActorRef? Target(Outgoing message)
+    {
+        if (message.To == Self)
+        {
+            return _local[(int)message.Role];
+        }
+
+        return _peers.TryGetValue(message.To, out var route) ? route.Roles[(int)message.Role] : null;
+    }
+
+    private Route CreateRoute(Uri url, long version) =>
+        new([.. Enum.GetValues<Role>().Select(role => RoleAt(url, role))], version);
+
+    private ActorPath Root(Uri url) =>
+        new RootActorPath(new Address(_provider!.DefaultAddress.Protocol, AkkaNames.SystemName, url.Host, url.Port))
+        / "user"
+        / AkkaNames.RootActor;
+
+    /// <summary>The roles of a peer, at the address that a configuration of that version lists.</summary>
+    private sealed record Route(IActorRef[] Roles, long Version);
+}

@@ -1,0 +1,321 @@
+using System.IO.Enumeration;
+using PaxosStore.Node.Values;
+
+namespace PaxosStore.Node.Storage;
+
+/// <summary>
+/// The directory that holds a member's snapshots, its large values and, with file storage, its journal. A lock file
+/// restricts it to one process.
+/// </summary>
+internal sealed class DataDirectory : IDisposable
+{
+    /// <summary>The file that identifies the member that owns the directory.</summary>
+    public const string IdentityName = "identity";
+
+    /// <summary>The file that holds the directory's ID until a cluster names it.</summary>
+    public const string JoiningName = "joining";
+
+    /// <summary>The file that keeps a member stopped after it has met another cluster. It holds the reason.</summary>
+    public const string DisplacedName = "displaced";
+
+    /// <summary>The copy of a backup written by <c>paxosctl offline restore</c>.</summary>
+    public const string BackupName = "restore.snapshot";
+
+    /// <summary>The request file that <c>paxosctl offline restore</c> writes after the backup.</summary>
+    public const string RestoreName = "restore.json";
+
+    /// <summary>The request file written by <c>paxosctl offline recover</c>.</summary>
+    public const string RecoverName = "recover.json";
+
+    /// <summary>The request file written by <c>paxosctl offline found</c>.</summary>
+    public const string FoundName = "found.json";
+
+    /// <summary>The request file written by <c>paxosctl offline auth-off</c>.</summary>
+    public const string AuthOffFileName = "auth-off.json";
+
+    private const string Journal = "journal";
+    private const string Snapshots = "snapshots";
+    private const string History = "history";
+    private const string ValuesName = "values";
+    private const string LockName = "LOCK";
+    private const string Damaged = ".damaged-";
+    private const string Replaced = ".replaced-";
+
+    private readonly Lock _gate = new();
+    private FileStream? _lock;
+    private volatile DirectoryIdentity? _identity;
+
+    private DataDirectory(string path)
+    {
+        Path = path;
+        Space = new DiskSpace(this, TimeProvider.System);
+        Values = new ValueFiles(new ValueDirectory(GetValuePath(path), bytes => Space.Measure().Fits(bytes)));
+    }
+
+    /// <summary>Gets the content of the identity file. Available once startup has read or written it.</summary>
+    public DirectoryIdentity Identity =>
+        _identity ?? throw new InvalidOperationException("The directory has no identity yet.");
+
+    /// <summary>The feature level that a program needs to read the directory.</summary>
+    public int FeatureLevel => _identity?.FeatureLevel ?? 1;
+
+    /// <summary>Whether the directory contains files moved by <see cref="SetAside"/>.</summary>
+    public bool HasSetAside => HasMatch($"*{Damaged}*") || HasMatch($"*{Replaced}*");
+
+    public string Path { get; }
+
+    public DiskSpace Space { get; }
+
+    /// <summary>Gets the value files. They are open from the survey of the directory until it is disposed.</summary>
+    public ValueFiles Values { get; }
+
+    public string SnapshotPath => System.IO.Path.Combine(Path, Snapshots);
+
+    public string HistoryPath => System.IO.Path.Combine(Path, History);
+
+    /// <summary>Gets the total size of the journal and the snapshots on disk.</summary>
+    public long Bytes => JournalBytes + GetSize(SnapshotPath);
+
+    /// <summary>Gets the size of the journal's files.</summary>
+    public long JournalBytes => GetSize(GetJournalPath(Path));
+
+    /// <summary>Gets the size of the history files.</summary>
+    public long HistoryBytes => GetSize(HistoryPath);
+
+    /// <summary>The directory of the journal's files within a member's directory.</summary>
+    public static string GetJournalPath(string path) => System.IO.Path.Combine(path, Journal);
+
+    /// <summary>The directory of the value files within a member's directory.</summary>
+    public static string GetValuePath(string path) => System.IO.Path.Combine(path, ValuesName);
+
+    /// <summary>Opens a directory for reading, and locks it if a member has used it. Creates nothing.</summary>
+    /// <exception cref="MemberStartupException">The directory is not writable, or another process uses it.</exception>
+    public static DataDirectory Open(string path)
+    {
+        var directory = new DataDirectory(path);
+        if (directory.Has(LockName))
+        {
+            directory._lock = TakeLock(path, FileMode.Open);
+        }
+
+        return directory;
+    }
+
+    /// <summary>
+    /// Creates and locks the directory for writing. Fails if another process has claimed the directory since this
+    /// process opened it.
+    /// </summary>
+    /// <exception cref="MemberStartupException">The directory is not writable, or another process uses it.</exception>
+    public void Claim() => _lock ??= TakeLock(Path, FileMode.CreateNew);
+
+    /// <summary>The path of an entry of the directory.</summary>
+    public string PathOf(string name) => System.IO.Path.Combine(Path, name);
+
+    /// <summary>Whether the directory has an entry.</summary>
+    public bool Has(string name) => System.IO.Path.Exists(PathOf(name));
+
+    /// <summary>Reads the identity file. Returns null if it is missing or damaged.</summary>
+    /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
+    public DirectoryIdentity? ReadIdentity()
+    {
+        _identity = Has(IdentityName) ? IdentityFile.Decode(File.ReadAllText(PathOf(IdentityName))) : null;
+        return _identity;
+    }
+
+    /// <summary>Reads the file <see cref="JoiningName"/>. Returns null if it is missing or damaged.</summary>
+    /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
+    public JoiningDirectory? ReadJoining() =>
+        Has(JoiningName) ? IdentityFile.DecodeJoining(File.ReadAllText(PathOf(JoiningName))) : null;
+
+    /// <summary>Replaces the file <see cref="JoiningName"/> durably.</summary>
+    public void WriteJoining(JoiningDirectory joining)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_lock is null, this);
+            Durable.WriteFile(PathOf(JoiningName), IdentityFile.Encode(joining));
+        }
+    }
+
+    /// <summary>Durably records that the next start must replace the member.</summary>
+    public void MarkAsLost() => WriteJoining(new JoiningDirectory(MemberIdentity.CreateRandomId(), IsOutdated: true));
+
+    /// <summary>Reads the file <see cref="DisplacedName"/>. Returns null if it is missing.</summary>
+    public string? ReadDisplacement() => Has(DisplacedName) ? File.ReadAllText(PathOf(DisplacedName)).Trim() : null;
+
+    /// <summary>Durably writes the file <see cref="DisplacedName"/>, or deletes it if there is no reason.</summary>
+    public void SetDisplacement(string? reason)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_lock is null, this);
+            if (reason is null)
+            {
+                DeleteMarkerFiles(DisplacedName);
+            }
+            else
+            {
+                Durable.WriteFile(PathOf(DisplacedName), reason + "\n");
+            }
+        }
+    }
+
+    /// <summary>Replaces the identity file durably, unless it holds this identity already.</summary>
+    public void WriteIdentity(DirectoryIdentity identity)
+    {
+        lock (_gate)
+        {
+            if (identity == _identity)
+            {
+                return;
+            }
+
+            ObjectDisposedException.ThrowIf(_lock is null, this);
+            Durable.WriteFile(PathOf(IdentityName), IdentityFile.Encode(identity));
+            _identity = identity;
+        }
+    }
+
+    /// <summary>Raises <see cref="FeatureLevel"/> durably. Thread-safe; the level never decreases.</summary>
+    public void RequireFeatureLevel(int level)
+    {
+        if (level <= FeatureLevel)
+        {
+            return;
+        }
+
+        lock (_gate)
+        {
+            WriteIdentity(Identity with { FeatureLevel = Math.Max(level, FeatureLevel) });
+        }
+    }
+
+    /// <summary>Durably records the extent that the journal must have at the next start.</summary>
+    public void UpdateExtent(Func<JournalExtent, JournalExtent> update)
+    {
+        lock (_gate)
+        {
+            WriteIdentity(Identity with { Extent = update(Identity.Extent) });
+        }
+    }
+
+    /// <summary>Durably records that the journal contains the given write.</summary>
+    public void RecordLastJournalWrite(long number) =>
+        UpdateExtent(extent => extent with { LastWrite = Math.Max(extent.LastWrite, number) });
+
+    /// <summary>
+    /// Moves a journal or a snapshot to a name that the member never deletes, and returns the new path.
+    /// </summary>
+    public string SetAside(string path, bool isDamaged)
+    {
+        var target = FindFreePath(System.IO.Path.GetFileName(path) + (isDamaged ? Damaged : Replaced));
+        Directory.Move(path, target);
+        Durable.FlushDirectory(Path);
+        return target;
+    }
+
+    /// <summary>Moves value files into a directory that the member never deletes, and returns its path.</summary>
+    public string SetAside(IEnumerable<ValueFile> files, bool isDamaged)
+    {
+        var target = FindFreePath(ValuesName + (isDamaged ? Damaged : Replaced));
+        Durable.CreateDirectory(target);
+        foreach (var file in files)
+        {
+            Values.Forget(file);
+            File.Move(System.IO.Path.Combine(GetValuePath(Path), file.Name), System.IO.Path.Combine(target, file.Name));
+        }
+
+        Durable.FlushDirectory(target);
+        return target;
+    }
+
+    /// <summary>
+    /// Moves a former member's files into a subdirectory that the member never deletes, and returns its path. The
+    /// offline commands accept it as a data directory.
+    /// </summary>
+    public string SetAsideMember()
+    {
+        var target = FindFreePath($"member{Damaged}");
+        Durable.CreateDirectory(target);
+        foreach (var file in Values.All)
+        {
+            Values.Forget(file);
+        }
+
+        foreach (var name in new[] { History, Journal, Snapshots, ValuesName, IdentityName }.Where(Has))
+        {
+            Directory.Move(PathOf(name), System.IO.Path.Combine(target, name));
+            Durable.FlushDirectory(target);
+            Durable.FlushDirectory(Path);
+        }
+
+        _identity = null;
+        return target;
+    }
+
+    /// <summary>Durably deletes processed marker files, so that no request runs twice.</summary>
+    public void DeleteMarkerFiles(params string[] names)
+    {
+        foreach (var name in names.Where(Has))
+        {
+            File.Delete(PathOf(name));
+            Durable.FlushDirectory(Path);
+        }
+    }
+
+    public void Dispose()
+    {
+        Values.Dispose();
+        lock (_gate)
+        {
+            _lock?.Dispose();
+            _lock = null;
+        }
+    }
+
+    private string FindFreePath(string prefix)
+    {
+        var number = 1;
+        while (Has($"{prefix}{number}"))
+        {
+            number++;
+        }
+
+        return PathOf($"{prefix}{number}");
+    }
+
+    private bool HasMatch(string pattern) =>
+        Directory.Exists(Path) && Directory.EnumerateFileSystemEntries(Path, pattern).Any();
+
+    /// <summary>
+    /// Sums the file sizes during enumeration. <see cref="FileInfo.Length"/> would throw for a concurrently deleted
+    /// file.
+    /// </summary>
+    private static long GetSize(string directory) =>
+        Directory.Exists(directory)
+            ? new FileSystemEnumerable<long>(directory, (ref FileSystemEntry entry) => entry.Length).Sum()
+            : 0;
+
+    private static FileStream TakeLock(string path, FileMode mode)
+    {
+        try
+        {
+            Durable.CreateDirectory(path);
+            return Durable.OpenPrivate(System.IO.Path.Combine(path, LockName), mode, FileShare.None);
+        }
+        catch (UnauthorizedAccessException e)
+        {
+            throw new MemberStartupException(
+                $"data directory {path} is not writable ({e.Message}): make the member's user the owner of it and "
+                    + "of its files"
+            );
+        }
+        catch (IOException e)
+        {
+            throw new MemberStartupException(
+                $"data directory {path} is in use by another process or can't be opened ({e.Message}): stop "
+                    + "that process or choose another with --data-dir"
+            );
+        }
+    }
+}

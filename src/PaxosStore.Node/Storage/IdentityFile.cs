@@ -1,0 +1,156 @@
+using System.Globalization;
+using System.Text;
+using Google.Protobuf;
+using PaxosStore.Consensus;
+using PaxosStore.Formats;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Wire;
+
+namespace PaxosStore.Node.Storage;
+
+/// <summary>
+/// Encodes the files <c>identity</c> and <c>joining</c> as <c>key=value</c> lines. The last line holds the CRC-32C of
+/// the others. Future formats must keep that line, so that this version can tell a newer file from a damaged one.
+/// </summary>
+internal static class IdentityFile
+{
+    private const string Format = "1";
+    private const string ChecksumKey = "checksum=";
+
+    /// <summary>Returns the text for an identity.</summary>
+    public static string Encode(DirectoryIdentity identity)
+    {
+        var peers = identity.InitialCluster.Select(member =>
+            $"{Uri.EscapeDataString(member.Key)}={MemberSettings.FormatUrl(member.Value)}"
+        );
+        var body = string.Create(
+            CultureInfo.InvariantCulture,
+            $"""
+            format={Format}
+            feature-level={identity.FeatureLevel}
+            cluster={identity.Owner.ClusterId:x}
+            lineage-root={identity.Lineage.Root:x}
+            lineage-order={identity.Lineage.Order}
+            founded-at={identity.Lineage.FoundedAtUnixMs}
+            member={identity.Owner.Self.Value:x}
+            name={Uri.EscapeDataString(identity.Name)}
+            directory={identity.Owner.DirectoryId:x}
+            storage={identity.Storage}
+            journal={identity.Owner.JournalId:x}
+            recovered={identity.Recovered}
+            last-write={identity.Extent.LastWrite}
+            deleted-through={identity.Extent.DeletedThrough}
+            segment={identity.Extent.Segment}
+            segment-bytes={identity.Extent.SegmentBytes}
+            token={Uri.EscapeDataString(identity.Token)}
+            initial-cluster={string.Join(',', peers)}
+            joined-at={identity.JoinedAt}
+            start={WireCodec.ToWire(identity.Start).ToByteString().ToBase64()}
+
+            """
+        );
+        if (identity.Lineage.Predecessor is var (order, peerUrls))
+        {
+            body += FormattableString.Invariant(
+                $"predecessor={order}\npredecessor-urls={string.Join(',', peerUrls)}\n"
+            );
+        }
+
+        return WithChecksum(body.ReplaceLineEndings("\n"));
+    }
+
+    /// <summary>Returns the text for a directory that waits for a place.</summary>
+    public static string Encode(JoiningDirectory joining) =>
+        WithChecksum(
+            $"format={Format}\ndirectory={joining.DirectoryId:x}\nfounding={joining.Founding:x}\n"
+                + $"outdated={joining.IsOutdated}\n"
+        );
+
+    /// <summary>Reads an identity. Returns null if the text fails its checksum.</summary>
+    /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
+    public static DirectoryIdentity? Decode(string text) => Decode(text, FromFields);
+
+    /// <summary>Reads the file <c>joining</c>. Returns null if the text fails its checksum.</summary>
+    /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
+    public static JoiningDirectory? DecodeJoining(string text) =>
+        Decode(text, fields => new JoiningDirectory(
+            ParseId(fields["directory"]),
+            fields["founding"].Length == 0 ? null : ParseId(fields["founding"]),
+            bool.Parse(fields["outdated"])
+        ));
+
+    private static T? Decode<T>(string text, Func<Dictionary<string, string>, T> read)
+        where T : class
+    {
+        var end = text.LastIndexOf(ChecksumKey, StringComparison.Ordinal);
+        if (end < 0 || WithChecksum(text[..end]) != text)
+        {
+            return null;
+        }
+
+        if (!text.StartsWith($"format={Format}\n", StringComparison.Ordinal))
+        {
+            throw new FormatException($"it has {text.Split('\n')[0]}, this program reads format {Format}");
+        }
+
+        try
+        {
+            return read(Pairs(text, '\n'));
+        }
+        catch (Exception e)
+            when (e
+                    is KeyNotFoundException
+                        or ArgumentException
+                        or OverflowException
+                        or InvalidProtocolBufferException
+                        or InvalidDataException
+            )
+        {
+            throw new FormatException(e.Message, e);
+        }
+    }
+
+    private static DirectoryIdentity FromFields(Dictionary<string, string> fields)
+    {
+        var owner = new MemberIdentity(Id("cluster"), new MemberId(Id("member")), Id("directory"), Id("journal"));
+        var start = WireCodec.FromWire(WireLogBase.Parser.ParseFrom(ByteString.FromBase64(fields["start"])));
+        var peers = Pairs(fields["initial-cluster"], ',')
+            .ToDictionary(peer => Uri.UnescapeDataString(peer.Key), peer => new Uri(peer.Value));
+        return new DirectoryIdentity(owner, Uri.UnescapeDataString(fields["name"]), start)
+        {
+            FeatureLevel = checked((int)Number("feature-level")),
+            Storage = Enum.Parse<JournalKind>(fields["storage"]),
+            Extent = new JournalExtent(
+                Number("last-write"),
+                Number("deleted-through"),
+                Number("segment"),
+                Number("segment-bytes")
+            ),
+            Token = Uri.UnescapeDataString(fields["token"]),
+            InitialCluster = new SortedDictionary<string, Uri>(peers, StringComparer.Ordinal),
+            Lineage = new Lineage(Id("lineage-root"), Number("lineage-order"), Number("founded-at"))
+            {
+                Predecessor = fields.TryGetValue("predecessor-urls", out var urls)
+                    ? new Predecessor(Number("predecessor"), [.. urls.Split(',')])
+                    : null,
+            },
+            JoinedAt = Number("joined-at"),
+            Recovered = bool.Parse(fields["recovered"]),
+        };
+
+        ulong Id(string key) => ParseId(fields[key]);
+
+        long Number(string key) => long.Parse(fields[key], CultureInfo.InvariantCulture);
+    }
+
+    private static ulong ParseId(string text) =>
+        ulong.Parse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
+
+    private static Dictionary<string, string> Pairs(string text, char separator) =>
+        text.Split(separator, StringSplitOptions.RemoveEmptyEntries)
+            .Select(pair => pair.Split('=', 2))
+            .ToDictionary(pair => pair[0], pair => pair[^1]);
+
+    private static string WithChecksum(string body) =>
+        $"{body}{ChecksumKey}{Crc32C.Compute(Encoding.UTF8.GetBytes(body)):x8}\n";
+}

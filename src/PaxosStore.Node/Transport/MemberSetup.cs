@@ -1,0 +1,20 @@
+using Akka.Actor.Setup;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Tls;
+
+namespace PaxosStore.Node.Transport;
+
+/// <summary>
+/// The member's services for the plug-ins that Akka creates by name: transport, serializer and logger.
+/// </summary>
+internal sealed class MemberSetup(PeerTls? tls, ILogger log, MemberMetrics? metrics) : Setup
+{
+    public PeerTls? Tls => tls;
+
+    public ILogger Log => log;
+
+    public MemberMetrics? Metrics => metrics;
+
+    public PeerLinks? Links { get; init; }
+}

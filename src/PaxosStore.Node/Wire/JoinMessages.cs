@@ -1,0 +1,83 @@
+using PaxosStore.Consensus;
+using PaxosStore.Formats;
+
+namespace PaxosStore.Node.Wire;
+
+/// <summary>The question that a joiner repeats to its peers.</summary>
+/// <param name="Token">The joiner's cluster token.</param>
+/// <param name="Name">The joiner's name.</param>
+/// <param name="PeerUrl">The joiner's peer URL. Answers go there.</param>
+/// <param name="Directory">The ID that the joiner's directory has stored.</param>
+/// <param name="Run">A random number that identifies the process.</param>
+internal sealed record JoinRequest(string Token, string Name, string PeerUrl, ulong Directory, ulong Run)
+{
+    /// <summary>The time on the joiner's own clock.</summary>
+    public TimeSpan SentAt { get; init; }
+
+    /// <summary>A digest of what founders must agree on, or null if the joiner may only join.</summary>
+    public ulong? Founding { get; init; }
+
+    /// <summary>Counts the complete lists of directories that the first founder has collected.</summary>
+    public int FoundingRound { get; init; }
+
+    /// <summary>Whether the joiner permits that it replaces a member or adds one.</summary>
+    public bool AllowsChange { get; init; }
+
+    /// <summary>Whether the joiner wants to be added if the cluster does not know it.</summary>
+    public bool WantsToBeAdded { get; init; }
+
+    /// <summary>The configuration whose voters have agreed to a change. The leader then proposes it.</summary>
+    public long? AgreedVersion { get; init; }
+}
+
+/// <summary>What a peer thinks of a <see cref="JoinRequest"/>.</summary>
+internal enum JoinVerdict
+{
+    /// <summary>The peer has no cluster either.</summary>
+    Empty,
+
+    /// <summary>The peer can't tell now. A majority of the others may decide without it.</summary>
+    Undecided,
+
+    /// <summary>The peer's cluster has no place for the joiner.</summary>
+    NotMember,
+
+    /// <summary>The joiner can't have the place that it asks for.</summary>
+    Refused,
+
+    /// <summary>The peer has recently heard from the member that the joiner would replace.</summary>
+    Occupied,
+
+    /// <summary>The peer agrees to a membership change that names the joiner's directory.</summary>
+    Agreed,
+
+    /// <summary>A chosen configuration names the joiner's directory.</summary>
+    Named,
+}
+
+/// <summary>The answer to a <see cref="JoinRequest"/>.</summary>
+/// <param name="Run">That of the request.</param>
+/// <param name="SentAt">That of the request.</param>
+/// <param name="PeerUrl">The peer URL of the sender.</param>
+/// <param name="Verdict">The sender's verdict.</param>
+/// <param name="Reason">Explains the verdict to the operator.</param>
+internal sealed record JoinAnswer(ulong Run, TimeSpan SentAt, string PeerUrl, JoinVerdict Verdict, string Reason)
+{
+    /// <summary>The sender's directory, if the sender is empty and would found the same cluster.</summary>
+    public ulong? FounderDirectory { get; init; }
+
+    /// <summary>The sender's cluster, or null if it has none.</summary>
+    public ClusterOutline? Cluster { get; init; }
+}
+
+/// <summary>A cluster as one of its members knows it.</summary>
+/// <param name="Id">The ID of the cluster.</param>
+/// <param name="Sender">That member.</param>
+/// <param name="Start">The chosen configurations that govern now, as the beginning of a new member's log.</param>
+internal sealed record ClusterOutline(ulong Id, MemberId Sender, LogBase Start)
+{
+    /// <summary>Relates the cluster to its predecessors.</summary>
+    public Lineage Lineage { get; init; }
+
+    public Configuration Newest => Start.Configurations[^1].Configuration;
+}

@@ -1,0 +1,141 @@
+using System.Text.Json;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using PaxosStore.Embedded;
+using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
+using static System.StringComparison;
+
+namespace PaxosStore.Cli.Tests;
+
+/// <summary>Plants problems in embedded members, and checks that <c>doctor</c> and <c>status</c> report them.</summary>
+[Trait("Suite", "Long")]
+public sealed class EmbeddedDoctorTests : IDisposable
+{
+    private static readonly string[] Names = ["a", "b", "c"];
+
+    private readonly TemporaryFolder _folder = new();
+    private readonly Dictionary<string, (int Client, int Peer)> _ports = Names.ToDictionary(
+        name => name,
+        _ => (FreePorts.One(), FreePorts.One())
+    );
+    private readonly Dictionary<string, IHost> _hosts = [];
+    private string _scheme = "http";
+
+    public void Dispose()
+    {
+        foreach (var host in _hosts.Values)
+        {
+            host.Dispose();
+        }
+
+        _folder.Dispose();
+    }
+
+    [Fact]
+    public async Task Doctor_finds_the_problems_of_one_member_and_its_bundle_has_no_secret()
+    {
+        using var authority = new TestAuthority("ca");
+        authority.Issue("a").Write(_folder.Path, "a");
+        await File.WriteAllTextAsync(At("ca.crt"), authority.Pem);
+        _scheme = "https";
+        await StartAsync(
+            "a",
+            ["a"],
+            $"peer-cert-file={At("a.crt")}",
+            $"peer-key-file={At("a.key")}",
+            $"peer-trusted-ca-file={At("ca.crt")}",
+            $"backup-dir={At("ca.crt/backups")}",
+            "quota-backend-bytes=1048576"
+        );
+        (await CtlAsync("a", "put", "classified/key", "classified" + new string('x', 900_000))).AssertSuccess();
+        (await CtlAsync("a", "user", "add", "classified", "--no-password")).AssertSuccess();
+
+        await ExpectAsync("a", "--peer-cert-file of a expires", "a has no backup yet", "authentication is disabled");
+        var run = await CtlAsync("a", "doctor", "--bundle", At("bundle.json"));
+
+        Assert.Contains("The largest parts are classified/key", run.Output, Ordinal);
+        Assert.Matches("ok +flush", run.Output);
+        var bundle = await File.ReadAllTextAsync(At("bundle.json"));
+        Assert.DoesNotContain("classified", bundle, Ordinal);
+        Assert.All(["of a quota of 1 MiB", "etcd_disk_wal_fsync_duration", "quota-backend-bytes"], text =>
+            Assert.Contains(text, bundle, Ordinal)
+        );
+        (await CtlAsync("a", "doctor", "--bundle", At("bundle.json"))).AssertFailure(Ctl.Failure, "exists");
+    }
+
+    [Fact]
+    public async Task Doctor_follows_a_cluster_from_its_founding_to_the_loss_of_its_quorum()
+    {
+        await StartAsync("a", Names);
+        await StartAsync("b", Names);
+        var waiting = await ExpectAsync("a", $"no answer yet from http://127.0.0.1:{_ports["c"].Peer}");
+        Assert.DoesNotContain("recover", waiting, Ordinal);
+
+        await StartAsync("c", Names, "max-request-bytes=100000");
+        await Task.WhenAll(_hosts.Values.Select(host => host.Services.GetRequiredService<EmbeddedMember>().Ready));
+        Assert.Empty((await CtlAsync("a", "status", "--cluster")).AssertSuccess().Error);
+        await ExpectAsync("a", "differ in --max-request-bytes: the default on a, b; 100000 on c");
+
+        await _hosts["c"].StopAsync();
+        await _hosts["b"].StopAsync();
+        await ExpectAsync("a", "member c does not answer", "It has stopped", "Only if the disks of b, c");
+    }
+
+    [Fact]
+    public async Task Status_and_doctor_report_two_clusters()
+    {
+        await StartAsync("a", ["a"]);
+        await StartAsync("b", ["b"]);
+        await Task.WhenAll(_hosts.Values.Select(host => host.Services.GetRequiredService<EmbeddedMember>().Ready));
+
+        foreach (var command in (string[])["status", "doctor"])
+        {
+            var run = await Run.Async(command, $"--endpoints=127.0.0.1:{_ports["a"].Client},127.0.0.1:{_ports["b"].Client}");
+            Assert.Equal(Ctl.Failure, run.Code);
+            Assert.Contains("2 different clusters answer", run.Output, Ordinal);
+        }
+    }
+
+    private async Task StartAsync(string name, string[] members, params string[] settings)
+    {
+        string[] options =
+        [
+            $"Name={name}",
+            $"DataDirectory={At(name)}",
+            $"ListenClientUrl=http://127.0.0.1:{_ports[name].Client}",
+            .. members.Select(member => $"Members:{member}={_scheme}://127.0.0.1:{_ports[member].Peer}"),
+            .. settings.Select(setting => $"Settings:{setting}"),
+        ];
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Configuration.AddCommandLine([.. options.Select(option => "PaxosStore:" + option)]);
+        builder.Services.AddPaxosStore();
+        await (_hosts[name] = builder.Build()).StartAsync();
+    }
+
+    /// <summary>Waits until the problems contain all texts, and returns them.</summary>
+    private async Task<string> ExpectAsync(string name, params string[] texts)
+    {
+        var problems = "";
+        await Poll.UntilAsync("doctor reports the problems", AreReportedAsync, details: () => problems);
+        return problems;
+
+        async Task<bool> AreReportedAsync()
+        {
+            var rows = JsonElement.Parse((await CtlAsync(name, "doctor", "-w", "json")).Output).EnumerateArray();
+            problems = string.Join(
+                '\n',
+                from row in rows
+                where row.GetProperty("status").GetString() == "problem"
+                select $"{row.GetProperty("message")} {row.GetProperty("advice")}"
+            );
+            return texts.All(text => problems.Contains(text, Ordinal));
+        }
+    }
+
+    private Task<Run> CtlAsync(string name, params string[] arguments) =>
+        Run.Async([$"--endpoints=127.0.0.1:{_ports[name].Client}", .. arguments]);
+
+    private string At(string name) => _folder.At(name);
+}
