@@ -89,7 +89,7 @@ public sealed class Diagnosis
     /// <summary>Gets the number of voters that are known to work.</summary>
     public int WorkingVoters { get; }
 
-    /// <summary>Gets how many more voters may fail, counting only the voters and links that are known to work.</summary>
+    /// <summary>Gets how many more voters may fail, from the voters and links that are known to work.</summary>
     public int Tolerance { get; }
 
     /// <summary>Gets whether the <see cref="Tolerance"/> would be the same if all that is unknown worked.</summary>
@@ -97,7 +97,9 @@ public sealed class Diagnosis
 
     /// <summary>Gets at least one result of every check.</summary>
     public IReadOnlyList<Finding> Findings =>
-        field ??= [.. AllChecks.SelectMany(check => check.Run(this).Select(found => found with { Check = check.Name }))];
+        field ??= [
+            .. AllChecks.SelectMany(check => check.Run(this).Select(found => found with { Check = check.Name })),
+        ];
 
     /// <summary>Gets the findings that are problems.</summary>
     public IEnumerable<Finding> Problems => Findings.Where(finding => finding.Verdict == Verdict.Problem);

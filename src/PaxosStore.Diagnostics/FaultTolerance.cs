@@ -60,7 +60,7 @@ public static class FaultTolerance
         return false;
     }
 
-    /// <summary>After k failures, one of the k + 1 best-connected voters is left, and has lost at most k links.</summary>
+    /// <summary>After k failures, one of the k + 1 best-connected voters is left, less at most k links.</summary>
     private static int BoundLoss(ulong[] reached, int quorum) =>
         reached.Select(BitOperations.PopCount).OrderDescending().TakeWhile((count, k) => count - k >= quorum).Count();
 }

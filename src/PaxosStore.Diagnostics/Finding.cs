@@ -41,7 +41,8 @@ public sealed record Finding(Verdict Verdict, string Message)
 
     internal static Finding Ok(string message) => new(Verdict.Ok, message);
 
-    internal static Finding Unknown(string message, bool mayPass) => new(Verdict.Unknown, message) { MayPass = mayPass };
+    internal static Finding Unknown(string message, bool mayPass) =>
+        new(Verdict.Unknown, message) { MayPass = mayPass };
 
     internal static Finding Problem(string message, string advice, params IEnumerable<MemberCondition> members) =>
         new(Verdict.Problem, message) { Advice = advice, MemberIds = [.. members.Select(member => member.Id)] };

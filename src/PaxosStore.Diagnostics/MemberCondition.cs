@@ -50,7 +50,7 @@ public sealed record MemberCondition(MemberInfo Info, AgedStatus? Last)
     /// <summary>Gets why its client port did not answer, or null if it did or was not asked.</summary>
     public PortFailure? Port { get; init; }
 
-    /// <summary>Gets the slots that it lacks of those that others had seconds ago, or null if that is unknown.</summary>
+    /// <summary>Gets the slots that it lacks of those that others had seconds ago, or null if unknown.</summary>
     public long? Lag { get; init; }
 
     /// <summary>Gets whether nothing is known that keeps it from voting.</summary>

@@ -196,8 +196,7 @@ public sealed class PaxosMember : IAsyncDisposable
         await _housekeeping.ConfigureAwait(false);
 
         // A disk that hangs must not prevent the stop.
-        await Task.WhenAny(Task.WhenAll(_backups, _history.Stopped), Task.Delay(StopTimeout))
-            .ConfigureAwait(false);
+        await Task.WhenAny(Task.WhenAll(_backups, _history.Stopped), Task.Delay(StopTimeout)).ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
         RecordJournalEnd();
         _directory.Dispose();

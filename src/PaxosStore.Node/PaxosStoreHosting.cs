@@ -10,8 +10,8 @@ namespace PaxosStore.Node;
 public static class PaxosStoreHosting
 {
     /// <summary>
-    /// Registers a member with its <see cref="IKvStore"/>, <see cref="IStoreAdmin"/> and <see cref="IStatusSource"/>. It
-    /// starts on first use and stops with the host.
+    /// Registers a member with its <see cref="IKvStore"/>, <see cref="IStoreAdmin"/> and <see cref="IStatusSource"/>.
+    /// It starts on first use and stops with the host.
     /// </summary>
     public static IServiceCollection AddPaxosMember(this IServiceCollection services, MemberSettings settings)
     {

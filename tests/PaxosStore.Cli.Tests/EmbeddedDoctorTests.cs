@@ -92,7 +92,10 @@ public sealed class EmbeddedDoctorTests : IDisposable
 
         foreach (var command in (string[])["status", "doctor"])
         {
-            var run = await Run.Async(command, $"--endpoints=127.0.0.1:{_ports["a"].Client},127.0.0.1:{_ports["b"].Client}");
+            var run = await Run.Async(
+                command,
+                $"--endpoints=127.0.0.1:{_ports["a"].Client},127.0.0.1:{_ports["b"].Client}"
+            );
             Assert.Equal(Ctl.Failure, run.Code);
             Assert.Contains("2 different clusters answer", run.Output, Ordinal);
         }

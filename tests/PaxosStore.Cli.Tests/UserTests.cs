@@ -31,15 +31,20 @@ public sealed class UserTests : IAsyncLifetime
     [Fact]
     public async Task Status_shows_the_survivor_of_a_lost_quorum()
     {
-        _api.Store.Members = [new MemberInfo(InMemoryKvStore.Self, "one", ["http://a:1"], [_api.Endpoint], false)];
+        var stopped = $"http://127.0.0.1:{FreePorts.One()}";
+        _api.Store.Members =
+        [
+            new MemberInfo(InMemoryKvStore.Self, "one", ["http://a:1"], [_api.Endpoint], false),
+            new MemberInfo(2, "two", ["http://b:1"], [stopped], false) { IsUnreachable = true },
+        ];
         _api.Store.LeaderId = 0;
         _api.Store.Fault = new KvException(KvErrorCode.NoLeader);
         var slot = _api.Store.Status.AppliedSlot;
 
-        var run = await Run.Async(_api, "status", "--user=root:p:w", "--timeout=2", "-w", "json");
+        var run = await Run.Async(_api, "status", "--cluster", "--user=root:p:w", "--timeout=2", "-w", "json");
 
         run.AssertFailure(Ctl.Failure, $"one has the most data (slot {slot})");
-        var row = Assert.Single(run.Json.EnumerateArray());
+        var row = run.Json[0];
         Assert.Equal(
             ("one", "voter", slot),
             (

@@ -31,7 +31,7 @@ public class ToleranceTests
             bool Survives(int[] stopped)
             {
                 var cluster = new PureCluster(size) { IsCut = IsCut };
-                
+
                 // The members that miss this write have the shorter logs in the next election.
                 cluster.TryWrite("after the cut");
                 cluster.Stop(stopped);

@@ -287,12 +287,12 @@ public partial class ApplyCostTests
     private static SessionCreateCommand BoundSession(int n) =>
         new(new CatalogSession(0, "", "n", default, false, "", default, [], Many(n, i => $"s{i}")));
 
-    /// <summary>Each token has an identity of its own, so that no two share a role.</summary>
+    /// <summary>Each token has a policy and an identity of its own, so that no two share a role.</summary>
     private static AclTokenCommand Token(int i) =>
         new(
             AclTokenMode.Create,
             ["r"],
-            new AclToken($"t{i}", $"d{i}", "", ["p"], false, 0, 1_050)
+            new AclToken($"t{i}", $"d{i}", "", ["p", $"own{i}"], false, 0, 1_050)
             {
                 Grants = [new(AclGrantKind.Role, "l"), new(AclGrantKind.NodeIdentity, $"n{i}")],
             }

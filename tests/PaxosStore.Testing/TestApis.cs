@@ -15,7 +15,10 @@ internal static class TestApis
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.AddProvider(log).SetMinimumLevel(LogLevel.Warning);
-        builder.Services.AddSingleton<IKvStore>(store).AddSingleton<IStoreAdmin>(store).AddSingleton<IStatusSource>(store);
+        builder
+            .Services.AddSingleton<IKvStore>(store)
+            .AddSingleton<IStoreAdmin>(store)
+            .AddSingleton<IStatusSource>(store);
         builder.AddApis(options);
         return builder;
     }

@@ -10,6 +10,9 @@ internal sealed class ReportService(HealthMonitor monitor) : Report.ReportBase
     /// <inheritdoc/>
     public override Task<HealthReport> Health(HealthRequest request, ServerCallContext context) =>
         Task.FromResult(
-            new HealthReport { Observation = UnsafeByteOperations.UnsafeWrap(monitor.Observe(request.WithNames).Encode()) }
+            new HealthReport
+            {
+                Observation = UnsafeByteOperations.UnsafeWrap(monitor.Observe(request.WithNames).Encode()),
+            }
         );
 }

@@ -133,7 +133,11 @@ internal static class EtcdApi
         var meter = services.GetRequiredService<IMeterFactory>().CreateApiMeter();
         var options = services.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
         new StoreMetrics(meter, services.GetRequiredService<IKvStore>(), options).Register();
-        new StatusMetrics(meter, services.GetRequiredService<IStatusSource>(), services.GetRequiredService<TimeProvider>()).Register();
+        new StatusMetrics(
+            meter,
+            services.GetRequiredService<IStatusSource>(),
+            services.GetRequiredService<TimeProvider>()
+        ).Register();
 
         static async Task OnlyGetAsync(HttpContext http, RequestDelegate next)
         {

@@ -123,9 +123,7 @@ internal static class MemberCommands
     /// <summary>The member has been added, so a missing report is no failure. etcd has none.</summary>
     private static async Task WarnOfFoundersAsync(CommandContext context)
     {
-        var (seen, _) = await HealthAnswer
-            .ReadAsync(context.Client, withNames: false, context.Cancellation)
-            .TryAsync();
+        var (seen, _) = await HealthAnswer.ReadAsync(context.Client, withNames: false, context.Cancellation).TryAsync();
         var diagnosis = seen is null ? null : new Diagnosis([seen], ports: [], TimeProvider.System.GetUtcNow());
         foreach (var finding in diagnosis?.Problems ?? [])
         {

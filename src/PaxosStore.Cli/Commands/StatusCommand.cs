@@ -75,7 +75,9 @@ internal static class StatusCommand
                 [answer.Reason]
             )
             {
-                Name = diagnosis?.Members.FirstOrDefault(m => HealthAnswer.GetEndpoint(m.Info) == answer.Endpoint)?.Name,
+                Name = diagnosis
+                    ?.Members.FirstOrDefault(m => HealthAnswer.GetEndpoint(m.Info) == answer.Endpoint)
+                    ?.Name,
             };
         }
 

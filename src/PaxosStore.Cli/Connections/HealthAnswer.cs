@@ -99,7 +99,8 @@ internal sealed record HealthAnswer(Uri Endpoint, Observation? Seen, PaxosStoreE
         var reference = Diagnosis.ChooseReference(observations);
         var ports =
             from member in reference.Members
-            where !observations.Exists(seen => (seen.Own.ClusterId, seen.Own.Id) == (reference.Own.ClusterId, member.Id))
+            where
+                !observations.Exists(seen => (seen.Own.ClusterId, seen.Own.Id) == (reference.Own.ClusterId, member.Id))
             from answer in answers
             where answer.Endpoint == GetEndpoint(member)
             select answer.DescribeFailure(member.Id);

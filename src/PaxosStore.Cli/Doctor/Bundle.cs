@@ -4,7 +4,7 @@ using PaxosStore.Cli.Connections;
 
 namespace PaxosStore.Cli.Doctor;
 
-/// <summary>What a maintainer needs for a bug report. It has only what members tell callers without credentials.</summary>
+/// <summary>What a maintainer needs for a bug report. It has only what members tell every caller.</summary>
 /// <param name="Time">When it was collected.</param>
 /// <param name="Paxosctl">The version of this program.</param>
 /// <param name="Findings">The results of all checks.</param>

@@ -18,7 +18,9 @@ public sealed record ClusterReport(Diagnosis Diagnosis)
     internal BackupStatus? Backups =>
         Diagnosis
             .Reference.GetStatuses()
-            .Select(aged => aged.Status.Backups is { } known ? known with { Age = known.Age + aged.Age } : (BackupStatus?)null)
+            .Select(aged =>
+                aged.Status.Backups is { } known ? known with { Age = known.Age + aged.Age } : (BackupStatus?)null
+            )
             .Where(backups => backups is not null)
             .MinBy(backups => backups?.Age ?? TimeSpan.MaxValue);
 

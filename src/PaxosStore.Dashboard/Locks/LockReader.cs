@@ -36,7 +36,11 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
     {
         ApiLocks[] all = [ReadEtcd(state), ReadConsul(state), ReadZooKeeper(state)];
         var isPartial = false;
-        List<LockRow> locks = [.. FindLeased(leaderKeys: true), .. all.SelectMany(api => First(api.Locks.Where(IsMatchingLock)))];
+        List<LockRow> locks =
+        [
+            .. FindLeased(leaderKeys: true),
+            .. all.SelectMany(api => First(api.Locks.Where(IsMatchingLock))),
+        ];
         List<LockRow> leased = [.. FindLeased(leaderKeys: false)];
         List<SessionRow> sessions = [.. all.SelectMany(api => First(api.Sessions.Where(IsMatchingSession)))];
         return new LockReport(locks, leased, sessions, isPartial);

@@ -40,12 +40,18 @@ internal sealed class UserForms(Visitor visitor, Passwords passwords, TimeProvid
             "Add",
             [new("Name"), Password],
             async values =>
-                await RunAsync(new UserAddCommand(Require(values[0]), values[1] is "" ? null : await HashAsync(values[1])))
+                await RunAsync(
+                    new UserAddCommand(Require(values[0]), values[1] is "" ? null : await HashAsync(values[1]))
+                )
         );
 
     public UserForm SetPassword(string user) =>
-        new($"Change the password of {Show(user)}", "Its clients must sign in again.", "Change", [Password], async values =>
-            await RunAsync(new UserPasswordCommand(user, await HashAsync(Require(values[0]))))
+        new(
+            $"Change the password of {Show(user)}",
+            "Its clients must sign in again.",
+            "Change",
+            [Password],
+            async values => await RunAsync(new UserPasswordCommand(user, await HashAsync(Require(values[0]))))
         );
 
     public UserForm GrantRole(string user) =>
@@ -62,7 +68,12 @@ internal sealed class UserForms(Visitor visitor, Passwords passwords, TimeProvid
         );
 
     public UserForm DeleteUser(string user) =>
-        Confirm($"Delete the user {Show(user)}?", "Its clients lose all access.", "Delete", new UserDeleteCommand(user));
+        Confirm(
+            $"Delete the user {Show(user)}?",
+            "Its clients lose all access.",
+            "Delete",
+            new UserDeleteCommand(user)
+        );
 
     public UserForm AddRole() =>
         new("Add a role", "It allows nothing until it gets a permission.", "Add", [new("Name")], values =>
@@ -78,7 +89,9 @@ internal sealed class UserForms(Visitor visitor, Passwords passwords, TimeProvid
             values =>
             {
                 var key = Require(values[0]);
-                var range = key.EndsWith('*') ? KeyRange.Prefix(Names.Parse(key[..^1])) : KeyRange.SingleKey(Names.Parse(key));
+                var range = key.EndsWith('*')
+                    ? KeyRange.Prefix(Names.Parse(key[..^1]))
+                    : KeyRange.SingleKey(Names.Parse(key));
                 var access = Array.Find(Accesses, choice => UserReader.Describe(choice) == values[1]);
                 return RunAsync(new RoleGrantCommand(role, new Permission(access, range)));
             }

@@ -26,11 +26,20 @@ internal sealed class UserReader(KvView view)
 
     public UserReport Read(string search)
     {
-        var users = _auth.Users.Values.Where(user => !IsOfToken(user) && (Matches(user.Name) || user.Roles.Any(Matches)));
+        var users = _auth.Users.Values.Where(user =>
+            !IsOfToken(user) && (Matches(user.Name) || user.Roles.Any(Matches))
+        );
         var roles = _auth.Roles.Values.Where(role => !IsOfToken(role.Name) && Matches(role.Name));
-        var tokens = _catalog.Tokens.Select(found => found.Record).Where(t => Matches(t.Accessor) || Matches(t.Description));
+        var tokens = _catalog
+            .Tokens.Select(found => found.Record)
+            .Where(t => Matches(t.Accessor) || Matches(t.Description));
         return new UserReport(
-            First(users, user => new UserRow(user.Name, user.PasswordHash is not null, [.. user.Roles.Take(MaxItems)], RightsOf(user))),
+            First(users, user => new UserRow(
+                user.Name,
+                user.PasswordHash is not null,
+                [.. user.Roles.Take(MaxItems)],
+                RightsOf(user)
+            )),
             First(roles, role => new RoleRow(role.Name, [.. role.Permissions.Take(MaxItems)], role.Permissions.Length)),
             First(tokens, Describe),
             _isPartial,
@@ -96,15 +105,31 @@ internal sealed class UserReader(KvView view)
     private TokenRow Describe(AclToken token)
     {
         var roles = token.RoleIds().Select(id => _catalog.Role(id)?.Record).OfType<AclRole>().ToList();
-        var policies = token.Policies.Union(roles.SelectMany(role => role.Policies)).Select(FindPolicy).OfType<AclPolicy>().ToList();
-        var identities = token.Grants.Union(roles.SelectMany(role => role.Identities)).Where(grant => grant.Kind != AclGrantKind.Role).ToList();
+        var policies = token
+            .Policies.Union(roles.SelectMany(role => role.Policies))
+            .Select(FindPolicy)
+            .OfType<AclPolicy>()
+            .ToList();
+        var identities = token
+            .Grants.Union(roles.SelectMany(role => role.Identities))
+            .Where(grant => grant.Kind != AclGrantKind.Role)
+            .ToList();
         var user = _auth.Users.GetValueOrDefault(token.User);
         var sources = string.Join(
             ", ",
             policies
                 .Select(policy => policy.Name)
-                .Concat(roles.Select(role => role.Name).Concat(user?.Roles.Where(role => !IsOfToken(role)) ?? []).Select(name => $"role {name}"))
-                .Concat(identities.Select(grant => $"{(grant.Kind == AclGrantKind.NodeIdentity ? "node" : "service")} {grant.Name}"))
+                .Concat(
+                    roles
+                        .Select(role => role.Name)
+                        .Concat(user?.Roles.Where(role => !IsOfToken(role)) ?? [])
+                        .Select(name => $"role {name}")
+                )
+                .Concat(
+                    identities.Select(grant =>
+                        $"{(grant.Kind == AclGrantKind.NodeIdentity ? "node" : "service")} {grant.Name}"
+                    )
+                )
                 .Take(MaxItems)
         );
         var ofUser = user is null ? new Rights([], 0) : RightsOf(user);

@@ -53,7 +53,7 @@ internal static class QuorumChecks
     private static Finding ExplainNoQuorum(Diagnosis cluster)
     {
         var advice = cluster.Reference.Own.HasStarted
-            ? "Start the stopped members with their data, and check the network between their peer ports. "
+            ? "Start the stopped members with their data, and check the network between their peer ports."
                 + AdviseOnRecovery(cluster)
             : "No member that answers has started. A new cluster waits for all its founders.";
         return Problem(NoQuorum, advice) with { StopsWrites = true, MayPass = true };
@@ -65,16 +65,23 @@ internal static class QuorumChecks
         var stopped = cluster.Members.Where(member => member.IsVoter && HasStopped(member)).ToList();
         if (cluster.Voters - stopped.Count >= cluster.Quorum)
         {
-            return cluster.Members.Any(member => member.IsVoter && member.Status is null && !HasStopped(member))
-                ? "The silent members may still serve elsewhere: ask them with 'paxosctl doctor'."
-                : "If their disks are full or their databases are down, mend those.";
+            var silent = cluster.Members.Where(member => member is { IsVoter: true, Status: null }).Except(stopped);
+            return silent.FirstOrDefault() switch
+            {
+                null => "",
+                { Port: null } => " Silent members may still serve elsewhere: ask them with 'paxosctl doctor'.",
+                _ => $" Find out whether the hosts of {Names(silent)} are down: if they are only cut off, they may "
+                    + "still serve. docs/operate/troubleshooting.md has the next steps.",
+            };
         }
 
-        var best = cluster.Reporting.Where(found => !found.Status.LacksVote).OrderBy(found => -found.Status.AppliedSlot);
+        var best = cluster
+            .Reporting.Where(found => !found.Status.LacksVote)
+            .OrderBy(found => -found.Status.AppliedSlot);
         var survivor = best.Select(found =>
             $" Of the members that answer, {found.Member.Name} has the most data (slot {found.Status.AppliedSlot})."
         );
-        return $"Only if the disks of {Names(stopped)} are permanently lost, see 'paxosctl offline recover --help'."
+        return $" Only if the disks of {Names(stopped)} are permanently lost, see 'paxosctl offline recover --help'."
             + survivor.FirstOrDefault();
 
         static bool HasStopped(MemberCondition member) =>
@@ -101,8 +108,10 @@ internal static class QuorumChecks
             ? Problem(fault + DescribeMargin(cluster, member), advice, member) with
             {
                 Command = member.IsPending && cluster.HasQuorum ? $"paxosctl member remove {member.Name}" : null,
-                MayPass = member is { IsUnreachable: false, Status: not { Storage.Level: DiskLevel.Full } }
-                    or { IsUnreachable: true, Status.Process.Uptime.TotalSeconds: < 10 },
+                MayPass =
+                    member
+                        is { IsUnreachable: false, Status: not { Storage.Level: DiskLevel.Full } }
+                            or { IsUnreachable: true, Status.Process.Uptime.TotalSeconds: < 10 },
             }
             : null;
 

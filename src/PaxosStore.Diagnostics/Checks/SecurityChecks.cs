@@ -70,7 +70,7 @@ internal static class SecurityChecks
     }
 
     /// <summary>
-    /// A client that has a new certificate may not have shown it to every member, and only some observations have names.
+    /// A client may not have shown its new certificate to every member, and only some observations have names.
     /// </summary>
     private static IEnumerable<CertificateExpiry> FindCallers(Diagnosis cluster)
     {
@@ -91,7 +91,9 @@ internal static class SecurityChecks
             return [Problem("authentication is disabled, so every client that can connect has full access", Advice)];
         }
 
-        return from api in cluster.Reporting.SelectMany(found => found.Status.Apis?.Served ?? []).Intersect(state.OpenApis)
+        return from api in cluster
+                .Reporting.SelectMany(found => found.Status.Apis?.Served ?? [])
+                .Intersect(state.OpenApis)
             let name = api.ToString().ToLowerInvariant()
             select Problem(
                 $"the {name} API gives its own data to every client that can connect",

@@ -161,7 +161,8 @@ internal static class StorageChecks
         if (state.NeedsCompaction)
         {
             var advice =
-                $"The history takes {Units.Size(state.CompactableBytes)}. Raise {raise} on every member, or compact it.";
+                $"The history takes {Units.Size(state.CompactableBytes)}. "
+                + $"Raise {raise} on every member, or compact it.";
             return Problem(message, advice) with { Command = $"paxosctl compact {state.Revision}" };
         }
 

@@ -134,7 +134,16 @@ internal sealed class MemberSupervisor : UntypedActor
     private void Load(JoinStep? joined)
     {
         var system = Context.System;
-        Task.Run(() => _services.Start.RunAsync(_context, system, joined, _services.History, _services.Values, _services.Stopping))
+        Task.Run(() =>
+                _services.Start.RunAsync(
+                    _context,
+                    system,
+                    joined,
+                    _services.History,
+                    _services.Values,
+                    _services.Stopping
+                )
+            )
             .PipeTo(
                 Self,
                 ActorRefs.NoSender,
@@ -203,13 +212,18 @@ internal sealed class MemberSupervisor : UntypedActor
         _acceptor.Tell(new StartAcceptor(roles));
         _context.Routes.Register(Role.Acceptor, _acceptor);
         Context.Watch(_acceptor);
-        Register(
-            Role.Proposer,
-            Props.Create(() => new ProposerActor(_context, roles, _facade, log))
-        );
+        Register(Role.Proposer, Props.Create(() => new ProposerActor(_context, roles, _facade, log)));
         var snapshots = Context.ActorOf(
             Props.Create(() =>
-                new SnapshotActor(_context, _files, m.Snapshots, _services.Directory.Space, _services.History, log, _services.Stopping)
+                new SnapshotActor(
+                    _context,
+                    _files,
+                    m.Snapshots,
+                    _services.Directory.Space,
+                    _services.History,
+                    log,
+                    _services.Stopping
+                )
             ),
             "snapshots"
         );

@@ -54,13 +54,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     private TimeSpan _nextTickAt;
 
     /// <param name="maxQueuedBytes">The memory of the waiting compactions, without the largest one.</param>
-    public HistoryWorker(
-        MemberContext context,
-        IHistoryDisk disk,
-        DiskSpace space,
-        long maxQueuedBytes,
-        ILogger log
-    )
+    public HistoryWorker(MemberContext context, IHistoryDisk disk, DiskSpace space, long maxQueuedBytes, ILogger log)
     {
         _context = context;
         _space = space;
@@ -365,7 +359,9 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         var hasRoom = _space.Budget.HistoryExcessBytes + (2 * _files.FileBytes) < 0;
         var mayCopy = hasRoom && _context.Facts.Value.HasCaughtUp && !view.HasAlarm(AlarmKind.Corrupt);
         var gaps = FindGaps(view);
-        var peers = _context.Newest.Voters.Where(v => v != _context.Self && !_context.Facts.Value.GetPeer(v).IsUnreachable).ToList();
+        var peers = _context
+            .Newest.Voters.Where(v => v != _context.Self && !_context.Facts.Value.GetPeer(v).IsUnreachable)
+            .ToList();
         if (_copier.Tick(view.Cluster.HistoryId, mayCopy ? gaps : [], peers, _context.Elapsed) is { } request)
         {
             _context.Routes.Send(request);

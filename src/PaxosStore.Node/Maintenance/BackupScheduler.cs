@@ -20,12 +20,7 @@ internal sealed partial class BackupScheduler
     private readonly ILogger _log;
     private readonly Counter<long> _failures;
 
-    public BackupScheduler(
-        BackupSettings settings,
-        MemberContext context,
-        PaxosKvStore store,
-        ILogger log
-    )
+    public BackupScheduler(BackupSettings settings, MemberContext context, PaxosKvStore store, ILogger log)
     {
         _settings = settings;
         _context = context;

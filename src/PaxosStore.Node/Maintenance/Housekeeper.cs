@@ -24,12 +24,7 @@ namespace PaxosStore.Node.Maintenance;
 /// either starts and prevents the increase, or rejects the directory.
 /// </para>
 /// </remarks>
-internal sealed partial class Housekeeper(
-    MemberContext context,
-    IKvStore store,
-    DataDirectory directory,
-    ILogger log
-)
+internal sealed partial class Housekeeper(MemberContext context, IKvStore store, DataDirectory directory, ILogger log)
 {
     private const long MinHistoryBytes = 2 << 20;
 
@@ -225,7 +220,10 @@ internal sealed partial class Housekeeper(
     {
         // Every member keeps the schedule, so that a new leader continues where the last one stopped.
         var target = _compaction.Target(view.Cluster.Settings.Retention, context.Elapsed, view.Revision);
-        if (context.Facts.Value.QuorumDiskLevel >= DiskLevel.Short && (view.Used - view.Charged).Bytes > MinHistoryBytes)
+        if (
+            context.Facts.Value.QuorumDiskLevel >= DiskLevel.Short
+            && (view.Used - view.Charged).Bytes > MinHistoryBytes
+        )
         {
             // Snapshots and value files hold this history. Halving it leaves the newest to the watchers.
             target = Math.Max(target, view.Revision - ((view.Revision - view.CompactRevision) / 2));

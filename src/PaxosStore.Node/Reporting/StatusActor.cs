@@ -48,7 +48,8 @@ internal sealed class StatusActor(MemberContext context, StatusBuilder builder) 
             case PeerMessage { Message: StatusRequest request } m:
                 OnRequest(m, request);
                 break;
-            case PeerMessage { Message: StatusReply reply } m when MemberStatus.TryDecode(reply.Status.Span) is { } status:
+            case PeerMessage { Message: StatusReply reply } m
+                when MemberStatus.TryDecode(reply.Status.Span) is { } status:
                 OnReply(m, reply.Request, status);
                 break;
         }

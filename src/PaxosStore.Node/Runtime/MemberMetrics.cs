@@ -43,7 +43,7 @@ internal sealed class MemberMetrics
         );
         _failedPings = _meter.CreateCounter<long>(
             "etcd_network_peer_sent_failures_total",
-            description: "Pings that a member did not answer."
+            description: "Requests to a member that has not answered for five seconds."
         );
         LeaderChanges = Counter("etcd_server_leader_changes_seen_total", "Leader changes that this member has seen.");
         ProposalsFailed = Counter("etcd_server_proposals_failed_total", "Writes that ended without a decision.");
@@ -77,7 +77,13 @@ internal sealed class MemberMetrics
         lock (_gate)
         {
             _slowShare += RecentWeight * (slow - _slowShare);
-            _flushes = new(_flushes.Count + 1, _flushes.Slow + slow, _flushes.Total + duration, _slowShare >= 0.5, null);
+            _flushes = new(
+                _flushes.Count + 1,
+                _flushes.Slow + slow,
+                _flushes.Total + duration,
+                _slowShare >= 0.5,
+                null
+            );
         }
     }
 

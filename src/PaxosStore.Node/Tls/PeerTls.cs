@@ -44,7 +44,8 @@ internal sealed class PeerTls
         return new PeerTls(TlsFiles.Open(tls, log, time), settings.PeerTls.IsSelfSigned, log, time);
     }
 
-    public CertificateExpiry[] DescribeCertificates() => _files.Describe(CertificateKind.PeerPort, CertificateKind.PeerCa);
+    public CertificateExpiry[] DescribeCertificates() =>
+        _files.Describe(CertificateKind.PeerPort, CertificateKind.PeerCa);
 
     /// <summary>
     /// Secures a connection that a peer has opened. Blocks until the handshake or the connection ends.

@@ -20,7 +20,10 @@ public sealed class DiagnosisTests
     {
         Start(5);
 
-        Assert.Equal(Diagnosis.CheckNames, Diagnose().Findings.Where(f => f.Verdict == Verdict.Ok).Select(f => f.Check));
+        Assert.Equal(
+            Diagnosis.CheckNames,
+            Diagnose().Findings.Where(f => f.Verdict == Verdict.Ok).Select(f => f.Check)
+        );
         Assert.Equal(2, Diagnose().Tolerance);
     }
 
@@ -356,7 +359,12 @@ public sealed class DiagnosisTests
     }
 
     private void SetDown(ulong id, PeerLink down) =>
-        Change(id, status => status with { Links = [.. status.Links.Select(link => link.Peer == down.Peer ? down : link)] });
+        Change(id, status =>
+            status with
+            {
+                Links = [.. status.Links.Select(link => link.Peer == down.Peer ? down : link)],
+            }
+        );
 
     /// <summary>Passes the observation through its encoding, as <c>paxosctl</c> gets it.</summary>
     private Observation Observe(ulong id)

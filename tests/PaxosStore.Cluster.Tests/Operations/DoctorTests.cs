@@ -103,7 +103,7 @@ public sealed class DoctorTests : IDisposable
         });
     }
 
-    /// <summary>The protocol's <c>ToleranceTests</c> try all patterns. This shows that members see their links.</summary>
+    /// <summary><c>ToleranceTests</c> tries all patterns. This shows that members see their links.</summary>
     [SkippableFact]
     public async Task Five_members_whose_links_form_a_ring_tolerate_the_one_failure_that_doctor_states()
     {

@@ -92,7 +92,7 @@ public class ChangesTests(Chromium chromium)
 
         await page.Link("config/timeout").First.ClickAsync();
         await page.Having(".tabs a", "History").ClickAsync();
-        await Expect(page.Locator(".versions a")).ToHaveCountAsync(2);
+        await Expect(page.Locator(".versions a")).ToHaveCountAsync(3);
         await Expect(page.Locator(".entry")).ToContainTextAsync("30s");
     }
 

@@ -20,7 +20,7 @@ public class ClusterPageTests(Chromium chromium)
     private static async Task KillMembersAsync(AllApisCluster cluster, IBrowserContext profile)
     {
         var page = await profile.OpenAsync(cluster, "");
-        await page.SetViewportSizeAsync(1280, 1320);
+        await page.SetViewportSizeAsync(1280, 1390);
         var verdict = page.Locator(".verdict");
         var third = page.Having(".members tr", "n3").Locator(".state");
         await Expect(verdict).ToContainTextAsync("The cluster works, but its setup is unsafe");

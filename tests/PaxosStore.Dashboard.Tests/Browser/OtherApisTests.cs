@@ -128,7 +128,8 @@ public class OtherApisTests(Chromium chromium)
         await Expect(page.Having(".leased tr", "members/pg-2")).ToContainTextAsync("primary");
         await Expect(page.Locator(".locks tbody tr"))
             .ToContainTextAsync(["pg-2", "worker-1", "worker-2", "app-3", "hbase-1", "hbase-2"]);
-        await Expect(page.Locator(".locks .state")).ToHaveTextAsync(["Holds", "Holds", "Waits", "Holds", "Holds", "Waits"]);
+        await Expect(page.Locator(".locks .state"))
+            .ToHaveTextAsync(["Holds", "Holds", "Waits", "Holds", "Holds", "Waits"]);
         await Expect(page.Locator(".sessions tbody tr")).ToHaveCountAsync(6);
         await page.CaptureAsync("dashboard-locks");
         await holder.DoAsync(ZkRequest.CloseSession());

@@ -14,8 +14,10 @@ public class UsersPageTests(Chromium chromium)
     public Task Root_manages_users_roles_and_tokens_and_sees_who_has_called_another_member() =>
         chromium.RunAsync(3, ["--bcrypt-cost=4"], async (cluster, profile) =>
         {
-            await cluster.PutJsonAsync("acl/policy", new { Name = "web", Rules = """key_prefix "web/" { policy = "write" }""" });
+            const string Rules = """key_prefix "web/" { policy = "write" }""";
             await cluster.EnableAuthAsync();
+            var root = (await cluster.RootTokenAsync()).GetValue("token");
+            await cluster.PutJsonAsync($"acl/policy?token={root}", new { Name = "web", Rules });
             var page = await profile.OpenAsync(cluster, "users");
             await page.SignInAsync("root", "secret");
             await AddPatroniAsync(page);
@@ -73,7 +75,9 @@ public class UsersPageTests(Chromium chromium)
     private static async Task UseAndRevokeAsync(AllApisCluster cluster, IPage page, string secret)
     {
         var other = cluster.Cluster.Clients[2];
-        var signedIn = await other.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "patroni", Password = "pw" });
+        var signedIn = await other.Auth.AuthenticateAsync(
+            new AuthenticateRequest { Name = "patroni", Password = "pw" }
+        );
         var token = new Metadata { { "token", signedIn.Token } };
         var put = new PutRequest { Key = StoreSetup.Bytes("/service/leader") };
         await other.Kv.PutAsync(put, token);

@@ -92,7 +92,7 @@ public sealed class QuotaTests
 
         var sessions = Enumerable.Range(0, 100_000).TakeWhile(_ => _machine.Run(connect) is not RefusedResult).Count();
 
-        Assert.InRange(sessions, 8_000, 10_000);
+        Assert.InRange(sessions, 5_000, 6_000);
         Assert.Empty(_machine.View.Alarms);
         Assert.True(TryPut("key", Large));
         Assert.IsType<ZnodeConnectResult>(_machine.Run(connect with { Id = first.Session.Id }));

@@ -136,9 +136,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var roles = Roles(node, []);
         node.Routes.Register(Role.Acceptor, acceptor);
-        var proposer = Sys.ActorOf(
-            Props.Create(() => new ProposerActor(node, roles, facade.Ref, NullLogger.Instance))
-        );
+        var proposer = Sys.ActorOf(Props.Create(() => new ProposerActor(node, roles, facade.Ref, NullLogger.Instance)));
         node.Routes.Register(Role.Proposer, proposer);
         var interval = node.Settings.HeartbeatInterval;
         Sys.Scheduler.ScheduleTellRepeatedly(interval, interval, proposer, Tick.Instance, ActorRefs.NoSender);
@@ -232,7 +230,18 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         var unused = CreateTestProbe().Ref;
         return Sys.ActorOf(
             Props.Create(() =>
-                new LearnerActor(node, startup, directory, state, facade, unused, unused, NullLogger.Instance, null, null)
+                new LearnerActor(
+                    node,
+                    startup,
+                    directory,
+                    state,
+                    facade,
+                    unused,
+                    unused,
+                    NullLogger.Instance,
+                    null,
+                    null
+                )
             )
         );
     }

@@ -1,6 +1,5 @@
 using PaxosStore.Node.Tests.MultiNode;
 
-
 namespace PaxosStore.Node.Tests.Maintenance;
 
 public sealed class BackupSchedulerTests
@@ -78,7 +77,11 @@ public sealed class BackupSchedulerTests
         cluster.Start(name, members, adjust: settings => settings with { Backups = schedule });
 
     private static MemberStatus? Member(InProcessCluster cluster, string observer, string name) =>
-        cluster[observer].Status.Observe().GetStatuses().Select(aged => aged.Status).SingleOrDefault(s => s.Name == name);
+        cluster[observer]
+            .Status.Observe()
+            .GetStatuses()
+            .Select(aged => aged.Status)
+            .SingleOrDefault(s => s.Name == name);
 
     private static int Count(InProcessCluster cluster, string name, string text) =>
         cluster.LogOf(name).Count(line => line.Contains(text, StringComparison.Ordinal));

@@ -100,12 +100,16 @@ public class HistoryScenarios
 
         var revision = await OverwriteAndCompactAsync(cluster, "precious");
 
-        await cluster.EventuallyAsync("a reports it", () => cluster["a"].Status.Observe().Own.Storage.HistoryError is not null);
+        await cluster.EventuallyAsync("a reports it", () =>
+            cluster["a"].Status.Observe().Own.Storage.HistoryError is not null
+        );
         await cluster.FillUntilTruncatedAsync("a");
         Assert.Null(ReadPast(cluster, "a", revision));
         File.Delete(blocker);
         await cluster.EventuallyAsync("a has the history", () => ReadPast(cluster, "a", revision) == "precious");
-        await cluster.EventuallyAsync("a reports nothing", () => cluster["a"].Status.Observe().Own.Storage.HistoryError is null);
+        await cluster.EventuallyAsync("a reports nothing", () =>
+            cluster["a"].Status.Observe().Own.Storage.HistoryError is null
+        );
     }
 
     [Fact]

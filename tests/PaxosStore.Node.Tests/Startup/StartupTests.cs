@@ -114,11 +114,15 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         var obstacle = Path.Combine(Home, "snapshots");
         await File.WriteAllTextAsync(obstacle, "not a directory");
         await _cluster.FillAsync("a", "k", 200);
-        await _cluster.EventuallyAsync("a snapshot fails", () => _cluster["a"].Status.Observe().Own.Storage.SnapshotError is not null);
+        await _cluster.EventuallyAsync("a snapshot fails", () =>
+            _cluster["a"].Status.Observe().Own.Storage.SnapshotError is not null
+        );
 
         File.Delete(obstacle);
 
-        await _cluster.EventuallyAsync("a snapshot succeeds", () => _cluster["a"].Status.Observe().Own.Storage.SnapshotError is null);
+        await _cluster.EventuallyAsync("a snapshot succeeds", () =>
+            _cluster["a"].Status.Observe().Own.Storage.SnapshotError is null
+        );
         Assert.Single(DiskDamage.Snapshots(Home));
     }
 

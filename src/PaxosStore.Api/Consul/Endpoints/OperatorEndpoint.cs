@@ -11,7 +11,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Consul.Endpoints;
 
 /// <summary><c>/v1/status/</c> and <c>/v1/operator/</c>: the leader, the members and their health.</summary>
-internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options, HealthMonitor monitor) : IConsulEndpoint
+internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options, HealthMonitor monitor)
+    : IConsulEndpoint
 {
     private const int MaxImportedKeys = 128;
 
