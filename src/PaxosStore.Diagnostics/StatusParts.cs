@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -46,6 +47,7 @@ public enum DiskLevel
     Ample,
 
     /// <summary>History.</summary>
+    [SuppressMessage("Naming", "CA1720", Justification = "It describes a disk, not a number.")]
     Short,
 
     /// <summary>New data. The rest of the room is for deletes and renewals.</summary>
