@@ -169,8 +169,8 @@ public sealed class Diagnosis
 
     private bool MayWork(MemberCondition voter) =>
         voter.MayVote
-        && voter.Status is null or { State: not null, StuckSlot: null }
-        && (voter.Status?.LeaderId != 0 || IsCutFromLeader(voter));
+        && voter.Status?.StuckSlot is null
+        && (voter.Status is null or { State: not null, LeaderId: not 0 } || (IsCutFromLeader(voter) && voter.Lag == 0));
 
     private int ComputeTolerance(List<MemberCondition> voters, Func<LinkState, bool> counts) =>
         HasQuorum ? FaultTolerance.Compute(voters, Quorum, (x, y) => counts(GetLink(x.Id, y.Id).State)) : 0;
