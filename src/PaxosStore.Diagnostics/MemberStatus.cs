@@ -19,6 +19,9 @@ public sealed record MemberStatus
     /// <summary>Gets the member's ID, which is provisional while it has no cluster.</summary>
     public ulong Id { get; init; }
 
+    /// <summary>Gets a random number that the member has drawn at its start.</summary>
+    public long Incarnation { get; init; }
+
     /// <summary>Gets the member's name.</summary>
     public required string Name { get; init; }
 

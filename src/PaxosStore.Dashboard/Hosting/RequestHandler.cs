@@ -77,7 +77,7 @@ internal sealed class RequestHandler(
         var summary =
             $"Member {diagnosis.Reference.Own.Name} is not ready. It shows no data until it has caught up with a "
             + "majority of the members.";
-        return string.Join("\n\n", problems.Prepend(summary));
+        return string.Join("\n\n", problems.Append(summary));
     }
 
     private async Task WritePageAsync(HttpContext http)

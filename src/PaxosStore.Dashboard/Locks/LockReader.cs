@@ -100,14 +100,14 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
             from key in lease.Keys
             where QueueOf(key, lease.Id) is null && state.Check(KeyRange.SingleKey(key)) == KvErrorCode.None
             select new LeasedEntry(Etcd, Names.Show(key.Span), $"{lease.Id:x}", () =>
-                ToClaim(view.Range(new RangeOp(KeyRange.SingleKey(key))).Kvs[0], isHolder: true)
+                ToClaim(view.RangeWithoutLoading(new RangeOp(KeyRange.SingleKey(key))).Kvs[0], isHolder: true)
             );
         return new ApiLocks(queues.Select(ReadQueue), sessions) { Leased = leased };
 
         Claim ToClaim(KeyValue key, bool isHolder) =>
             new(
                 $"{key.Lease:x}",
-                Preview(key.Value),
+                Preview(key.Stored),
                 Links.ToEntry(Links.Keys, key.Key),
                 Age.Of(history.CreatedAtUnixMs(key.Key), time),
                 isHolder
@@ -115,7 +115,7 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
 
         LockRow ReadQueue(byte[] name)
         {
-            var queue = view.Range(KeyQueue.Oldest(name) with { Limit = MaxClaims });
+            var queue = view.RangeWithoutLoading(KeyQueue.Oldest(name) with { Limit = MaxClaims });
             var claims = queue.Kvs.Select((key, i) => ToClaim(key, isHolder: i == 0));
             return new LockRow(Etcd, Names.Show(name), [.. claims], (int)queue.Count);
         }
@@ -141,7 +141,7 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
             from key in locked
             let holder = new Claim(
                 ConsulIds.FormatSession(key.Session),
-                Preview(key.Value),
+                Preview(key.Stored.GetValueOrDefault()),
                 Links.ToEntry(Links.Keys, key.Key),
                 Age.Of(history.StampAt(KeySpace.User, key.Key, key.ModRevision).UnixMs, time),
                 IsHolder: true
@@ -229,7 +229,7 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
     private Claim ClaimOf(Znode znode, string path, bool isHolder) =>
         new(
             $"0x{znode.Stat.EphemeralOwner:x}",
-            visitor.Znodes.Allows(znode, ZnodeRights.Read) ? Preview(znode.Data) : "",
+            visitor.Znodes.Allows(znode, ZnodeRights.Read) ? Preview(znode.Data.GetValueOrDefault()) : "",
             Links.ToEntry(Links.Znodes, Encoding.UTF8.GetBytes(path)),
             Age.Of(znode.Stat.Ctime, time),
             isHolder
@@ -259,10 +259,14 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
     private static KvCommand? IfAllowed(CallerView state, KvCommand command) =>
         state.View.Check(state.Caller, command) == KvErrorCode.None ? command : null;
 
-    private static string Preview(ReadOnlyMemory<byte>? value) =>
-        value is { Length: > MaxValueBytes } large
-            ? Names.Escape(large.Span[..MaxValueBytes]) + "…"
-            : Names.Escape(value.GetValueOrDefault().Span);
+    /// <summary>A large value stays on the disk: the page shows hundreds of values, and refreshes itself.</summary>
+    private static string Preview(StoredValue value) =>
+        value switch
+        {
+            { Large: not null } => Format.Count(value.Length, "byte"),
+            { Length: > MaxValueBytes } => Names.Escape(value.Read().Span[..MaxValueBytes]) + "…",
+            _ => Names.Escape(value.Read().Span),
+        };
 
     private static string Seconds(long seconds) => Format.Duration(TimeSpan.FromSeconds(seconds));
 

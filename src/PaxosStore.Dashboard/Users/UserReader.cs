@@ -24,6 +24,9 @@ internal sealed class UserReader(KvView view)
     private readonly Dictionary<string, AclPolicy?> _policies = [];
     private bool _isPartial;
 
+    /// <summary>Gets the policy that applies to every token, if there is one.</summary>
+    private AclPolicy? DefaultPolicy => field ??= _catalog.PolicyNamed(AclPolicy.DefaultName)?.Record;
+
     public UserReport Read(string search)
     {
         var users = _auth.Users.Values.Where(user =>
@@ -38,7 +41,7 @@ internal sealed class UserReader(KvView view)
                 user.Name,
                 user.PasswordHash is not null,
                 [.. user.Roles.Take(MaxItems)],
-                RightsOf(user)
+                RightsOf(user, user.Roles)
             )),
             First(roles, role => new RoleRow(role.Name, [.. role.Permissions.Take(MaxItems)], role.Permissions.Length)),
             First(tokens, Describe),
@@ -91,9 +94,9 @@ internal sealed class UserReader(KvView view)
         return [.. first.Take(MaxRows).Select(describe)];
     }
 
-    private Rights RightsOf(AuthUser user)
+    private Rights RightsOf(AuthUser user, IEnumerable<string> roleNames)
     {
-        var roles = user.Roles.Where(role => !IsOfToken(role)).Select(_auth.Roles.GetValueOrDefault).OfType<AuthRole>();
+        var roles = roleNames.Select(_auth.Roles.GetValueOrDefault).OfType<AuthRole>();
         return user.IsRoot
             ? Everything
             : new Rights(
@@ -108,7 +111,9 @@ internal sealed class UserReader(KvView view)
         var policies = token
             .Policies.Union(roles.SelectMany(role => role.Policies))
             .Select(FindPolicy)
+            .Append(DefaultPolicy)
             .OfType<AclPolicy>()
+            .DistinctBy(policy => policy.Id)
             .ToList();
         var identities = token
             .Grants.Union(roles.SelectMany(role => role.Identities))
@@ -132,7 +137,7 @@ internal sealed class UserReader(KvView view)
                 )
                 .Take(MaxItems)
         );
-        var ofUser = user is null ? new Rights([], 0) : RightsOf(user);
+        var ofUser = user is null ? new Rights([], 0) : RightsOf(user, user.Roles.Where(role => !IsOfToken(role)));
         if (user is null or { IsRoot: true })
         {
             return new TokenRow(token, Format.Clip(sources), ofUser);

@@ -6,13 +6,12 @@ namespace PaxosStore.Diagnostics.Checks;
 /// <summary>Checks that the members belong to one cluster, reach each other, and vote.</summary>
 internal static class QuorumChecks
 {
-    private const string NoQuorum = "the cluster has no quorum";
-
     public static IEnumerable<Finding> Check(Diagnosis cluster)
     {
         Finding?[] findings =
         [
             CheckClusters(cluster),
+            .. CheckCopies(cluster),
             cluster.HasQuorum ? null : ExplainNoQuorum(cluster),
             .. cluster.Members.Select(member => CheckMember(cluster, member)),
             .. CheckUnlisted(cluster),
@@ -50,13 +49,35 @@ internal static class QuorumChecks
         return problem with { MemberIds = [.. asked.Select(own => own.Id)] };
     }
 
+    private static IEnumerable<Finding> CheckCopies(Diagnosis cluster) =>
+        from own in cluster.Observations.Select(seen => seen.Own)
+        where own.ClusterId != 0
+        group own by (own.ClusterId, own.Id) into copies
+        let processes = copies.DistinctBy(own => own.Incarnation).Count()
+        where processes > 1
+        select Problem(
+            $"{processes} processes answer as member {copies.First().Name}",
+            "Its data directory or its machine was copied. Stop the copy, and never start it with that directory."
+        ) with
+        {
+            MemberIds = [copies.Key.Id],
+            MayPass = true,
+        };
+
+    /// <summary>A member asks its peers only after its start.</summary>
     private static Finding ExplainNoQuorum(Diagnosis cluster)
     {
-        var advice = cluster.Reference.Own.HasStarted
-            ? "Start the stopped members with their data, and check the network between their peer ports."
+        if (!cluster.Reference.Own.HasStarted)
+        {
+            return Unknown("no member that answers has started, so the quorum is unknown; ask the others", mayPass: true);
+        }
+
+        var problem = Problem(
+            "the cluster has no quorum",
+            "Start the stopped members with their data, and check the network between their peer ports."
                 + AdviseOnRecovery(cluster)
-            : "No member that answers has started. A new cluster waits for all its founders.";
-        return Problem(NoQuorum, advice) with { StopsWrites = true, MayPass = true };
+        );
+        return problem with { StopsWrites = true, MayPass = true };
     }
 
     /// <summary>A recovery beside a majority that is only cut off would make two clusters.</summary>
@@ -170,7 +191,10 @@ internal static class QuorumChecks
         };
 
     private static (string Fault, string Advice) DescribeWait(string name, string reason) =>
-        ($"member {name} has not started: {reason}", "It goes on by itself. Stop no other member until it votes.");
+        (
+            $"member {name} has not started: {reason}",
+            "If this lasts, remove that cause; its log has more. Stop no other member until it votes."
+        );
 
     /// <summary>Peers only know that a member is silent. Its client port tells why.</summary>
     private static string ExplainSilence(MemberCondition member, bool hasQuorum)

@@ -28,7 +28,8 @@ internal static class StorageChecks
             select Problem(
                 $"{flushes.Slow} of {flushes.Count} flushes on {found.Member.Name} since its start took more than "
                     + Units.Duration(FlushStatus.SlowTime.TotalSeconds),
-                "Every write waits for a flush. Move its data directory to a local SSD that no busy program shares.",
+                "Writes wait for it whenever it is needed for the quorum. Move its data directory to a local SSD "
+                    + "that no busy program shares.",
                 found.Member
             );
         var slowest = all.Max(found => found.Flushes.Total.TotalSeconds / Math.Max(1, found.Flushes.Count));

@@ -29,6 +29,7 @@ internal sealed class StatusBuilder(
     private static readonly TimeSpan QuestionLifetime = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
+    private readonly long _incarnation = Random.Shared.NextInt64();
     private readonly Lookback<long> _appliedSlots = new(AgedStatus.MaxAge + TimeSpan.FromSeconds(1), 0);
     private readonly Lookback<TimeSpan> _cpuTimes = new(TimeSpan.FromSeconds(5), Environment.CpuUsage.TotalTime);
     private ImmutableList<(string User, TimeSpan At)> _questions = [];
@@ -77,6 +78,7 @@ internal sealed class StatusBuilder(
         {
             ClusterId = context.ClusterId,
             Id = context.Self.Value,
+            Incarnation = _incarnation,
             Name = context.Settings.Name,
             Version = MemberStatus.ProgramVersion,
             WaitReason =

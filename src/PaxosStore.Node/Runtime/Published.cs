@@ -5,8 +5,8 @@ internal sealed class Published<T>(T initial, TimeProvider time)
     where T : class
 {
     private readonly Lock _gate = new();
+    private readonly List<Waiter> _waiters = [];
     private volatile T _value = initial;
-    private TaskCompletionSource? _next;
 
     public T Value => _value;
 
@@ -16,8 +16,15 @@ internal sealed class Published<T>(T initial, TimeProvider time)
         lock (_gate)
         {
             _value = change(_value);
-            _next?.SetResult();
-            _next = null;
+
+            // The conditions run here, so that a frequent update wakes no thread in vain.
+            foreach (var waiter in _waiters)
+            {
+                if (waiter.Condition(_value))
+                {
+                    waiter.Met.TrySetResult();
+                }
+            }
         }
     }
 
@@ -37,23 +44,33 @@ internal sealed class Published<T>(T initial, TimeProvider time)
         }
     }
 
-    /// <summary>Waits until the value meets a condition.</summary>
+    /// <summary>Waits until the value meets a condition, which runs under a lock and must not throw.</summary>
     public async Task WaitAsync(Func<T, bool> condition, CancellationToken cancellation)
     {
-        while (true)
+        Waiter waiter;
+        lock (_gate)
         {
-            Task changed;
-            lock (_gate)
+            if (condition(_value))
             {
-                if (condition(_value))
-                {
-                    return;
-                }
-
-                changed = (_next ??= new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+                return;
             }
 
-            await changed.WaitAsync(cancellation).ConfigureAwait(false);
+            waiter = new Waiter(condition, new(TaskCreationOptions.RunContinuationsAsynchronously));
+            _waiters.Add(waiter);
+        }
+
+        try
+        {
+            await waiter.Met.Task.WaitAsync(cancellation).ConfigureAwait(false);
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                _waiters.Remove(waiter);
+            }
         }
     }
+
+    private sealed record Waiter(Func<T, bool> Condition, TaskCompletionSource Met);
 }

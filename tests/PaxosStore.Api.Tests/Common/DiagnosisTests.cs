@@ -159,6 +159,20 @@ public sealed class DiagnosisTests
 
         Assert.Contains(problems, problem => problem.Message == "member n1 has not started: no answer yet from n3");
         Assert.DoesNotContain(problems, problem => problem.Advice!.Contains("recover", Ordinal));
+        Assert.DoesNotContain(problems, problem => problem.Message.Contains("no quorum", Ordinal));
+    }
+
+    [Fact]
+    public void A_copy_of_a_member_is_found_and_a_second_address_is_none()
+    {
+        Start(3);
+        var copy = Observe(2) with { Own = _statuses[2].Status with { Incarnation = 7 } };
+
+        Assert.Empty(new Diagnosis([Observe(2), Observe(2)], [], Now).Problems);
+        Assert.Equal(
+            "2 processes answer as member n2",
+            Assert.Single(new Diagnosis([Observe(2), copy], [], Now).Problems).Message
+        );
     }
 
     [Theory]

@@ -15,11 +15,14 @@ public class UsersPageTests(Chromium chromium)
         chromium.RunAsync(3, ["--bcrypt-cost=4"], async (cluster, profile) =>
         {
             const string Rules = """key_prefix "web/" { policy = "write" }""";
+            const string ForAll = """key_prefix "public/" { policy = "read" }""";
             await cluster.EnableAuthAsync();
             var root = (await cluster.RootTokenAsync()).GetValue("token");
             await cluster.PutJsonAsync($"acl/policy?token={root}", new { Name = "web", Rules });
+            await cluster.PutJsonAsync($"acl/policy?token={root}", new { Name = "default-policy", Rules = ForAll });
             var page = await profile.OpenAsync(cluster, "users");
             await page.SignInAsync("root", "secret");
+            await Expect(page.Having(".tokens tr", "Anonymous")).ToContainTextAsync("read key public/*");
             await AddPatroniAsync(page);
             await UseAndRevokeAsync(cluster, page, await AddTokenAsync(cluster, page));
 
