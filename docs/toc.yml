@@ -28,6 +28,7 @@
     - { name: TLS, href: operate/tls.md }
     - { name: Users and access, href: operate/access.md }
     - { name: Backup and restore, href: operate/backup.md }
+    - { name: Backups in a bucket, href: operate/bucket.md }
     - { name: Members, href: operate/members.md }
     - { name: Read replicas, href: operate/replicas.md }
     - { name: Restart and upgrade, href: operate/upgrade.md }

@@ -11,7 +11,7 @@ tools=(
   java=default-jre-headless /usr/share/zookeeper/bin/zkCli.sh=zookeeper /usr/lib/python3/dist-packages/kazoo=python3-kazoo
   /usr/lib/python3/dist-packages/etcd=python3-etcd promtool=prometheus systemd-analyze=systemd
   iptables=iptables ip=iproute2 strace=strace /usr/share/doc/libfaketime=libfaketime openssl=openssl curl=curl ps=procps
-  gcc=gcc /usr/include/stdio.h=libc6-dev spin=spin chromium=chromium
+  gcc=gcc /usr/include/stdio.h=libc6-dev spin=spin chromium=chromium age=age
 )
 
 sudo=''
@@ -64,10 +64,20 @@ done
 # Debian 12 has no etcd 3.5, no Consul, and a Prometheus without Consul support, so use packages from other releases.
 etcd35=/opt/etcd-3.5/bin
 prometheus224=/opt/prometheus-2.24/bin
+seaweedfs=/opt/seaweedfs
 others=()
 [ -x $etcd35/etcdutl ] || others+=(etcd-3.5)
 command -v consul >/dev/null || others+=(consul)
 [ -x $prometheus224/prometheus ] || others+=(prometheus-2.24)
+
+# Debian has no S3 server, but conda-forge has.
+if [ ! -x $seaweedfs/bin/weed ]; then
+  if micromamba=$(command -v micromamba); then
+    others+=(seaweedfs)
+  else
+    echo "test tools: SeaweedFS needs micromamba in the PATH; without it, the tests of buckets skip" >&2
+  fi
+fi
 
 if [ -z "${missing[*]}${others[*]}" ]; then
   echo "test tools: all installed"
@@ -79,4 +89,6 @@ fi
 [[ " ${others[*]} " != *" etcd-3.5 "* ]] || install_from 'trixie sid' $etcd35 'etcd etcdctl etcdutl' 'etcd-client=3.5.*' 'etcd-server=3.5.*'
 [[ " ${others[*]} " != *" consul "* ]] || install_from bullseye /usr/local/bin consul consul
 [[ " ${others[*]} " != *" prometheus-2.24 "* ]] || install_from bullseye $prometheus224 prometheus prometheus
+[[ " ${others[*]} " != *" seaweedfs "* ]] ||
+  $sudo "$micromamba" create --quiet --yes --prefix $seaweedfs --override-channels --channel conda-forge seaweedfs
 echo "test tools: installed ${missing[*]} ${others[*]}"

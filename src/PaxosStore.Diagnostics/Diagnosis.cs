@@ -24,7 +24,8 @@ public sealed class Diagnosis
         ("alarms", StorageChecks.CheckAlarms),
         ("certificates", SecurityChecks.CheckCertificates),
         ("access", SecurityChecks.CheckAccess),
-        ("backup", StorageChecks.CheckBackups),
+        ("backup", BackupChecks.CheckSchedules),
+        ("bucket", BackupChecks.CheckBucket),
     ];
 
     private readonly Dictionary<(ulong From, ulong To), PeerLink> _links = [];

@@ -97,6 +97,9 @@ public sealed record MemberStatus
     /// <summary>Gets the scheduled backups, or null without a schedule.</summary>
     public BackupStatus? Backups { get; init; }
 
+    /// <summary>Gets the uploads of backups, or null without a bucket.</summary>
+    public BucketStatus? Bucket { get; init; }
+
     /// <summary>Gets the replicated state, or null until the member has caught up since its start.</summary>
     public StateStatus? State { get; init; }
 

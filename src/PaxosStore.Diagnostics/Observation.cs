@@ -35,7 +35,7 @@ public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Mem
     /// <summary>Returns the member's own status, and then those of its peers.</summary>
     public IEnumerable<AgedStatus> GetStatuses() => Peers.Prepend(new AgedStatus(Own, TimeSpan.Zero));
 
-    /// <summary>Removes the names of keys, users and clients.</summary>
+    /// <summary>Removes the names of keys, users, clients and buckets.</summary>
     public Observation WithoutNames()
     {
         // Without names, a reader could not tell that a client has shown a new certificate to another member.
@@ -48,6 +48,12 @@ public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Mem
             status with
             {
                 Apis = status.Apis is { } apis ? apis with { Clients = null, LastSeen = null } : null,
+                Bucket = status.Bucket is { Error: not null } bucket
+                    ? bucket with
+                    {
+                        Error = "its log has the reason",
+                    }
+                    : status.Bucket,
                 Certificates = [.. status.Certificates.Select(HideCaller)],
             };
 

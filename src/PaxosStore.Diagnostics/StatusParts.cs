@@ -132,6 +132,12 @@ public readonly record struct ProcessStatus(
 /// <param name="HasFailed">Whether a backup has failed since the member's start.</param>
 public readonly record struct BackupStatus(TimeSpan Interval, TimeSpan? Age, bool HasFailed = false);
 
+/// <summary>What a member knows about the bucket of the backups.</summary>
+/// <param name="Interval">The time between two backups.</param>
+/// <param name="Age">The age of the newest backup that it has seen there; null if there is none.</param>
+/// <param name="Error">Why its last attempt failed, or null.</param>
+public readonly record struct BucketStatus(TimeSpan Interval, TimeSpan? Age, string? Error = null);
+
 /// <summary>The purpose of a certificate.</summary>
 public enum CertificateKind
 {

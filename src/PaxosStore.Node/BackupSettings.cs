@@ -1,7 +1,74 @@
+using PaxosStore.Formats.Age;
+using PaxosStore.Formats.S3;
+using PaxosStore.Platform.Options;
+
 namespace PaxosStore.Node;
+
+/// <summary>The numbers of hours, days and weeks for which a bucket keeps one backup each.</summary>
+public readonly record struct BackupRetention(int Hours, int Days, int Weeks);
 
 /// <summary>The schedule of a member's backups.</summary>
 /// <param name="Directory">The full path of the directory that receives the backups.</param>
 /// <param name="Interval">The time between two backups.</param>
-/// <param name="Keep">The number of this member's backups that stay in the directory; at least 1.</param>
-public sealed record BackupSettings(string Directory, TimeSpan Interval, int Keep);
+/// <param name="Keep">The number of newest backups that stay in the directory, and in the bucket; at least 1.</param>
+public sealed record BackupSettings(string Directory, TimeSpan Interval, int Keep)
+{
+    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMinutes(1);
+
+    /// <summary>Gets the keys to which backups are encrypted. Without one they are in clear.</summary>
+    public IReadOnlyList<AgeRecipient> Recipients { get; init; } = [];
+
+    /// <summary>Gets the folder to which backups are uploaded, or null. It needs <see cref="Recipients"/>.</summary>
+    public BucketAddress? Bucket { get; init; }
+
+    /// <summary>Gets which older backups stay in the bucket.</summary>
+    public BackupRetention Retention { get; init; }
+
+    internal TimeSpan RetryDelay => Interval < MaxRetryDelay ? Interval : MaxRetryDelay;
+
+    /// <summary>Returns the schedule, or null if the options have none.</summary>
+    /// <exception cref="MemberStartupException">The options are invalid.</exception>
+    internal static BackupSettings? Read(OptionValues values)
+    {
+        if (values.Get<string>("backup-dir") is not { Length: > 0 } directory)
+        {
+            string[] dependent = ["backup-interval", "backup-keep", "backup-recipients", "backup-bucket"];
+            return Array.Find(dependent, values.Has) is { } name
+                ? throw new MemberStartupException($"{name} needs a directory: set --backup-dir")
+                : null;
+        }
+
+        var settings = new BackupSettings(
+            Path.GetFullPath(directory),
+            values.Get<TimeSpan>("backup-interval"),
+            values.Get<int>("backup-keep")
+        )
+        {
+            Recipients = [.. (values.Get<string[]>("backup-recipients") ?? []).Select(ParseRecipient)],
+            Bucket = values.Get<string>("backup-bucket") is { Length: > 0 } bucket ? ParseBucket(bucket) : null,
+            Retention = new BackupRetention(
+                values.Get<int>("backup-keep-hourly"),
+                values.Get<int>("backup-keep-daily"),
+                values.Get<int>("backup-keep-weekly")
+            ),
+        };
+        return settings is { Bucket: not null, Recipients: [] }
+            ? throw new MemberStartupException(
+                "backup-bucket needs a key, because a backup holds all secrets: create one with 'paxosctl snapshot "
+                    + "keygen backup.key', and set --backup-recipients"
+            )
+            : settings;
+    }
+
+    // The errors do not repeat the text, which may be a secret that was given by mistake.
+    private static AgeRecipient ParseRecipient(string text) =>
+        AgeRecipient.TryParse(text)
+        ?? throw new MemberStartupException(
+            "backup-recipients is invalid: expected public keys that begin with age1, as 'paxosctl snapshot keygen' "
+                + "and age-keygen print them"
+        );
+
+    private static BucketAddress ParseBucket(string text) =>
+        BucketAddress.TryParse(text)
+        ?? throw new MemberStartupException($"backup-bucket is invalid: expected {BucketAddress.Expected}");
+}

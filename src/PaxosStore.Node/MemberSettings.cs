@@ -240,7 +240,7 @@ public sealed record MemberSettings
             SnapshotCount = values.Get<int>("snapshot-count"),
             HistoryRetention = values.Get<TimeSpan>("history-retention"),
             HistoryBytes = values.Get<long>("history-max-bytes"),
-            Backups = ReadBackups(values),
+            Backups = BackupSettings.Read(values),
             PublicOptions = values.DescribePublic(),
             RequestTimeout = values.Get<TimeSpan>("request-timeout"),
             Paxos = new PaxosOptions
@@ -275,22 +275,6 @@ public sealed record MemberSettings
                 "storage-provider needs a database: set --storage-connection, such as "
                     + "Host=db.example;Database=paxosstore;Username=paxosstore"
             )
-            : null;
-    }
-
-    private static BackupSettings? ReadBackups(OptionValues values)
-    {
-        if (values.Get<string>("backup-dir") is { Length: > 0 } directory)
-        {
-            return new BackupSettings(
-                Path.GetFullPath(directory),
-                values.Get<TimeSpan>("backup-interval"),
-                values.Get<int>("backup-keep")
-            );
-        }
-
-        return values.Has("backup-interval") || values.Has("backup-keep")
-            ? throw new MemberStartupException("backup-interval and backup-keep need a directory: set --backup-dir")
             : null;
     }
 

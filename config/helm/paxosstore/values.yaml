@@ -29,6 +29,12 @@ backups:
   enabled: true
   interval: 1h
   keep: 24
+  # Public keys (age1...) from "paxosctl snapshot keygen", to which the backups are encrypted.
+  recipients: []
+  # Such as s3://backups/production?endpoint=https://s3.example.com. It needs recipients.
+  bucket: ""
+  # A Secret whose keys become variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  credentialsSecret: ""
   # A ReadWriteMany claim that all members share. Without it each member gets a volume of its own.
   existingClaim: ""
   # Defaults to twice the size for each backup.
@@ -48,6 +54,9 @@ tls:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager makes it, for the names NAME.NAMESPACE.svc and
   # *.NAME-members.NAMESPACE.svc.CLUSTERDOMAIN. Without it the chart generates the Secret NAME-tls.
   secretName: ""
+  # More host names and IP addresses for the generated certificate, such as a load balancer's. An existing one stays.
+  extraNames: []
+  extraAddresses: []
   # Requires a certificate of that Secret's CA from each client. The Secret's own then needs the usage client auth too.
   clientCertAuth: false
   # The same for the peer port, with the usages server auth and client auth; the default is the generated NAME-peer-tls.
@@ -113,10 +122,17 @@ extraArgs: []
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
+# More containers in each member's pod.
+sidecars: []
 
 clusterDomain: cluster.local
 podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 # Replaces the default, which prefers a different node for each member.
 affinity: {}
+# Such as [{maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: DoNotSchedule}]. The labelSelector
+# defaults to the members.
+topologySpreadConstraints: []

@@ -14,8 +14,8 @@ internal static class RestoreCommand
     private const long MaxRevisionBump = long.MaxValue / 4;
 
     private static readonly Argument<string> Source = Symbols.Operand(
-        "FILE",
-        "A backup, an etcd snapshot, or the data directory of a stopped etcd member."
+        "BACKUP",
+        $"A backup or an etcd snapshot ({BackupSource.Kinds}), or the data directory of a stopped etcd."
     );
     private static readonly Option<long?> RevisionBump = Symbols.Integer(
         "--revision-bump",
@@ -34,10 +34,10 @@ internal static class RestoreCommand
             "restore",
             "Create a data directory for a new cluster from a backup or from etcd data.",
             RunAsync,
-            [Source, .. MemberDirectory.Options, RevisionBump, IgnoreLog, AccessChange.Allow],
-            "Run the command on every host, with the same FILE and a new directory. Each member loads the data when it "
-                + "first starts. etcd data keeps its revisions and history. For a PaxosStore backup, the revision is "
-                + "increased and the history is compacted, so clients reload their data and never see the revision "
+            [Source, .. BackupSource.Options, .. MemberDirectory.Options, RevisionBump, IgnoreLog, AccessChange.Allow],
+            "Run the command on every host, with the same BACKUP and a new directory. Each member loads the data when "
+                + "it first starts. etcd data keeps its revisions and history. For a PaxosStore backup, the revision "
+                + "is increased and the history is compacted, so clients reload their data and never see the revision "
                 + "decrease. All leases and sessions end. Use --revision-bump 0 to keep revisions, history and leases."
         );
 
@@ -52,7 +52,7 @@ internal static class RestoreCommand
             );
         }
 
-        using var snapshot = SnapshotFile.Open(context.Get(Source));
+        using var snapshot = await BackupSource.OpenAsync(context, context.Get(Source));
         if (!context.Get(IgnoreLog))
         {
             snapshot.CheckLog();

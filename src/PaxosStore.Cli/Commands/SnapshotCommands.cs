@@ -5,12 +5,13 @@ using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;
 using PaxosStore.Client.Administration;
 using PaxosStore.Formats;
+using PaxosStore.Formats.S3;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Cli.Commands;
 
-/// <summary>Commands that save and check backups.</summary>
+/// <summary>Commands that save, list and check backups.</summary>
 internal static class SnapshotCommands
 {
     private static readonly RangeOp AllKeys = new(new KeyRange(new byte[1], ReadOnlyMemory<byte>.Empty))
@@ -18,26 +19,81 @@ internal static class SnapshotCommands
         CountOnly = true,
     };
 
-    private static readonly Argument<string> Backup = Symbols.Operand("FILE", "The backup.");
+    private static readonly Argument<string> Target = Symbols.Operand(
+        "FILE",
+        "The new file, or - for standard output."
+    );
+    private static readonly Argument<string> Backup = Symbols.Operand("BACKUP", $"The backup: {BackupSource.Kinds}.");
+    private static readonly Argument<string> Copy = Symbols.Operand("FILE", "The new file.");
+    private static readonly Argument<string> Place = Symbols.Operand("FOLDER", "A directory, or an s3:// address.");
+    private static readonly Argument<string> KeyFile = Symbols.Operand("FILE", "The new file for the private key.");
 
     internal static Command Create() =>
         CtlCommand.Group(
             "snapshot",
-            "Save and verify backups.",
+            "Save, list and verify backups.",
             CtlCommand.Online(
                 "save",
                 "Write a backup of the cluster's state to a file.",
                 SaveAsync,
-                [Backup],
+                [Target],
                 "The first reachable endpoint streams the backup while it continues to serve clients. The backup is "
-                    + "written to FILE.part, flushed, verified, and then renamed to FILE. An existing FILE is replaced."
+                    + "written to FILE.part, flushed, verified, and then renamed to FILE. An existing FILE is replaced. "
+                    + "A pipe gets the backup as it arrives, so check the exit code."
             ),
-            CtlCommand.Offline("status", "Verify a backup and show a summary.", ShowStatus, [Backup])
+            CtlCommand.Offline(
+                "status",
+                "Verify a backup and show a summary.",
+                ShowStatusAsync,
+                [Backup, .. BackupSource.Options]
+            ),
+            CtlCommand.Offline(
+                "list",
+                "List the backups in a directory or a bucket, newest first.",
+                ListAsync,
+                [Place],
+                "Example: paxosctl snapshot list 's3://backups/production?endpoint=https://s3.example.com'\n\n"
+                    + "The credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from ~/.aws."
+            ),
+            CtlCommand.Offline(
+                "fetch",
+                "Verify a backup, and write it to a new file in clear.",
+                FetchAsync,
+                [Backup, Copy, .. BackupSource.Options],
+                "Use it to give several hosts the same backup without the key, or for etcd's tools."
+            ),
+            CtlCommand.Offline(
+                "keygen",
+                "Create a key for encrypted backups, and print its public part.",
+                GenerateKey,
+                [KeyFile],
+                "Give the public key to the members as backup-recipients. The file has the format of age-keygen."
+            )
         );
 
     private static async Task<int> SaveAsync(CommandContext context)
     {
-        var file = Path.GetFullPath(context.Get(Backup));
+        if (context.Get(Target) == BackupSource.Pipe)
+        {
+            return context.Terminal.Width is null
+                ? await StreamAsync(context, context.Terminal.Output)
+                : throw new UsageException("a backup is binary; redirect the output, or specify a file");
+        }
+
+        if (BucketAddress.HasScheme(context.Get(Target)))
+        {
+            throw new UsageException("FILE: only members write to a bucket; give them --backup-bucket");
+        }
+
+        var file = Path.GetFullPath(context.Get(Target));
+        await using (var pipe = TryOpenPipe(file))
+        {
+            if (pipe is not null)
+            {
+                return await StreamAsync(context, pipe);
+            }
+        }
+
         var (revision, size, member) = await SaveAsync(context, file);
         context.Output.Result(
             $"{file}: revision {revision}, {Units.Size(size)}, from {member}",
@@ -98,6 +154,86 @@ internal static class SnapshotCommands
         }
     }
 
+    /// <summary>Opens a pipe or a device, which a rename would replace. Returns null for any other path.</summary>
+    private static FileStream? TryOpenPipe(string path)
+    {
+        if (!File.Exists(path) || (new FileInfo(path).Length > 0 && new FileInfo(path).LinkTarget is null))
+        {
+            return null;
+        }
+
+        var stream = new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
+        if (!stream.CanSeek || Path.GetDirectoryName(path) is "/dev" or "/dev/fd")
+        {
+            return stream;
+        }
+
+        stream.Dispose();
+        return null;
+    }
+
+    private static async Task<int> StreamAsync(CommandContext context, Stream pipe)
+    {
+        var probe = await MemberProbe.FindServingAsync(context);
+        await probe.Client.Maintenance.SaveSnapshotAsync(pipe, progress: null, context.Cancellation);
+        await pipe.FlushAsync(context.Cancellation);
+        return Ctl.Success;
+    }
+
+    private static async Task<int> ListAsync(CommandContext context)
+    {
+        ListedBackup[] backups = [.. await BackupListing.ListAsync(context.Get(Place), context.Cancellation)];
+        if (backups.Length == 0)
+        {
+            context.Output.Warn($"{context.Get(Place)} has no backups");
+        }
+
+        context.Output.Table(
+            backups,
+            new("time", row => $"{row.Time:s}Z"),
+            new("size", row => Units.Size(row.Size)),
+            new("address", row => row.Address)
+        );
+        return Ctl.Success;
+    }
+
+    private static async Task<int> FetchAsync(CommandContext context)
+    {
+        var file = Path.GetFullPath(context.Get(Copy));
+        if (Path.Exists(file) || context.Get(Copy) == BackupSource.Pipe)
+        {
+            throw new UsageException($"FILE: {context.Get(Copy)} is not a new file; choose another");
+        }
+
+        using var snapshot = await BackupSource.OpenAsync(context, context.Get(Backup));
+        snapshot.CheckLog();
+        var revision = snapshot.Use(reader => reader.FindRevision());
+        try
+        {
+            await snapshot.CopyAsync(file + ".part", context.Cancellation);
+            Durable.Rename(file + ".part", file);
+        }
+        finally
+        {
+            File.Delete(file + ".part");
+        }
+
+        context.Output.Result(
+            $"{file}: revision {revision}",
+            new JsonObject { ["file"] = file, ["revision"] = revision }
+        );
+        return Ctl.Success;
+    }
+
+    private static Task<int> GenerateKey(CommandContext context)
+    {
+        var file = Path.GetFullPath(context.Get(KeyFile));
+        var recipient = $"{BackupKey.Create(file)}";
+        context.Output.Warn(BackupKey.Advise(file));
+        context.Output.Result(recipient, new JsonObject { ["file"] = file, ["recipient"] = recipient });
+        return Task.FromResult(Ctl.Success);
+    }
+
     private static (long Revision, long Size) Verify(string file, string member)
     {
         using var snapshot = SnapshotFile.Open(file);
@@ -106,9 +242,9 @@ internal static class SnapshotCommands
             : throw new CtlException($"{member} sent an incomplete backup: try again");
     }
 
-    private static Task<int> ShowStatus(CommandContext context)
+    private static async Task<int> ShowStatusAsync(CommandContext context)
     {
-        using var snapshot = SnapshotFile.Open(context.Get(Backup));
+        using var snapshot = await BackupSource.OpenAsync(context, context.Get(Backup));
         var view = snapshot.Load();
         var summary = new BackupRow(
             WrittenBy: snapshot.Use(reader => reader.EtcdMembers) > 0 ? "etcd" : "PaxosStore",
@@ -124,7 +260,7 @@ internal static class SnapshotCommands
         if (context.Output.IsJson)
         {
             context.Output.Json(summary);
-            return Task.FromResult(Ctl.Success);
+            return Ctl.Success;
         }
 
         context.Output.Table(
@@ -139,7 +275,7 @@ internal static class SnapshotCommands
             new("size", row => Units.Size(row.Size)),
             new("hash", row => row.Hash)
         );
-        return Task.FromResult(Ctl.Success);
+        return Ctl.Success;
     }
 
     internal sealed record BackupRow(

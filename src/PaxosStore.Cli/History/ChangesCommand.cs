@@ -15,8 +15,8 @@ internal static class ChangesCommand
 {
     internal static readonly Option<string> Backup = Symbols.Text(
         "--backup",
-        "FILE",
-        "Use the history in this backup instead of the cluster's."
+        "BACKUP",
+        $"Use the history in a backup instead of the cluster's: {BackupSource.Kinds}."
     );
 
     private const int DefaultLimit = 100;
@@ -53,7 +53,7 @@ internal static class ChangesCommand
             "changes",
             "Print who changed what, one line for each revision.",
             RunAsync,
-            [Prefix, Since, Deletes, NoHeartbeats, Limit, Backup],
+            [Prefix, Since, Deletes, NoHeartbeats, Limit, Backup, .. BackupSource.Options],
             "The list covers the keys that you may read, for a week by default. With the role root it also covers "
                 + "znodes and Consul's nodes, services and checks, and has the addresses of other users."
         );
@@ -68,7 +68,9 @@ internal static class ChangesCommand
             OmitsHeartbeats = context.Get(NoHeartbeats),
             Limit = (int)(context.Get(Limit) ?? DefaultLimit),
         };
-        var page = context.Get(Backup) is { } path ? ReadBackup(path, request) : await ReadAsync(context, request);
+        var page = context.Get(Backup) is { } path
+            ? await ReadBackupAsync(context, path, request)
+            : await ReadAsync(context, request);
         var oldest = page.HasMore ? page.Newest.Last().Revision : 0;
         foreach (var gap in page.Reach?.Gaps.Where(gap => gap.Through > oldest) ?? [])
         {
@@ -118,13 +120,14 @@ internal static class ChangesCommand
 
     private static async Task<Page> ReadAsync(CommandContext context, ChangesRequest request)
     {
+        BackupSource.RequireUnused(context);
         var reply = await context.GetChangesAsync(request);
         return new Page(reply.Changes.Select(change => change.ToChange()), reply.More, reply.Reach?.ToReach());
     }
 
-    private static Page ReadBackup(string path, ChangesRequest request)
+    private static async Task<Page> ReadBackupAsync(CommandContext context, string source, ChangesRequest request)
     {
-        using var file = SnapshotFile.Open(path);
+        using var file = await BackupSource.OpenAsync(context, source);
         var view = file.Load();
         var filter = new EntryFilter(Space: null, request.Prefix.Memory)
         {

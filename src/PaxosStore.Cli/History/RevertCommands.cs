@@ -24,7 +24,7 @@ internal static class RevertCommands
     private static readonly Option<string> To = Symbols.Text(
         "--to",
         "REVISION|TIME|BACKUP",
-        $"A revision, a backup file, {Stamps.TimeExamples}."
+        $"A revision, a backup, {Stamps.TimeExamples}."
     );
 
     internal static CtlCommand Create() =>
@@ -32,7 +32,15 @@ internal static class RevertCommands
             "revert",
             "Put keys or znodes back as they were.",
             RunAsync,
-            [Prefix, To, KeySelection.Znodes, ChangesCommand.Backup, Confirmation.DryRun, Confirmation.Yes],
+            [
+                Prefix,
+                To,
+                KeySelection.Znodes,
+                ChangesCommand.Backup,
+                .. BackupSource.Options,
+                Confirmation.DryRun,
+                Confirmation.Yes,
+            ],
             "The command shows the differences and asks. It then creates, changes and deletes entries with ordinary "
                 + "writes, in steps, and stops if one of them has changed meanwhile. Run it again to go on. It leaves "
                 + "locks, keys with a lease, and ephemeral and TTL znodes alone."
@@ -98,7 +106,7 @@ internal static class RevertCommands
         else
         {
             backup =
-                backup is null && Path.Exists(to)
+                backup is null && BackupSource.Exists(to)
                     ? to
                     : throw new UsageException(
                         $"--to: '{to}' is invalid; expected a revision, {Stamps.TimeExamples}, or a backup file "
@@ -106,11 +114,16 @@ internal static class RevertCommands
                     );
         }
 
+        if (backup is null)
+        {
+            BackupSource.RequireUnused(context);
+        }
+
         try
         {
             var (revision, entries) = backup is null
                 ? await context.ListAsync(request)
-                : ListBackup(backup, filter, request);
+                : await ListBackupAsync(context, backup, filter, request);
             return ($"revision {revision}" + (backup is null ? "" : $" of {backup}"), entries);
         }
         catch (Exception e)
@@ -127,9 +140,14 @@ internal static class RevertCommands
         }
     }
 
-    private static (long Revision, List<EntryState> Entries) ListBackup(string path, EntryFilter filter, ListRequest at)
+    private static async Task<(long Revision, List<EntryState> Entries)> ListBackupAsync(
+        CommandContext context,
+        string source,
+        EntryFilter filter,
+        ListRequest at
+    )
     {
-        using var file = SnapshotFile.Open(path);
+        using var file = await BackupSource.OpenAsync(context, source);
         file.CheckLog();
         var view = file.Load();
         var reader = ChangeReader.Unrestricted(view);

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Doctor;
+using PaxosStore.Cli.Snapshots;
 using PaxosStore.Cli.Tls;
 
 namespace PaxosStore.Cli.Output;
@@ -13,6 +14,7 @@ namespace PaxosStore.Cli.Output;
 [JsonSerializable(typeof(IAsyncEnumerable<JsonObject>))]
 [JsonSerializable(typeof(IssuedCertificate[]))]
 [JsonSerializable(typeof(JsonObject[]))]
+[JsonSerializable(typeof(ListedBackup[]))]
 [JsonSerializable(typeof(LogCommands.LogRow[]))]
 [JsonSerializable(typeof(MemberCommands.MemberRow[]))]
 [JsonSerializable(typeof(RoleCommands.PermissionRow[]))]

@@ -15,7 +15,10 @@ namespace PaxosStore.Cli.Restores;
 /// <summary>Replaces the data of the running cluster with that of a backup.</summary>
 internal static class OnlineRestoreCommand
 {
-    private static readonly Argument<string> Backup = Symbols.Operand("FILE", "A backup, or a snapshot of etcd.");
+    private static readonly Argument<string> Backup = Symbols.Operand(
+        "BACKUP",
+        $"A backup or a snapshot of etcd: {BackupSource.Kinds}."
+    );
     private static readonly Option<string> SaveTo = Symbols.Text(
         "--save-to",
         "FILE",
@@ -32,7 +35,16 @@ internal static class OnlineRestoreCommand
             "restore",
             "Replace the data of the running cluster with a backup.",
             RunAsync,
-            [Backup, SaveTo, NoSave, AccessChange.Allow, IgnoreReplicas, Confirmation.DryRun, Confirmation.Yes],
+            [
+                Backup,
+                .. BackupSource.Options,
+                SaveTo,
+                NoSave,
+                AccessChange.Allow,
+                IgnoreReplicas,
+                Confirmation.DryRun,
+                Confirmation.Yes,
+            ],
             "The members stay, and serve the present data until the backup has reached them and passed its checks. "
                 + "Then they replace the data of all APIs, and the users, in one step. Leases, sessions and sign-ins "
                 + "end, and all connections close, as in a restart. A closed API stays closed. An interruption changes "
@@ -42,7 +54,7 @@ internal static class OnlineRestoreCommand
     private static async Task<int> RunAsync(CommandContext context)
     {
         var savedFile = ChooseSavedFile(context);
-        using var file = SnapshotFile.Open(context.Get(Backup));
+        using var file = await BackupSource.OpenAsync(context, context.Get(Backup));
         file.CheckLog();
         var image = file.LoadImage(isMove: false);
         var calls = new RestoreCalls(context, context.Client);

@@ -1,5 +1,7 @@
 using System.Net;
 using PaxosStore.Cli.Tls;
+using PaxosStore.Formats.Age;
+using PaxosStore.Formats.S3;
 
 namespace PaxosStore.Cli.Setup;
 
@@ -18,6 +20,12 @@ internal sealed record ClusterLayout(
 )
 {
     private const string Tls = $"{Installation.ConfigDirectory}/{HostFolder.TlsName}";
+
+    /// <summary>Gets the folder to which the members upload backups, or null.</summary>
+    internal BucketAddress? Bucket { get; init; }
+
+    /// <summary>Gets the key to which the members encrypt backups, or null.</summary>
+    internal AgeRecipient? Recipient { get; init; }
 
     /// <summary>Gets the first host of every member, new or running.</summary>
     internal IEnumerable<string> Hosts => Join.Concat(Members.Select(member => member.Hosts[0]));
@@ -81,7 +89,7 @@ internal sealed record ClusterLayout(
             paxosstore {
               name = "{{member.Name}}"
               data-dir = "{{Installation.DataDirectory}}"
-              backup-dir = "{{Installation.BackupDirectory}}"
+            {{Indent(FormatBackupKeys())}}
               {{cluster}}
 
               # An empty directory founds a cluster only after "install.sh --new-cluster" or "paxosctl offline found".
@@ -115,6 +123,20 @@ internal sealed record ClusterLayout(
         string.Join('\n', lines.Select(line => line.Length > 0 ? $"  {line}" : ""));
 
     private string ClientUrl(string host, int port) => Url(host, port, ServesTls ? "https" : "http");
+
+    private IEnumerable<string> FormatBackupKeys()
+    {
+        yield return $"backup-dir = \"{Installation.BackupDirectory}\"";
+        if (Recipient is not null)
+        {
+            yield return $"backup-recipients = \"{Recipient}\"";
+        }
+
+        if (Bucket is not null)
+        {
+            yield return $"backup-bucket = \"{Bucket}\"";
+        }
+    }
 
     private List<string> FormatClientKeys(Subject member, string listen)
     {

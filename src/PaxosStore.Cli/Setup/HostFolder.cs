@@ -12,6 +12,9 @@ internal static class HostFolder
     /// <summary>The directory of certificates, in a folder and beside the folders.</summary>
     internal const string TlsName = "tls";
 
+    /// <summary>The optional file with the variables of the service, such as the credentials for a bucket.</summary>
+    internal const string EnvironmentName = "paxosstore.env";
+
     private const string Installer = "install.sh";
 
     internal static string GetPath(string directory, string name) => Path.Combine(directory, ParentName, name);

@@ -2,8 +2,10 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Snapshots;
 using PaxosStore.Cli.Tls;
 using PaxosStore.Formats;
+using PaxosStore.Formats.Age;
 
 namespace PaxosStore.Cli.Setup;
 
@@ -11,6 +13,7 @@ namespace PaxosStore.Cli.Setup;
 internal static class InitCommand
 {
     private const string RootUser = "root";
+    private const string BackupKeyName = "backup.key";
     private const int DefaultClientPort = 2379;
     private const int DefaultPeerPort = 2380;
 
@@ -32,6 +35,16 @@ internal static class InitCommand
         "HOST,...",
         "Hosts of a running cluster, to which the members add themselves. The directory must have its CA."
     );
+    private static readonly Option<string> Bucket = Symbols.Text(
+        "--backup-bucket",
+        "ADDRESS",
+        $"Upload encrypted backups to s3://BUCKET/FOLDER. The key is {BackupKeyName}, which the command creates."
+    );
+    private static readonly Option<string> Recipient = Symbols.Text(
+        "--backup-recipient",
+        "KEY",
+        "Encrypt backups to this public key (age1...), instead of a new one."
+    );
     private static readonly Option<long?> ClientPort = Port("--client-port", DefaultClientPort);
     private static readonly Option<long?> PeerPort = Port("--peer-port", DefaultPeerPort);
 
@@ -40,7 +53,7 @@ internal static class InitCommand
             "init",
             "Write a folder for each host of a cluster: certificates, configuration and systemd unit.",
             Run,
-            [Members, Folder, Join, ClientPort, PeerPort, TlsCommands.Days, .. EtcdSite.Options],
+            [Members, Folder, Join, Bucket, Recipient, ClientPort, PeerPort, TlsCommands.Days, .. EtcdSite.Options],
             "Example: paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n\nThe command writes tls/ with a CA that is "
                 + "valid for ten years, hosts/NAME/ for each member, and paxosctl.conf. It replaces no file. Run it "
                 + "on a machine that is not a member, and keep the directory private."
@@ -60,7 +73,9 @@ internal static class InitCommand
             ? "choose another --dir for a new cluster, or add a member with --join"
             : "choose another name, or delete the files with this one";
         CertificateAuthority.RequireUnused(tls, subjects, advice);
-        if (folders.Concat(isNew ? [clientFile] : []).FirstOrDefault(Path.Exists) is { } existing)
+        var keyFile = layout is { Bucket: not null, Recipient: null } ? Path.Combine(directory, BackupKeyName) : null;
+        string?[] files = isNew ? [.. folders, clientFile, keyFile] : [.. folders];
+        if (Array.Find(files, Path.Exists) is { } existing)
         {
             throw new CtlException($"{existing} exists, so nothing was written: {advice}");
         }
@@ -75,6 +90,12 @@ internal static class InitCommand
         foreach (var subject in subjects)
         {
             authority.Issue(subject, TlsCommands.GetDays(context), isMember: layout.Members.Contains(subject));
+        }
+
+        if (keyFile is not null)
+        {
+            layout = layout with { Recipient = BackupKey.Create(keyFile) };
+            context.Output.Warn(BackupKey.Advise(keyFile));
         }
 
         layout.Etcd?.WriteOperatorFiles(tls);
@@ -124,7 +145,16 @@ internal static class InitCommand
             (int)(context.Get(ClientPort) ?? DefaultClientPort + offset),
             (int)(context.Get(PeerPort) ?? DefaultPeerPort + offset),
             etcd
-        );
+        )
+        {
+            Bucket = context.Get(Bucket) is { } bucket ? BackupListing.ParseAddress(bucket) : null,
+            Recipient = context.Get(Recipient) is { } key ? ParseRecipient(key) : null,
+        };
+        if (layout is { Join.Count: > 0, Bucket: not null, Recipient: null })
+        {
+            throw new UsageException($"a new member needs the backup-recipients of the others: add {Recipient.Name}");
+        }
+
         if (layout.Hosts.FirstOrDefault(host => host is "0.0.0.0" or "::" or ['*', ..]) is { } wildcard)
         {
             throw new UsageException($"nobody can connect to {wildcard}; begin with the address of one host");
@@ -140,6 +170,10 @@ internal static class InitCommand
             ? layout
             : throw new UsageException($"{ClientPort.Name}, {PeerPort.Name} and the port of an etcd must differ");
     }
+
+    private static AgeRecipient ParseRecipient(string text) =>
+        AgeRecipient.TryParse(text)
+        ?? throw new UsageException($"{Recipient.Name} is invalid; expected a public key that begins with age1");
 
     private static string DescribeNextSteps(string directory, ClusterLayout layout, string clientFile)
     {
@@ -178,8 +212,12 @@ internal static class InitCommand
                 """,
         };
         var once = isNew ? "\n\nUse --new-cluster only now. Omit it before a restore, and to replace a lost host." : "";
+        var credentials = layout.Bucket is null
+            ? ""
+            : $"\nUnless the hosts have a role for the bucket, write its credentials to the file {HostFolder.EnvironmentName} "
+                + "in each folder.";
         return $"""
-            Wrote a folder for each host. The directories tls and hosts hold keys, so keep them private.
+            Wrote a folder for each host. The directories tls and hosts hold keys, so keep them private.{credentials}
             Copy each folder and the release archive to its host, and install them:
 
             {string.Join('\n', copies.Concat(installs))}{once}

@@ -66,6 +66,7 @@ install -d -o paxosstore -g paxosstore -m 700 /var/lib/paxosstore /var/backups/p
 install -d -m 755 $config $config/tls
 install -m 644 "$folder/paxosctl.conf" $config
 install -m 640 -g paxosstore "$folder/paxosstore.conf" $config
+[ ! -e "$folder/paxosstore.env" ] || install -m 600 "$folder/paxosstore.env" $config
 for file in "$folder"/tls/*; do
   case $file in
     *.crt) install -m 644 "$file" $config/tls ;;

@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Formats;
@@ -29,7 +28,7 @@ internal static class RestoredDirectory
         );
         try
         {
-            await CopyAsync(snapshot, target.PathOf(SnapshotName), cancellation);
+            await snapshot.CopyAsync(target.PathOf(SnapshotName), cancellation);
             Ownership.Inherit(target.PathOf(SnapshotName));
             Durable.FlushDirectory(directory);
             target.WriteMarker(MarkerName, new JsonObject { ["revisionBump"] = revisionBump }.ToJsonString());
@@ -44,24 +43,5 @@ internal static class RestoredDirectory
 
             throw;
         }
-    }
-
-    /// <summary>Copies the database to the disk and appends its hash.</summary>
-    private static async Task CopyAsync(SnapshotFile snapshot, string target, CancellationToken cancellation)
-    {
-        await using var copy = Durable.Create(target);
-        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        var buffer = new byte[1 << 20];
-        for (long at = 0; at < snapshot.ImageBytes; )
-        {
-            var chunk = buffer.AsMemory(0, (int)Math.Min(buffer.Length, snapshot.ImageBytes - at));
-            snapshot.ReadAt(at, chunk.Span);
-            hash.AppendData(chunk.Span);
-            await copy.WriteAsync(chunk, cancellation);
-            at += chunk.Length;
-        }
-
-        await copy.WriteAsync(hash.GetHashAndReset(), cancellation);
-        Durable.Flush(copy);
     }
 }

@@ -1,6 +1,7 @@
-using System.Globalization;
 using System.Security.Cryptography;
 using Microsoft.Win32.SafeHandles;
+using PaxosStore.Formats;
+using PaxosStore.Formats.Age;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
@@ -17,56 +18,39 @@ internal sealed class SnapshotFile : IDisposable
 
     private readonly FileStream _stream;
     private readonly SafeFileHandle _handle;
+    private AgeReader? _decrypted;
 
     private SnapshotFile(string path, FileStream stream)
     {
         Path = path;
         _stream = stream;
         _handle = stream.SafeFileHandle;
-        HasHash = KvBackupReader.HasHash(stream.Length);
     }
 
-    /// <summary>Path of the file.</summary>
+    /// <summary>Path or address of the file.</summary>
     internal string Path { get; }
 
-    /// <summary>Size of the file in bytes.</summary>
-    internal long Bytes => _stream.Length;
+    /// <summary>Size of the file in bytes, after decryption.</summary>
+    internal long Bytes => _decrypted?.Length ?? _stream.Length;
 
     /// <summary>Whether the file ends with a hash. Without one, damage to values goes unnoticed.</summary>
-    internal bool HasHash { get; }
+    internal bool HasHash => KvBackupReader.HasHash(Bytes);
 
     /// <summary>Size of the database in bytes, without the hash.</summary>
     internal long ImageBytes => HasHash ? Bytes - SHA256.HashSizeInBytes : Bytes;
 
-    /// <summary>
-    /// Opens a file, or the database in an etcd's data directory, and checks its hash and its length.
-    /// </summary>
+    /// <summary>Opens a local file that is not encrypted, and checks its hash and its length.</summary>
     /// <exception cref="CtlException">The file is missing, damaged or in use.</exception>
-    internal static SnapshotFile Open(string path)
+    internal static SnapshotFile Open(string path) => Open(path, OpenStream(path), identities: []);
+
+    /// <summary>Takes over a seekable stream, and checks its hash and its length.</summary>
+    /// <exception cref="CtlException">The file is damaged, or encrypted to none of the identities.</exception>
+    internal static SnapshotFile Open(string path, FileStream stream, IReadOnlyList<AgeIdentity> identities)
     {
-        if (Directory.Exists(path))
-        {
-            var database = System.IO.Path.Combine(path, DatabaseInDirectory);
-            if (!File.Exists(database))
-            {
-                throw new CtlException(
-                    new DirectoryInfo(path).EnumerateFiles("*.snapshot").MaxBy(GetBackupTime) is { } newest
-                        ? $"{path} is a directory: specify one backup, such as the newest, {newest.FullName}"
-                        : $"{path} is not an etcd data directory: it has no {DatabaseInDirectory}"
-                );
-            }
-
-            path = database;
-        }
-
-        if (!File.Exists(path))
-        {
-            throw new CtlException($"{path} does not exist");
-        }
-
-        var file = new SnapshotFile(path, OpenStream(path));
+        var file = new SnapshotFile(path, stream);
         try
         {
+            file.TranslateErrors(() => file.Decrypt(identities));
             file.Use(_ => true);
 
             // A database consists of whole pages, so any extra bytes are a complete or truncated hash.
@@ -81,6 +65,43 @@ internal sealed class SnapshotFile : IDisposable
         {
             file.Dispose();
             throw;
+        }
+    }
+
+    /// <summary>Opens a file or a pipe, or the database in an etcd's data directory.</summary>
+    /// <exception cref="CtlException">It is missing or in use.</exception>
+    internal static FileStream OpenStream(string path)
+    {
+        if (Directory.Exists(path))
+        {
+            var database = System.IO.Path.Combine(path, DatabaseInDirectory);
+            path = File.Exists(database)
+                ? database
+                : throw new CtlException($"{path} is not an etcd data directory: it has no {DatabaseInDirectory}");
+        }
+
+        try
+        {
+            return new FileStream(
+                path,
+                FileMode.Open,
+                FileAccess.Read,
+                FileShare.Read | FileShare.Delete,
+                0,
+                FileOptions.RandomAccess
+            );
+        }
+        catch (IOException e) when (e is FileNotFoundException or DirectoryNotFoundException)
+        {
+            throw new CtlException($"{path} does not exist");
+        }
+        catch (IOException e)
+        {
+            // A running etcd locks its database.
+            throw new CtlException(
+                $"{path} can't be read ({e.Message}): if etcd is using it, stop it first, or take a backup "
+                    + "with 'snapshot save'"
+            );
         }
     }
 
@@ -117,7 +138,7 @@ internal sealed class SnapshotFile : IDisposable
     internal void CheckLog()
     {
         var folder = System.IO.Path.Combine(
-            System.IO.Path.GetDirectoryName(System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(Path))) ?? "",
+            System.IO.Path.GetDirectoryName(System.IO.Path.GetDirectoryName(_stream.Name)) ?? "",
             "wal"
         );
         if (HasHash)
@@ -151,45 +172,60 @@ internal sealed class SnapshotFile : IDisposable
         );
     }
 
-    public void Dispose() => _stream.Dispose();
+    /// <summary>Copies the database to the disk and appends its hash.</summary>
+    internal async Task CopyAsync(string target, CancellationToken cancellation)
+    {
+        await using var copy = Durable.Create(target);
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var buffer = new byte[1 << 20];
+        for (long at = 0; at < ImageBytes; )
+        {
+            var chunk = buffer.AsMemory(0, (int)Math.Min(buffer.Length, ImageBytes - at));
+            ReadAt(at, chunk.Span);
+            hash.AppendData(chunk.Span);
+            await copy.WriteAsync(chunk, cancellation);
+            at += chunk.Length;
+        }
+
+        await copy.WriteAsync(hash.GetHashAndReset(), cancellation);
+        Durable.Flush(copy);
+    }
+
+    public void Dispose()
+    {
+        _decrypted?.Dispose();
+        _stream.Dispose();
+    }
 
     /// <summary>Reads bytes at an offset of the file.</summary>
-    internal void ReadAt(long offset, Span<byte> into) => FileReads.ReadExactly(_handle, into, offset);
-
-    // A copy loses its modification time, so the time in a scheduled backup's name takes precedence.
-    private static DateTime GetBackupTime(FileInfo file) =>
-        file.Name.Split('-') is [.., var stamp, _]
-        && DateTime.TryParseExact(
-            stamp,
-            "yyyyMMdd'T'HHmmss'Z'",
-            CultureInfo.InvariantCulture,
-            DateTimeStyles.None,
-            out var time
-        )
-            ? time
-            : file.LastWriteTimeUtc;
-
-    private static FileStream OpenStream(string path)
+    internal void ReadAt(long offset, Span<byte> into)
     {
-        try
+        if (_decrypted is null)
         {
-            return new FileStream(
-                path,
-                FileMode.Open,
-                FileAccess.Read,
-                FileShare.Read | FileShare.Delete,
-                0,
-                FileOptions.RandomAccess
-            );
+            ReadStored(offset, into);
         }
-        catch (IOException e)
+        else
         {
-            // A running etcd locks its database.
-            throw new CtlException(
-                $"{path} can't be read ({e.Message}): if etcd is using it, stop it first, or take a backup "
-                    + "with 'snapshot save'"
-            );
+            _decrypted.ReadAt(offset, into);
         }
+    }
+
+    private void ReadStored(long offset, Span<byte> into) => FileReads.ReadExactly(_handle, into, offset);
+
+    private void Decrypt(IReadOnlyList<AgeIdentity> identities)
+    {
+        if (!AgeReader.IsEncrypted(ReadStored, _stream.Length))
+        {
+            return;
+        }
+
+        var keys = string.Join(" or ", identities.Select(identity => identity.Recipient));
+        _decrypted = AgeReader.TryOpen(ReadStored, _stream.Length, identities)
+            ?? throw new CtlException(
+                identities.Count == 0
+                    ? $"{Path} is encrypted: specify the file with its private key, such as --identity backup.key"
+                    : $"{Path} is not encrypted to {keys}: specify the key of its backup-recipients with --identity"
+            );
     }
 
     private void TranslateErrors(Action read)

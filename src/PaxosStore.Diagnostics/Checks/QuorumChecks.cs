@@ -69,7 +69,10 @@ internal static class QuorumChecks
     {
         if (!cluster.Reference.Own.HasStarted)
         {
-            return Unknown("no member that answers has started, so the quorum is unknown; ask the others", mayPass: true);
+            return Unknown(
+                "no member that answers has started, so the quorum is unknown; ask the others",
+                mayPass: true
+            );
         }
 
         var problem = Problem(

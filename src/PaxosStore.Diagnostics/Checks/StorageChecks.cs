@@ -3,12 +3,9 @@ using static PaxosStore.Diagnostics.Finding;
 
 namespace PaxosStore.Diagnostics.Checks;
 
-/// <summary>Checks disks, the quota, alarms, migrations and backups.</summary>
+/// <summary>Checks disks, the quota, alarms and migrations.</summary>
 internal static class StorageChecks
 {
-    // The number of intervals after which a scheduled backup is overdue.
-    private const int MissedBackups = 2;
-
     // A few slow flushes, as during a start, are normal.
     private const int MinSlowFlushes = 3;
 
@@ -91,27 +88,6 @@ internal static class StorageChecks
             .Concat(CheckBlockedPorts(cluster))
             .Select(cluster.NeedsQuorum)
             .DefaultIfEmpty(Ok("no alarm is active"));
-    }
-
-    public static IEnumerable<Finding> CheckBackups(Diagnosis cluster)
-    {
-        var scheduled = cluster.Reporting.Where(found => found.Status.Backups is not null).ToList();
-        var findings = scheduled
-            .Select(found => CheckBackup(cluster, found.Member, found.Status))
-            .OfType<Finding>()
-            .Concat(cluster.NotChecked());
-        if (scheduled.Count > 0)
-        {
-            var (member, status) = scheduled.MinBy(found => found.Status.Backups?.Age ?? TimeSpan.MaxValue);
-            var age = Units.Duration(status.Backups?.Age?.TotalSeconds ?? 0);
-            return findings.DefaultIfEmpty(Ok($"the newest verified backup is {age} old, on {member.Name}"));
-        }
-
-        var problem = Problem(
-            "no member has a backup schedule",
-            "Start the members with --backup-dir, or run 'paxosctl snapshot save' regularly."
-        );
-        return findings.DefaultIfEmpty(problem with { IsSetup = true });
     }
 
     private static IEnumerable<Finding> CheckDisk(MemberCondition member, StorageStatus storage)
@@ -233,29 +209,4 @@ internal static class StorageChecks
                 + "'paxosctl migrate back'.",
             found.Member
         );
-
-    private static Finding? CheckBackup(Diagnosis cluster, MemberCondition member, MemberStatus status)
-    {
-        var (interval, age, hasFailed) = status.Backups.GetValueOrDefault();
-        if (age <= MissedBackups * interval)
-        {
-            return null;
-        }
-
-        if (age is null && !hasFailed && status.Process.Uptime <= MissedBackups * interval)
-        {
-            return Unknown($"member {member.Name} has not finished its first backup", mayPass: true);
-        }
-
-        var problem = Problem(
-            age is { TotalSeconds: var seconds }
-                ? $"the last backup of {member.Name} is {Units.Duration(seconds)} old, but its interval is "
-                    + Units.Duration(interval.TotalSeconds)
-                : $"member {member.Name} has no backup yet",
-            "Its log gives the reason after 'a scheduled backup failed'. Check that --backup-dir is writable and has "
-                + "room. Until then, save one yourself.",
-            member
-        );
-        return cluster.NeedsQuorum(problem with { Command = "paxosctl snapshot save FILE" });
-    }
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Security.Cryptography;
+using PaxosStore.Formats.Age;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 
@@ -17,6 +18,7 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
 {
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
     private const string Partial = ".part";
+    private const string Encrypted = ".age";
     private const long JournalRoomBytes = 64 << 20;
 
     // A large flush would delay the journal's flushes if both share a disk.
@@ -25,8 +27,11 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
     private readonly string _prefix = $"{Uri.EscapeDataString(memberName)}-";
     private readonly string _suffix = $"-{directoryId:x16}.snapshot";
 
+    /// <summary>Gets the keys to which new backups are encrypted.</summary>
+    public IReadOnlyList<AgeRecipient> Recipients { get; init; } = [];
+
     /// <summary>Lists this member's backups, newest first.</summary>
-    public List<BackupFile> List() => Find(_suffix);
+    public List<BackupFile> List() => Find("");
 
     /// <summary>Writes a backup. The file gets its final name only when it is durable and verified.</summary>
     /// <exception cref="IOException">The disk is full or failed.</exception>
@@ -37,11 +42,12 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
         DeletePartialFiles();
         RequireRoom(backup.Length);
         var name = _prefix + time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture) + _suffix;
-        var target = Path.Combine(path, name);
+        var encryption = Recipients.Count > 0 ? new AgeWriter(Recipients) : null;
+        var target = Path.Combine(path, encryption is null ? name : name + Encrypted);
         try
         {
-            Copy(backup, target + Partial, cancellation);
-            Verify(target + Partial, cancellation);
+            Copy(encryption?.Encrypt(backup.Chunks()) ?? backup.Chunks(), target + Partial, cancellation);
+            Verify(target + Partial, encryption, cancellation);
             Durable.Rename(target + Partial, target);
             return new BackupFile(target, time);
         }
@@ -62,13 +68,27 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
         }
     }
 
-    /// <summary>Checks a backup's hash and decodes all its records.</summary>
+    /// <summary>Checks a backup of an earlier run, unless it is encrypted: the member has no key for that.</summary>
     /// <exception cref="FormatException">The file is damaged.</exception>
     public static void Verify(string file, CancellationToken cancellation)
     {
+        if (!IsEncrypted(file))
+        {
+            Verify(file, encryption: null, cancellation);
+        }
+    }
+
+    public static bool IsEncrypted(string file) => file.EndsWith(Encrypted, StringComparison.Ordinal);
+
+    /// <summary>Checks a backup's hash and decodes all its records.</summary>
+    private static void Verify(string file, AgeWriter? encryption, CancellationToken cancellation)
+    {
         using var stream = new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 0);
-        KvBackupReader.CheckHash(ReadAt, stream.Length);
-        new KvBackupReader(ReadAt, stream.Length - SHA256.HashSizeInBytes).Verify();
+        using var content = encryption?.Reopen(ReadAt, stream.Length);
+        ReadAt read = content is null ? ReadAt : content.ReadAt;
+        var length = content?.Length ?? stream.Length;
+        KvBackupReader.CheckHash(read, length);
+        new KvBackupReader(read, length - SHA256.HashSizeInBytes).Verify();
 
         void ReadAt(long offset, Span<byte> into)
         {
@@ -78,11 +98,11 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
         }
     }
 
-    private static void Copy(IStoreBackup backup, string target, CancellationToken cancellation)
+    private static void Copy(IEnumerable<ReadOnlyMemory<byte>> chunks, string target, CancellationToken cancellation)
     {
         using var file = Durable.Create(target);
         var flushed = 0L;
-        foreach (var chunk in backup.Chunks())
+        foreach (var chunk in chunks)
         {
             cancellation.ThrowIfCancellationRequested();
             file.Write(chunk.Span);
@@ -112,13 +132,20 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
 
     private void DeletePartialFiles()
     {
-        foreach (var file in Find(_suffix + Partial))
+        foreach (var file in Find(Partial))
         {
             File.Delete(file.Path);
         }
     }
 
-    private List<BackupFile> Find(string suffix)
+    private List<BackupFile> Find(string ending) =>
+        [
+            .. FindBySuffix(_suffix + ending)
+                .Concat(FindBySuffix(_suffix + Encrypted + ending))
+                .OrderByDescending(file => file.Time),
+        ];
+
+    private List<BackupFile> FindBySuffix(string suffix)
     {
         var found = new List<BackupFile>();
         foreach (var file in Directory.Exists(path) ? Directory.GetFiles(path, $"{_prefix}*{suffix}") : [])
@@ -138,6 +165,6 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
             }
         }
 
-        return [.. found.OrderByDescending(file => file.Time)];
+        return found;
     }
 }

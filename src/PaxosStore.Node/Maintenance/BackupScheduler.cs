@@ -9,16 +9,18 @@ using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Maintenance;
 
+/// <summary>A verified backup, and the <see cref="ClusterMetadata.Incarnation"/> of its data.</summary>
+internal sealed record TakenBackup(BackupFile File, ulong Incarnation);
+
 /// <summary>Takes this member's scheduled backups. A failure is logged, counted and retried.</summary>
 internal sealed partial class BackupScheduler
 {
-    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMinutes(1);
-
     private readonly BackupSettings _settings;
     private readonly MemberContext _context;
     private readonly PaxosKvStore _store;
     private readonly ILogger _log;
     private readonly Counter<long> _failures;
+    private readonly Published<Progress> _progress;
 
     public BackupScheduler(BackupSettings settings, MemberContext context, PaxosKvStore store, ILogger log)
     {
@@ -26,17 +28,19 @@ internal sealed partial class BackupScheduler
         _context = context;
         _store = store;
         _log = log;
+        _progress = new Published<Progress>(new Progress(), TimeProvider.System);
         _failures = context.Metrics.Counter("paxosstore_backup_failures_total", "Scheduled backups that failed.");
     }
-
-    private TimeSpan RetryDelay => _settings.Interval < MaxRetryDelay ? _settings.Interval : MaxRetryDelay;
 
     private BackupDirectory Files =>
         new(_settings.Directory, _context.Settings.Name, _context.Identity.DirectoryId, () =>
             new DriveInfo(_settings.Directory).AvailableFreeSpace
-        );
+        )
+        {
+            Recipients = _settings.Recipients,
+        };
 
-    /// <summary>Runs until the member stops.</summary>
+    /// <summary>Runs the schedule, and the uploads if there is a bucket, until the member stops.</summary>
     /// <param name="ready">Completes when the member serves requests.</param>
     /// <param name="stopping">Ends the task without an exception.</param>
     public async Task RunAsync(Task ready, CancellationToken stopping)
@@ -46,25 +50,66 @@ internal sealed partial class BackupScheduler
             await OwnThread.RunAsync(() => Resume(stopping), stopping);
 
             // A normal start is no failure, but a member that never gets a quorum must report its missing backups.
-            await Task.WhenAny(ready, Task.Delay(RetryDelay, stopping));
-            while (true)
-            {
-                var due = _context.Facts.Value.LastBackupAt + _settings.Interval;
-                if (due - _context.Elapsed is { Ticks: > 0 } remaining)
-                {
-                    await Task.Delay(remaining, stopping);
-                }
-
-                if (!await TryBackUpAsync(stopping))
-                {
-                    await Task.Delay(RetryDelay, stopping);
-                }
-            }
+            await Task.WhenAny(ready, Task.Delay(_settings.RetryDelay, stopping));
+            await Task.WhenAll(
+                ScheduleAsync(stopping),
+                _settings.Bucket is { } bucket
+                    ? new BackupUploader(_settings, this, _context, _log).RunAsync(bucket, stopping)
+                    : Task.CompletedTask
+            );
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
             // Expected during shutdown.
         }
+    }
+
+    /// <summary>Returns a backup of this process that meets a condition, or else the next one, which it asks for.</summary>
+    public async Task<TakenBackup> GetAsync(Func<TakenBackup, bool> suffices, CancellationToken stopping)
+    {
+        var known = _progress.Value.Latest;
+        if (known is null || !suffices(known))
+        {
+            _progress.Update(progress => progress with { IsRequested = progress.Latest == known });
+            await _progress.WaitAsync(progress => progress.Latest != known, stopping);
+        }
+
+        return _progress.Value.Latest!;
+    }
+
+    private async Task ScheduleAsync(CancellationToken stopping)
+    {
+        // A restore or a move gives the data a new incarnation, of which there is no backup yet.
+        var covered = 0UL;
+        while (true)
+        {
+            var (facts, incarnation) = (_context.Facts.Value, _context.View.Cluster.Incarnation);
+            covered = covered == 0 && facts.HasCaughtUp ? incarnation : covered;
+            var isUrgent = _progress.Value.IsRequested || (covered != 0 && covered != incarnation);
+            if (!isUrgent && facts.LastBackupAt + _settings.Interval - _context.Elapsed is { Ticks: > 0 } remaining)
+            {
+                await WaitAsync(incarnation, remaining, stopping);
+            }
+            else if (await TryBackUpAsync(stopping))
+            {
+                covered = _progress.Value.Latest!.Incarnation;
+            }
+            else
+            {
+                await Task.Delay(_settings.RetryDelay, stopping);
+            }
+        }
+    }
+
+    private async Task WaitAsync(ulong incarnation, TimeSpan timeout, CancellationToken stopping)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        await Task.WhenAny(
+            _context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != incarnation, end.Token),
+            _progress.WaitAsync(progress => progress.IsRequested, timeout, end.Token)
+        );
+        await end.CancelAsync();
+        stopping.ThrowIfCancellationRequested();
     }
 
     /// <summary>Continues the schedule from the newest backup of an earlier run, if that backup is intact.</summary>
@@ -73,7 +118,9 @@ internal sealed partial class BackupScheduler
         try
         {
             var now = DateTimeOffset.UtcNow;
-            if (Files.List().Find(file => file.Time <= now) is { Path: not null } newest)
+            var isEncrypted = _settings.Recipients.Count > 0;
+            var files = Files.List().FindAll(file => BackupDirectory.IsEncrypted(file.Path) == isEncrypted);
+            if (files.Find(file => file.Time <= now) is { Path: not null } newest)
             {
                 RecordBackup(_context.Elapsed - (now - newest.Time));
                 BackupDirectory.Verify(newest.Path, stopping);
@@ -122,11 +169,12 @@ internal sealed partial class BackupScheduler
     private void BackUp(TimeSpan startedAt, DateTimeOffset time, CancellationToken stopping)
     {
         using var pin = _store.Pin();
-        var revision = pin.View.Revision;
+        var (revision, incarnation) = (pin.View.Revision, pin.View.Cluster.Incarnation);
         var backup = new KvBackup(pin, _context.Lineage);
         var file = Files.Write(backup, time, stopping);
         RecordBackup(startedAt);
         LogWritten(_log, file.Path, revision, backup.Length);
+        _progress.Update(_ => new Progress(new TakenBackup(file, incarnation)));
         Files.Prune(file, _settings.Keep);
     }
 
@@ -156,4 +204,6 @@ internal sealed partial class BackupScheduler
         "the newest backup is unreadable, so the member takes a new one dir={Directory}: {Reason}"
     )]
     private static partial void LogUnreadable(ILogger log, string directory, string reason);
+
+    private sealed record Progress(TakenBackup? Latest = null, bool IsRequested = false);
 }

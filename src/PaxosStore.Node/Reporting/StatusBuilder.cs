@@ -113,6 +113,9 @@ internal sealed class StatusBuilder(
             Backups = context.Settings.Backups is { } schedule
                 ? new BackupStatus(schedule.Interval, now - facts.LastBackupAt, facts.HasBackupFailed)
                 : null,
+            Bucket = context.Settings.Backups is { Bucket: not null } uploads
+                ? new BucketStatus(uploads.Interval, now - facts.LastUploadAt, facts.UploadError)
+                : null,
             State = facts.HasCaughtUp ? StateStatus.Of(applied.View) : null,
         };
         return _describeApis?.Invoke(status, users) ?? status;

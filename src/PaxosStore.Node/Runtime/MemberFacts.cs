@@ -56,6 +56,12 @@ internal sealed record MemberFacts
     /// <inheritdoc cref="BackupStatus.HasFailed"/>
     public bool HasBackupFailed { get; init; }
 
+    /// <summary>When the newest backup that this member has seen in the bucket began, or null.</summary>
+    public TimeSpan? LastUploadAt { get; init; }
+
+    /// <inheritdoc cref="BucketStatus.Error"/>
+    public string? UploadError { get; init; }
+
     /// <inheritdoc cref="StorageStatus.SnapshotError"/>
     public string? SnapshotError { get; init; }
 

@@ -20,12 +20,12 @@ public partial class OperationsDocumentTests
 
     private static readonly string[] Hosts = [N1, N2, N3];
 
-    // Any page may have a procedure, and each must run. Those of the chart run in scripts/kubernetes.sh.
+    // Any page may have a procedure, and each must run. scripts/kubernetes.sh and BucketTests run the other two.
     private static readonly string[] Pages =
     [
         .. Directory
             .GetFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories)
-            .Where(page => Path.GetFileName(page) != "containers.md"),
+            .Where(page => Path.GetFileName(page) is not ("containers.md" or "bucket.md")),
     ];
 
     [SkippableFact]

@@ -63,6 +63,9 @@ public sealed class BackupSchedulerTests
 
     [Theory]
     [InlineData("backup-keep = 3", "set --backup-dir")]
+    [InlineData("backup-dir = b, backup-bucket = \"s3://b\"", "backup-bucket needs a key")]
+    [InlineData("backup-dir = b, backup-bucket = \"s3://user:secret@b\"", "expected s3://BUCKET/FOLDER")]
+    [InlineData("backup-dir = b, backup-recipients = age1typo", "expected public keys")]
     [InlineData("backup-dir = b, backup-keep = 0", "at least 1")]
     [InlineData("backup-dir = b, backup-interval = 3600", "with its unit")]
     [InlineData("backup-dir = b, backup-interval = 9999h", "from 1s to 720h")]

@@ -96,13 +96,15 @@ record_founding() {
     fail "can't create the ConfigMap $record: check the chart's Role, and that pods may reach the API server"
 }
 
+has_backup() { compgen -G "$backups/$pod-*.snapshot" >/dev/null || compgen -G "$backups/$pod-*.age" >/dev/null; }
+
 # No cluster is founded without pod 0, so only that pod needs the record. It marks its directory, then creates the
 # record, and then starts: after a crash it has either the mark or no record.
 prepare_founding() {
   local founded=''
 
   # A backup of this pod proves that there was a cluster, also if the record was lost with its namespace.
-  if [ ! -e $data/restore.json ] && ! $CHART_WAIT_FOR_BACKUP && ! compgen -G "$backups/$pod-*.snapshot" >/dev/null; then
+  if [ ! -e $data/restore.json ] && ! $CHART_WAIT_FOR_BACKUP && ! has_backup; then
     [ "$ordinal" != 0 ] || founded=$(read_string api/v1 "configmaps/$record" founded)
 
     # The command refuses a damaged directory, whose member replaces itself.
@@ -215,10 +217,11 @@ reset_password() {
 restore() {
   ! has_quorum || fail "the cluster has a quorum: use 'paxosctl restore'"
   rm -rf $volume/restore.part $volume/restore.request
-  trap 'rm -f $volume/restore.input' EXIT
-  cat >$volume/restore.input
-  [ -n "${PAXOSCTL_PASSWORD:-}" ] || set -- --allow-open-access
-  paxosctl offline restore $volume/restore.input --data-dir $volume/restore.part "$@" >/dev/null
+  [[ ${1:--} != -* ]] || set -- - "$@"
+  [[ -n ${PAXOSCTL_PASSWORD:-} || $* == *--allow-open-access* ]] || set -- "$@" --allow-open-access
+
+  # The volume has room for the download, and the pod's /tmp may not.
+  TMPDIR=$volume paxosctl offline restore --data-dir $volume/restore.part "$@" >/dev/null
   mv $volume/restore.part $volume/restore.request
   say "$pod founds a cluster from the backup at its next start. To cancel, delete $volume/restore.request"
 }
@@ -226,5 +229,5 @@ restore() {
 case ${1:-} in
   start | stop | verify | recover | restore) "$@" ;;
   reset-password) reset_password ;;
-  *) fail "usage: /chart/member recover | reset-password | restore [--allow-open-access] <BACKUP" ;;
+  *) fail "usage: /chart/member recover | reset-password | restore [BACKUP] [OPTION...]" ;;
 esac

@@ -73,7 +73,7 @@ check_quorum
 [ -z "$CHART_NEW_PEER_SECRET" ] ||
   create_certificate "$CHART_NEW_PEER_SECRET" serverAuth,clientAuth "DNS:*.$CHART_DOMAIN"
 if [ -n "$CHART_NEW_CLIENT_SECRET" ]; then
-  names="DNS:*.$CHART_DOMAIN,DNS:localhost,IP:127.0.0.1"
+  names="DNS:*.$CHART_DOMAIN,DNS:localhost,IP:127.0.0.1$CHART_EXTRA_NAMES"
   for suffix in "" ".$CHART_NAMESPACE" ".$CHART_NAMESPACE.svc" ".${CHART_DOMAIN#*.}"; do
     names+=,DNS:$CHART_NAME$suffix
   done

@@ -33,6 +33,9 @@
               value: "{{ if $password }}{{ include "paxosstore.passwordSecret" . }}{{ end }}"
             - name: CHART_NEW_CLIENT_SECRET
               value: "{{ if $client }}{{ include "paxosstore.clientSecret" . }}{{ end }}"
+            - name: CHART_EXTRA_NAMES
+              value: "{{ range .Values.tls.extraNames }},DNS:{{ . }}{{ end }}
+                {{- range .Values.tls.extraAddresses }},IP:{{ . }}{{ end }}"
             - name: CHART_NEW_PEER_SECRET
               value: "{{ if $peer }}{{ include "paxosstore.peerSecret" . }}{{ end }}"
           resources:

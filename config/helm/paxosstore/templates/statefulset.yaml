@@ -8,6 +8,10 @@
 {{- if and .Values.tls.clientCertAuth (not (and .Values.tls.enabled .Values.tls.secretName)) }}
 {{- fail "tls.clientCertAuth needs a CA that can issue certificates: set tls.enabled and tls.secretName." }}
 {{- end }}
+{{- if and .Values.backups.bucket (not (and .Values.backups.enabled .Values.backups.recipients)) }}
+{{- fail "backups.bucket needs backups.enabled, and a key from 'paxosctl snapshot keygen' in backups.recipients." }}
+{{- end }}
+{{- $selector := include "paxosstore.selector" . | fromYaml }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -28,7 +32,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "paxosstore.selector" . | nindent 8 }}
+        {{- merge (deepCopy $selector) .Values.podLabels | toYaml | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
@@ -36,6 +40,9 @@ spec:
     spec:
       {{- include "paxosstore.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ . | quote }}
+      {{- end }}
       # A member that leaves the cluster needs the time after the pause.
       terminationGracePeriodSeconds: {{ add .Values.stopPauseSeconds 55 }}
       containers:
@@ -54,6 +61,10 @@ spec:
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
+          {{- with .Values.backups.credentialsSecret }}
+          envFrom:
+            - secretRef: { name: {{ . | quote }} }
+          {{- end }}
           command: [/chart/member, start]
           lifecycle:
             preStop:
@@ -84,6 +95,12 @@ spec:
             - --backup-dir=/var/backups/paxosstore
             - --backup-interval={{ .Values.backups.interval }}
             - --backup-keep={{ int .Values.backups.keep }}
+            {{- with .Values.backups.recipients }}
+            - --backup-recipients={{ join "," . }}
+            {{- end }}
+            {{- with .Values.backups.bucket }}
+            - {{ print "--backup-bucket=" . | quote }}
+            {{- end }}
             {{- end }}
             {{- if .Values.ui.enabled }}
             - --ui
@@ -129,6 +146,15 @@ spec:
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
+        {{- range .Values.sidecars }}
+        - {{ toJson . }}
+        {{- end }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints:
+        {{- range . }}
+        - {{ hasKey . "labelSelector" | ternary . (merge (dict "labelSelector" (dict "matchLabels" $selector)) .) | toJson }}
+        {{- end }}
+      {{- end }}
       volumes:
         {{- include "paxosstore.memberVolumes" . | nindent 8 }}
         - name: peer-tls

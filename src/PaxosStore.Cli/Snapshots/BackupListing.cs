@@ -1,0 +1,69 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using PaxosStore.Formats.S3;
+
+namespace PaxosStore.Cli.Snapshots;
+
+/// <summary>A backup in a directory or a bucket.</summary>
+/// <param name="Time">When its state was current, in UTC.</param>
+/// <param name="Size">Its size in bytes.</param>
+/// <param name="Address">Its path or address.</param>
+/// <param name="Series">Its folder in the bucket, or the ID of the data directory; empty if it has neither.</param>
+internal sealed record ListedBackup(DateTime Time, long Size, string Address, string Series);
+
+/// <summary>Finds the backups in a directory or a bucket.</summary>
+internal static partial class BackupListing
+{
+    /// <summary>Returns the backups, newest first.</summary>
+    internal static async Task<List<ListedBackup>> ListAsync(string place, CancellationToken cancellation)
+    {
+        if (!BucketAddress.HasScheme(place))
+        {
+            return Directory.Exists(place) ? ListDirectory(place) : throw new CtlException($"{place} is no directory");
+        }
+
+        var folder = ParseAddress(place);
+        using var bucket = new BackupBucket(folder);
+        return (await bucket.ListAsync(folder, cancellation)).ConvertAll(backup => new ListedBackup(
+            backup.Time.UtcDateTime,
+            backup.Bytes,
+            $"{backup.Address}",
+            Path.GetDirectoryName(backup.Address.Path) ?? ""
+        ));
+    }
+
+    /// <exception cref="UsageException">The address is invalid.</exception>
+    internal static BucketAddress ParseAddress(string text) =>
+        BucketAddress.TryParse(text)
+        ?? throw new UsageException($"the address of the bucket is invalid; expected {BucketAddress.Expected}");
+
+    private static List<ListedBackup> ListDirectory(string path) =>
+        [
+            .. from extension in (string[])[".snapshot", BackupBucket.Extension]
+            from file in new DirectoryInfo(path).EnumerateFiles($"*{extension}")
+            let name = NameRegex().Match(file.Name).Groups
+            let backup = new ListedBackup(
+                GetTime(file, name["time"].Value),
+                file.Length,
+                file.FullName,
+                name["id"].Value
+            )
+            orderby backup.Time descending
+            select backup,
+        ];
+
+    // A copy loses its modification time, so the time in a scheduled backup's name takes precedence.
+    private static DateTime GetTime(FileInfo file, string stamp) =>
+        DateTimeOffset.TryParseExact(
+            stamp,
+            "yyyyMMdd'T'HHmmss'Z'",
+            CultureInfo.InvariantCulture,
+            DateTimeStyles.AssumeUniversal,
+            out var time
+        )
+            ? time.UtcDateTime
+            : file.LastWriteTimeUtc;
+
+    [GeneratedRegex(@"(?<time>\d{8}T\d{6}Z)(-(?<id>\w+))?\.snapshot")]
+    private static partial Regex NameRegex();
+}

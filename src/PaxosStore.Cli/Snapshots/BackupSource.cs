@@ -1,0 +1,177 @@
+using System.CommandLine;
+using PaxosStore.Cli.History;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Formats;
+using PaxosStore.Formats.Age;
+using PaxosStore.Formats.S3;
+
+namespace PaxosStore.Cli.Snapshots;
+
+/// <summary>Opens the backup that an argument names: a file, a pipe, or an object in a bucket.</summary>
+internal static class BackupSource
+{
+    /// <summary>The name of standard input and standard output.</summary>
+    internal const string Pipe = "-";
+
+    /// <summary>Describes the sources, for a command's help.</summary>
+    internal const string Kinds = "a file, - for standard input, or an s3:// address";
+
+    private static readonly Option<string> Identity = Symbols.Text(
+        "--identity",
+        "FILE",
+        "Private key that decrypts the backup, from 'snapshot keygen' or age-keygen."
+    );
+
+    private static readonly Option<string> TakenBefore = Symbols.Text(
+        "--taken-before",
+        "TIME",
+        $"Choose a folder's newest backup before {Stamps.TimeExamples}."
+    );
+
+    /// <summary>Gets the options of every command that reads a backup.</summary>
+    internal static Option[] Options => [Identity, TakenBefore];
+
+    internal static bool Exists(string source) =>
+        source == Pipe || BucketAddress.HasScheme(source) || Path.Exists(source);
+
+    /// <exception cref="UsageException">The command has an option for a backup, but reads none.</exception>
+    internal static void RequireUnused(CommandContext context)
+    {
+        if (context.Get(TakenBefore) is not null)
+        {
+            throw new UsageException($"{TakenBefore.Name} chooses a backup; specify the folder of the backups too");
+        }
+    }
+
+    /// <exception cref="CtlException">The backup is missing or damaged, or the key is wrong.</exception>
+    /// <exception cref="IOException">The bucket can't be read.</exception>
+    internal static async Task<SnapshotFile> OpenAsync(CommandContext context, string source)
+    {
+        var identities = await ReadIdentitiesAsync(context);
+        source = await ChooseAsync(context, source);
+        if (BucketAddress.HasScheme(source))
+        {
+            return await ReceiveAsync(source, identities, copy => DownloadAsync(context, source, copy));
+        }
+
+        if (source == Pipe)
+        {
+            return await ReceiveAsync("standard input", identities, copy =>
+                context.Terminal.Input.CopyToAsync(copy, context.Cancellation)
+            );
+        }
+
+        var stream = SnapshotFile.OpenStream(source);
+        if (stream.CanSeek)
+        {
+            return SnapshotFile.Open(Directory.Exists(source) ? stream.Name : source, stream, identities);
+        }
+
+        await using (stream)
+        {
+            return await ReceiveAsync(source, identities, copy => stream.CopyToAsync(copy, context.Cancellation));
+        }
+    }
+
+    private static async Task<IReadOnlyList<AgeIdentity>> ReadIdentitiesAsync(CommandContext context)
+    {
+        var path = context.GetSetting(Identity);
+        try
+        {
+            return path is null ? [] : AgeIdentity.ParseFile(await File.ReadAllTextAsync(path, context.Cancellation));
+        }
+        catch (FormatException e)
+        {
+            throw new CtlException($"{path} is no private key: {e.Message}");
+        }
+    }
+
+    /// <summary>Returns the source itself, or else the backup that is meant in a folder.</summary>
+    private static async Task<string> ChooseAsync(CommandContext context, string source)
+    {
+        var before = ReadLimit(context);
+        var isBucket = BucketAddress.HasScheme(source);
+        var isFolder = isBucket ? !IsObject(BackupListing.ParseAddress(source).Path) : Directory.Exists(source);
+        if (!isFolder)
+        {
+            return before is null ? source : throw new UsageException($"{TakenBefore.Name} needs a folder of backups");
+        }
+
+        var all = await BackupListing.ListAsync(source, context.Cancellation);
+        if (!isBucket && before is null)
+        {
+            return all is [var latest, ..]
+                ? throw new CtlException(
+                    $"{source} is a directory: specify one backup, such as the newest, {latest.Address}"
+                )
+                : source;
+        }
+
+        // The newest of all may belong to an empty cluster that was founded after the loss.
+        var newest = all.Where(backup => before is null || backup.Time < before).DistinctBy(backup => backup.Series);
+        switch (newest.ToList())
+        {
+            case []:
+                throw new CtlException(
+                    $"{source} has no backup{(before is null ? "" : " before that time")}: see 'paxosctl snapshot list'"
+                );
+            case [_, _, ..] several when isBucket:
+                throw new CtlException(
+                    $"{source} has backups of several clusters, or from before and after a restore. Specify one of "
+                        + $"their newest:{string.Concat(several.Select(backup => $"\n  {Describe(backup)}"))}"
+                );
+            case var found:
+                context.Output.Warn($"using the backup of {Describe(found[0])}");
+                return found[0].Address;
+        }
+
+        static bool IsObject(string path) => Path.GetExtension(path) is ".age" or ".snapshot" or ".db";
+    }
+
+    private static DateTime? ReadLimit(CommandContext context) =>
+        context.Get(TakenBefore) is not { } text ? null
+        : Stamps.ParseUnixMs(text) is { } unixMs ? DateTime.UnixEpoch.AddMilliseconds(Math.Max(0, unixMs))
+        : throw new UsageException($"{TakenBefore.Name}: '{text}' is invalid; expected {Stamps.TimeExamples}");
+
+    private static string Describe(ListedBackup backup) =>
+        $"{backup.Time:s}Z, {Units.Size(backup.Size)}: {Format.Quote(backup.Address)}";
+
+    private static async Task DownloadAsync(CommandContext context, string source, Stream copy)
+    {
+        var address = BackupListing.ParseAddress(source);
+        using var bucket = new BackupBucket(address);
+        await context.Prompts.ShowProgressAsync("downloading the backup", report =>
+            bucket.DownloadAsync(
+                address,
+                copy,
+                (received, total) => report($"{Units.Size(received)} of {Units.Size(total)}"),
+                context.Cancellation
+            )
+        );
+    }
+
+    /// <summary>A database needs random access. Its copy has no name, so nothing stays after a crash.</summary>
+    private static async Task<SnapshotFile> ReceiveAsync(
+        string name,
+        IReadOnlyList<AgeIdentity> identities,
+        Func<Stream, Task> fill
+    )
+    {
+        var path = Path.Combine(Path.GetTempPath(), $"paxosctl-{Guid.NewGuid():N}");
+        var copy = Durable.OpenPrivate(path, FileMode.CreateNew, FileShare.Delete);
+        try
+        {
+            File.Delete(path);
+            await fill(copy);
+            await copy.FlushAsync();
+            var file = SnapshotFile.Open(name, copy, identities);
+            return file.HasHash ? file : throw new CtlException($"{name} is truncated: it does not end with its hash");
+        }
+        catch
+        {
+            await copy.DisposeAsync();
+            throw;
+        }
+    }
+}

@@ -1,0 +1,99 @@
+using System.Security.Cryptography;
+using System.Text;
+
+namespace PaxosStore.Formats.Age;
+
+/// <summary>The header of a file, which wraps the file key for each recipient (c2sp.org/age, "Header").</summary>
+internal static class AgeHeader
+{
+    public const int FileKeyBytes = 16;
+    public const int MaxBytes = 1 << 20;
+    public const string Version = "age-encryption.org/v1";
+
+    private const string Stanza = "-> X25519 ";
+    private const string End = "\n---";
+
+    public static byte[] Write(byte[] fileKey, IEnumerable<AgeRecipient> recipients)
+    {
+        var text = Version + string.Concat(recipients.Select(recipient => Wrap(fileKey, recipient))) + End;
+        return Encoding.ASCII.GetBytes($"{text} {Encode(Sign(fileKey, Encoding.ASCII.GetBytes(text)))}\n");
+    }
+
+    /// <param name="start">The beginning of a file, up to <see cref="MaxBytes"/>.</param>
+    /// <param name="identities">The keys to try.</param>
+    /// <returns>The file key, or null if no identity is a recipient; and the length of the header.</returns>
+    /// <exception cref="FormatException">The header is malformed or altered.</exception>
+    public static (byte[]? FileKey, int Length) Read(byte[] start, IReadOnlyList<AgeIdentity> identities)
+    {
+        var text = Encoding.Latin1.GetString(start);
+        var end = text.IndexOf(End + " ", StringComparison.Ordinal);
+        var length = end < 0 ? 0 : text.IndexOf('\n', end + 1) + 1;
+        if (length == 0 || !text.StartsWith(Version + "\n", StringComparison.Ordinal))
+        {
+            throw Damaged();
+        }
+
+        var lines = text[..end].Split('\n');
+        var fileKeys =
+            from pair in lines.Zip(lines.Skip(1))
+            where pair.First.StartsWith(Stanza, StringComparison.Ordinal)
+            from identity in identities
+            select Unwrap(identity, Decode(pair.First[Stanza.Length..]), Decode(pair.Second));
+        if (fileKeys.FirstOrDefault(key => key is not null) is not { } fileKey)
+        {
+            return (null, length);
+        }
+
+        var signed = end + End.Length;
+        var mac = Decode(text[(signed + 1)..(length - 1)]);
+        return CryptographicOperations.FixedTimeEquals(mac, Sign(fileKey, start.AsSpan(0, signed)))
+            ? (fileKey, length)
+            : throw Damaged();
+    }
+
+    public static byte[] Derive(byte[] secret, byte[] salt, string label) =>
+        HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, 32, salt, Encoding.ASCII.GetBytes(label));
+
+    private static string Wrap(byte[] fileKey, AgeRecipient recipient)
+    {
+        var ephemeral = AgeIdentity.Generate();
+        var share = ephemeral.Recipient.Key;
+        using var cipher = CreateCipher(ephemeral.Agree(recipient.Key)!, share, recipient);
+        var body = new byte[FileKeyBytes + AgePayload.TagBytes];
+        cipher.Encrypt(new byte[12], fileKey, body.AsSpan(0, FileKeyBytes), body.AsSpan(FileKeyBytes));
+        return $"\n{Stanza}{Encode(share)}\n{Encode(body)}";
+    }
+
+    private static byte[]? Unwrap(AgeIdentity identity, byte[] share, byte[] body)
+    {
+        using var cipher = CreateCipher(identity.Agree(share) ?? throw Damaged(), share, identity.Recipient);
+        var fileKey = new byte[FileKeyBytes];
+        try
+        {
+            cipher.Decrypt(new byte[12], body.AsSpan(0, FileKeyBytes), body.AsSpan(FileKeyBytes), fileKey);
+            return fileKey;
+        }
+        catch (AuthenticationTagMismatchException)
+        {
+            // The stanza is for another recipient.
+            return null;
+        }
+    }
+
+    private static ChaCha20Poly1305 CreateCipher(byte[] secret, byte[] share, AgeRecipient recipient) =>
+        new(Derive(secret, [.. share, .. recipient.Key], $"{Version}/X25519"));
+
+    private static byte[] Sign(byte[] fileKey, ReadOnlySpan<byte> header) =>
+        HMACSHA256.HashData(Derive(fileKey, [], "header"), header);
+
+    private static string Encode(byte[] bytes) => Convert.ToBase64String(bytes).TrimEnd('=');
+
+    /// <summary>Decodes 32 bytes, which is the size of a share, a wrapped key and the MAC.</summary>
+    private static byte[] Decode(string text)
+    {
+        var bytes = new byte[32];
+        return Convert.TryFromBase64String(text + "=", bytes, out _) && Encode(bytes) == text ? bytes : throw Damaged();
+    }
+
+    private static FormatException Damaged() => new("the header of its encryption is truncated or altered");
+}

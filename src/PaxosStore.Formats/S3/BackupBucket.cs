@@ -1,0 +1,263 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using System.Net;
+using System.Security.Cryptography;
+using Amazon.Runtime;
+using Amazon.RuntimeDependencies;
+using Amazon.S3;
+using Amazon.S3.Model;
+using Amazon.SecurityToken;
+
+namespace PaxosStore.Formats.S3;
+
+/// <summary>A complete backup in a bucket.</summary>
+/// <param name="Address">The object.</param>
+/// <param name="Time">When its state was current.</param>
+/// <param name="Bytes">Its size.</param>
+public readonly record struct BucketBackup(BucketAddress Address, DateTimeOffset Time, long Bytes);
+
+/// <summary>
+/// Lists and transfers backups, which are objects named <c>TIME.snapshot.age</c>. The credentials come by AWS's default
+/// chain. Every failure is an <see cref="IOException"/> whose message has the next step, and no credentials.
+/// </summary>
+public sealed class BackupBucket(BucketAddress server) : IDisposable
+{
+    /// <summary>The end of the name of an encrypted backup.</summary>
+    public const string Extension = ".snapshot.age";
+
+    private const string NameFormat = $"yyyyMMdd'T'HHmmss'Z{Extension}'";
+    private const int MinPartBytes = 5 << 20;
+    private const int MaxParts = 10_000;
+
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan TransferTimeout = TimeSpan.FromMinutes(2);
+
+    private AmazonS3Client? _client;
+
+    // The SDK would load this client by reflection, for the roles of Kubernetes service accounts.
+    static BackupBucket() =>
+        GlobalRuntimeDependencyRegistry.Instance.RegisterSecurityTokenServiceClient(
+            context => new AmazonSecurityTokenServiceClient(
+                new AnonymousAWSCredentials(),
+                context.SecurityTokenServiceClientContextData.Region
+            )
+        );
+
+    /// <summary>Lists the backups in a folder and below it, newest first.</summary>
+    public async Task<List<BucketBackup>> ListAsync(BucketAddress folder, CancellationToken cancellation)
+    {
+        var found = new List<BucketBackup>();
+        var request = new ListObjectsV2Request { BucketName = folder.Bucket, Prefix = folder.Append("").Path };
+        do
+        {
+            var page = await CallAsync(
+                    "list",
+                    folder,
+                    (s3, limit) => s3.ListObjectsV2Async(request, limit),
+                    RequestTimeout,
+                    cancellation
+                )
+                .ConfigureAwait(false);
+            found.AddRange((page.S3Objects ?? []).Select(ToBackup).OfType<BucketBackup>());
+            request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
+        } while (request.ContinuationToken is not null);
+
+        return [.. found.OrderByDescending(backup => backup.Time)];
+    }
+
+    /// <summary>Uploads a file in parts. The object exists only after the server has all of them.</summary>
+    /// <returns>The address of the object.</returns>
+    public async Task<BucketAddress> UploadAsync(
+        BucketAddress folder,
+        DateTimeOffset time,
+        Stream file,
+        CancellationToken cancellation
+    )
+    {
+        var target = folder.Append(time.UtcDateTime.ToString(NameFormat, CultureInfo.InvariantCulture));
+        var upload = await WriteAsync((s3, limit) => s3.InitiateMultipartUploadAsync(target.Bucket, target.Path, limit))
+            .ConfigureAwait(false);
+        try
+        {
+            var request = new CompleteMultipartUploadRequest
+            {
+                BucketName = target.Bucket,
+                Key = target.Path,
+                UploadId = upload.UploadId,
+                PartETags = [],
+            };
+            var partBytes = Math.Max(MinPartBytes, (file.Length / MaxParts) + 1);
+            var buffer = new byte[Math.Min(file.Length, partBytes)];
+            while (file.Position < file.Length)
+            {
+                var count = (int)Math.Min(buffer.Length, file.Length - file.Position);
+                await file.ReadExactlyAsync(buffer.AsMemory(0, count), cancellation).ConfigureAwait(false);
+                var part = CreatePart(request, buffer, count);
+                var stored = await WriteAsync((s3, limit) => s3.UploadPartAsync(part, limit)).ConfigureAwait(false);
+                request.PartETags.Add(new PartETag(part.PartNumber!.Value, stored.ETag));
+            }
+
+            await WriteAsync((s3, limit) => s3.CompleteMultipartUploadAsync(request, limit)).ConfigureAwait(false);
+            return target;
+        }
+        catch (IOException)
+        {
+            // The first failure is the one to report. A lifecycle rule removes the parts that stay.
+            Task abort = CallAsync(
+                "write",
+                target,
+                (s3, limit) => s3.AbortMultipartUploadAsync(target.Bucket, target.Path, upload.UploadId, limit),
+                RequestTimeout,
+                cancellation
+            );
+            await abort.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
+        }
+
+        Task<T> WriteAsync<T>(Func<AmazonS3Client, CancellationToken, Task<T>> call) =>
+            CallAsync("write", target, call, TransferTimeout, cancellation);
+    }
+
+    /// <summary>Copies an object, and reports the bytes so far and in all.</summary>
+    public async Task DownloadAsync(
+        BucketAddress source,
+        Stream target,
+        Action<long, long> report,
+        CancellationToken cancellation
+    )
+    {
+        using var response = await ReadAsync((s3, limit) => s3.GetObjectAsync(source.Bucket, source.Path, limit))
+            .ConfigureAwait(false);
+        var buffer = new byte[1 << 20];
+        var received = 0L;
+        while (await ReadAsync(ReceiveAsync).ConfigureAwait(false) is var count and > 0)
+        {
+            await target.WriteAsync(buffer.AsMemory(0, count), cancellation).ConfigureAwait(false);
+            received += count;
+            report(received, response.ContentLength);
+        }
+
+        Task<int> ReceiveAsync(AmazonS3Client _, CancellationToken limit) =>
+            response.ResponseStream.ReadAsync(buffer, limit).AsTask();
+
+        Task<T> ReadAsync<T>(Func<AmazonS3Client, CancellationToken, Task<T>> call) =>
+            CallAsync("read", source, call, RequestTimeout, cancellation);
+    }
+
+    /// <summary>Deletes an object. Returns false if the credentials may not.</summary>
+    public async Task<bool> TryDeleteAsync(BucketAddress target, CancellationToken cancellation)
+    {
+        try
+        {
+            await CallAsync(
+                    "delete",
+                    target,
+                    (s3, limit) => s3.DeleteObjectAsync(target.Bucket, target.Path, limit),
+                    RequestTimeout,
+                    cancellation
+                )
+                .ConfigureAwait(false);
+            return true;
+        }
+        catch (IOException e) when (e.InnerException is AmazonServiceException { StatusCode: HttpStatusCode.Forbidden })
+        {
+            return false;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _client?.Dispose();
+
+    [SuppressMessage("Security", "CA5351", Justification = "S3 prescribes MD5 against damage in transit.")]
+    private static UploadPartRequest CreatePart(CompleteMultipartUploadRequest upload, byte[] buffer, int count) =>
+        new()
+        {
+            BucketName = upload.BucketName,
+            Key = upload.Key,
+            UploadId = upload.UploadId,
+            PartNumber = upload.PartETags.Count + 1,
+            InputStream = new MemoryStream(buffer, 0, count, writable: false),
+            MD5Digest = Convert.ToBase64String(MD5.HashData(buffer.AsSpan(0, count))),
+
+            // Many stores other than AWS refuse this encoding.
+            UseChunkEncoding = false,
+        };
+
+    private static string Explain(Exception failure, string verb) =>
+        failure switch
+        {
+            AmazonServiceException { ErrorCode: "NoSuchBucket" } => "the bucket does not exist; create it first",
+            AmazonServiceException { ErrorCode: "NoSuchKey" } =>
+                "there is no such object; 'paxosctl snapshot list' shows the backups",
+            AmazonServiceException { ErrorCode: "AccessDenied" } =>
+                $"access is denied; allow the credentials to {verb}",
+            AmazonServiceException { StatusCode: not 0 } e =>
+                $"the server answers {(int)e.StatusCode} {e.ErrorCode}; check the credentials, endpoint and region",
+            OperationCanceledException => "the server does not answer in time; check the endpoint and the network",
+            HttpRequestException or IOException =>
+                $"{failure.GetBaseException().Message}; check the endpoint and the network",
+            _ when failure.Message.Contains("credentials", StringComparison.OrdinalIgnoreCase) =>
+                "there are no usable credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+            _ => failure.Message,
+        };
+
+    private async Task<T> CallAsync<T>(
+        string verb,
+        BucketAddress target,
+        Func<AmazonS3Client, CancellationToken, Task<T>> call,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(timeout);
+        try
+        {
+            return await call(_client ??= Connect(), limit.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (!cancellation.IsCancellationRequested)
+        {
+            // The SDK's exceptions have no common base.
+            throw new IOException($"can't {verb} {target}: {Explain(e, verb)}", e);
+        }
+    }
+
+    private AmazonS3Client Connect()
+    {
+        var config = new AmazonS3Config
+        {
+            MaxErrorRetry = 2,
+            RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
+            ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
+        };
+        if (server.Region is not null)
+        {
+            config.RegionEndpoint = Amazon.RegionEndpoint.GetBySystemName(server.Region);
+        }
+
+        if ((server.Endpoint ?? config.ServiceURL) is { Length: > 0 } endpoint)
+        {
+            config.ServiceURL = endpoint;
+            config.ForcePathStyle = true;
+            config.AuthenticationRegion = server.Region
+                ?? Environment.GetEnvironmentVariable("AWS_REGION")
+                ?? "us-east-1";
+        }
+
+        return new AmazonS3Client(config);
+    }
+
+    private BucketBackup? ToBackup(S3Object found)
+    {
+        var name = found.Key[(found.Key.LastIndexOf('/') + 1)..];
+        var styles = DateTimeStyles.AssumeUniversal;
+        if (!DateTimeOffset.TryParseExact(name, NameFormat, CultureInfo.InvariantCulture, styles, out var time))
+        {
+            return null;
+        }
+
+        // A member whose clock is ahead must not make its backup the newest for long.
+        var stored = found.LastModified?.ToUniversalTime();
+        return new BucketBackup(server with { Path = found.Key }, stored < time ? stored.Value : time, found.Size ?? 0);
+    }
+}

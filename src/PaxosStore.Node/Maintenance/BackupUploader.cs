@@ -1,0 +1,163 @@
+using Microsoft.Extensions.Logging;
+using PaxosStore.Formats.S3;
+using PaxosStore.Node.Runtime;
+
+namespace PaxosStore.Node.Maintenance;
+
+/// <summary>
+/// Keeps one backup for each interval in the bucket. The members coordinate only through what the bucket holds, so any
+/// of them can be down or cut off from it.
+/// </summary>
+/// <remarks>
+/// Each incarnation of a cluster's data has a folder of its own. So an empty new cluster, or one with restored data,
+/// never deletes the backups of the data before it.
+/// </remarks>
+internal sealed partial class BackupUploader(
+    BackupSettings settings,
+    BackupScheduler scheduler,
+    MemberContext context,
+    ILogger log
+)
+{
+    // The backups of a member whose clock is a little ahead still count.
+    private static readonly TimeSpan MaxClockSkew = TimeSpan.FromMinutes(1);
+
+    private (ulong Incarnation, TimeSpan At) _firstSeen;
+    private (ulong Incarnation, TimeSpan At)? _uploaded;
+    private bool _mayDelete = true;
+
+    /// <summary>Runs until the member stops, and then throws <see cref="OperationCanceledException"/>.</summary>
+    public async Task RunAsync(BucketAddress root, CancellationToken stopping)
+    {
+        await context.Facts.WaitAsync(facts => facts.HasCaughtUp, stopping);
+        await context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != 0, stopping);
+        while (true)
+        {
+            var incarnation = context.View.Cluster.Incarnation;
+            var wait = await TryStepAsync(
+                root.Append($"{context.ClusterId:x16}-{incarnation:x16}"),
+                incarnation,
+                stopping
+            );
+            await context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != incarnation, wait, stopping);
+        }
+    }
+
+    private async Task<TimeSpan> TryStepAsync(BucketAddress folder, ulong incarnation, CancellationToken stopping)
+    {
+        try
+        {
+            using var bucket = new BackupBucket(folder);
+            var wait = await StepAsync(bucket, folder, incarnation, stopping);
+            context.Facts.Update(facts => facts with { UploadError = null });
+            return wait;
+        }
+        catch (Exception e)
+        {
+            // No fault in an upload may end the schedule or stop the member.
+            stopping.ThrowIfCancellationRequested();
+            context.Facts.Update(facts => facts with { UploadError = e.Message });
+            LogFailed(log, e.Message);
+            return settings.RetryDelay;
+        }
+    }
+
+    /// <summary>Uploads a backup if it is this member's turn. Returns the time until the next step.</summary>
+    private async Task<TimeSpan> StepAsync(
+        BackupBucket bucket,
+        BucketAddress folder,
+        ulong incarnation,
+        CancellationToken stopping
+    )
+    {
+        _firstSeen = _firstSeen.Incarnation == incarnation ? _firstSeen : (incarnation, context.Elapsed);
+        var backups = await bucket.ListAsync(folder, stopping);
+        var now = DateTimeOffset.UtcNow;
+        var newest = backups
+            .Select(backup => (DateTimeOffset?)backup.Time)
+            .FirstOrDefault(t => t <= now + MaxClockSkew);
+
+        // If the bucket's clock is behind, only the member's own one shows that its upload is recent.
+        var ownAt = _uploaded?.Incarnation == incarnation ? _uploaded?.At : null;
+        var newestAt = ((TimeSpan?[])[context.Elapsed - (now - newest), ownAt]).Max();
+        context.Facts.Update(facts => facts with { LastUploadAt = newestAt ?? facts.LastUploadAt });
+
+        var members = context.Newest.Members.Select(member => member.Id.Value);
+        var delay = BucketSchedule.GetDelay(context.Self.Value, context.Facts.Value.Leader, members, settings.Interval);
+        if ((newestAt + settings.Interval ?? _firstSeen.At) + delay - context.Elapsed is { Ticks: > 0 } remaining)
+        {
+            return remaining;
+        }
+
+        var maxAge = settings.Interval / 2;
+        var taken = await scheduler.GetAsync(
+            known => known.Incarnation == incarnation && (now - known.File.Time).Duration() < maxAge,
+            stopping
+        );
+        if (taken.Incarnation == incarnation)
+        {
+            await PruneAsync(bucket, folder, await UploadAsync(bucket, folder, taken, stopping), stopping);
+        }
+
+        return TimeSpan.Zero;
+    }
+
+    private async Task<BucketAddress> UploadAsync(
+        BackupBucket bucket,
+        BucketAddress folder,
+        TakenBackup taken,
+        CancellationToken stopping
+    )
+    {
+        var takenAt = context.Elapsed - (DateTimeOffset.UtcNow - taken.File.Time).Duration();
+        await using var file = File.Open(
+            taken.File.Path,
+            FileMode.Open,
+            FileAccess.Read,
+            FileShare.Read | FileShare.Delete
+        );
+        var address = await bucket.UploadAsync(folder, taken.File.Time, file, stopping);
+        _uploaded = (taken.Incarnation, takenAt);
+        context.Facts.Update(facts => facts with { LastUploadAt = takenAt, UploadError = null });
+        LogUploaded(log, address, file.Length);
+        return address;
+    }
+
+    private async Task PruneAsync(
+        BackupBucket bucket,
+        BucketAddress folder,
+        BucketAddress latest,
+        CancellationToken stopping
+    )
+    {
+        foreach (var backup in BucketSchedule.SelectExpired(await bucket.ListAsync(folder, stopping), latest, settings))
+        {
+            var couldDelete = _mayDelete;
+            _mayDelete = await bucket.TryDeleteAsync(backup.Address, stopping);
+            if (_mayDelete)
+            {
+                continue;
+            }
+
+            if (couldDelete)
+            {
+                LogKept(log, folder);
+            }
+
+            return;
+        }
+    }
+
+    [LoggerMessage(124, LogLevel.Information, "backup uploaded address={Address} bytes={Bytes}")]
+    private static partial void LogUploaded(ILogger log, BucketAddress address, long bytes);
+
+    [LoggerMessage(125, LogLevel.Warning, "the upload of backups failed and will be retried: {Reason}")]
+    private static partial void LogFailed(ILogger log, string reason);
+
+    [LoggerMessage(
+        126,
+        LogLevel.Information,
+        "the credentials may not delete, so old backups stay until the bucket expires them folder={Folder}"
+    )]
+    private static partial void LogKept(ILogger log, BucketAddress folder);
+}

@@ -1,0 +1,155 @@
+using System.Security.Cryptography;
+using PaxosStore.Formats.Age;
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Cli.Tests;
+
+/// <summary>Tests the format of age against the standard program, and the sources of a backup.</summary>
+public sealed class EncryptionTests : IDisposable
+{
+    private readonly TemporaryFolder _folder = new();
+
+    public void Dispose() => _folder.Dispose();
+
+    [SkippableTheory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(65_536)]
+    [InlineData(65_537)]
+    [InlineData(2_000_000)]
+    public async Task The_standard_program_and_we_read_each_others_files_and_keys(int length)
+    {
+        Programs.Require("age");
+        var content = RandomNumberGenerator.GetBytes(length);
+        var theirs = Assert.Single(AgeIdentity.ParseFile((await Programs.RunAsync("age-keygen", [])).EnsureSuccess()));
+        var ours = AgeIdentity.Generate();
+        await File.WriteAllTextAsync(_folder.At("key"), ours.FormatFile());
+        await File.WriteAllBytesAsync(_folder.At("ours"), Encrypt(content, theirs.Recipient, ours.Recipient));
+
+        // The program creates no file for an empty content.
+        await File.WriteAllTextAsync(_folder.At("clear"), "");
+        await AgeAsync("-d", "-i", "key", "-o", "clear", "ours");
+        Assert.Equal(content, await File.ReadAllBytesAsync(_folder.At("clear")));
+
+        await AgeAsync("-r", $"{ours.Recipient}", "-r", $"{theirs.Recipient}", "-o", "theirs", "clear");
+        Assert.Equal(content, Decrypt(await File.ReadAllBytesAsync(_folder.At("theirs")), theirs));
+    }
+
+    [Fact]
+    public void No_truncated_extended_or_altered_file_is_accepted()
+    {
+        var key = AgeIdentity.Generate();
+        var file = Encrypt(new byte[2 * 65_536], key.Recipient);
+        var boundary = file.Length - 65_552;
+        int[] places = [.. Enumerable.Range(0, 220), .. Enumerable.Range(boundary - 20, 40), file.Length - 1];
+        var damaged = places
+            .Select(at => (byte[])[.. file[..at], (byte)(file[at] ^ 1), .. file[(at + 1)..]])
+            .Concat(places.Select(at => file[..at]))
+            .Append([.. file, 0])
+            .Append([.. file, .. new byte[16]]);
+
+        Assert.All(damaged, bytes => Assert.Throws<FormatException>(() => Decrypt(bytes, key)));
+    }
+
+    [Fact]
+    public void A_key_with_a_typo_or_of_low_order_is_no_recipient()
+    {
+        var text = $"{AgeIdentity.Generate().Recipient}";
+
+        Assert.Equal(text, $"{AgeRecipient.TryParse(text)}");
+        Assert.Null(AgeRecipient.TryParse($"{text[..9]}{(text[9] == 'q' ? 'p' : 'q')}{text[10..]}"));
+        Assert.Null(AgeRecipient.TryParse(text[..^1]));
+        Assert.Null(AgeRecipient.TryParse($"age1{new string('q', 52)}5cu47z"));
+    }
+
+    [SkippableFact]
+    public async Task A_backup_goes_through_pipes_and_age_and_a_wrong_key_changes_nothing()
+    {
+        Programs.Require("age");
+        await using var api = await ApiHost.StartAsync();
+        (await Run.Async(api, "put", "key", "value")).AssertSuccess();
+        var saved = (await Run.Async(api, "snapshot", "save", "-")).AssertSuccess().OutputBytes;
+        var recipient = (await Run.Async("snapshot", "keygen", _folder.At("key"))).AssertSuccess().Output.Trim();
+        (await Run.Async("snapshot", "keygen", _folder.At("key"))).AssertFailure(Ctl.Failure, "exists");
+        (await Run.Async("snapshot", "keygen", _folder.At("other"))).AssertSuccess();
+        await File.WriteAllBytesAsync(_folder.At("clear"), saved);
+        await AgeAsync("-r", recipient, "-o", "backup", "clear");
+        var encrypted = await File.ReadAllBytesAsync(_folder.At("backup"));
+        (await Run.Async(api, "put", "key", "mistake")).AssertSuccess();
+
+        string[] restore = ["restore", "-", "--yes", "--no-save"];
+        string[] withKey = [.. restore, "--identity", _folder.At("key")];
+        await AssertRefusedAsync("is encrypted: specify", encrypted, restore);
+        await AssertRefusedAsync(
+            "is not encrypted to age1",
+            encrypted,
+            [.. restore, "--identity", _folder.At("other")]
+        );
+        await AssertRefusedAsync("is no private key", encrypted, [.. restore, "--identity", _folder.At("clear")]);
+        await AssertRefusedAsync("truncated or altered", encrypted[..^100], withKey);
+        await AssertRefusedAsync("truncated", saved[..^32], restore);
+        await AssertRefusedAsync("standard input can't be used", [], restore);
+        Assert.Equal(["mistake"], (await Run.Async(api, "get", "key")).Lines);
+
+        (await Run.PipeAsync(encrypted, api, withKey)).AssertSuccess();
+        Assert.Equal(["value"], (await Run.Async(api, "get", "key")).Lines);
+
+        async Task AssertRefusedAsync(string message, byte[] input, string[] arguments) =>
+            (await Run.PipeAsync(input, api, arguments)).AssertFailure(Ctl.Failure, message);
+    }
+
+    [SkippableFact]
+    public async Task A_named_pipe_carries_a_backup_and_is_not_replaced()
+    {
+        await using var api = await ApiHost.StartAsync();
+        var pipe = _folder.At("pipe");
+        (await Programs.RunAsync(Programs.Require("mkfifo"), [pipe])).EnsureSuccess();
+
+        var runs = await Task.WhenAll(
+                Task.Run(() => Run.Async(api, "snapshot", "save", pipe)),
+                Task.Run(() => Run.Async("snapshot", "status", pipe))
+            )
+            .WaitAsync(TimeSpan.FromSeconds(30));
+
+        Assert.All(runs, run => run.AssertSuccess());
+        Assert.Equal(0, new FileInfo(pipe).Length);
+    }
+
+    [Fact]
+    public async Task A_time_chooses_the_newest_backup_before_it()
+    {
+        await using var api = await ApiHost.StartAsync();
+        foreach (var day in (int[])[1, 2, 3])
+        {
+            (await Run.Async(api, "put", "key", "value")).AssertSuccess();
+            var file = _folder.At($"n1-2020010{day}T000000Z-01.snapshot");
+            (await Run.Async(api, "snapshot", "save", file)).AssertSuccess();
+        }
+
+        var status = await Run.Async("snapshot", "status", _folder.Path, "--taken-before=2020-01-02T12:00Z", "-w=json");
+        var list = await Run.Async("snapshot", "list", _folder.Path);
+
+        Assert.Equal(3, status.AssertSuccess().Json.GetProperty("revision").GetInt64());
+        Assert.StartsWith("2020-01-03T00:00:00Z", list.Lines[1], StringComparison.Ordinal);
+    }
+
+    private static byte[] Encrypt(byte[] content, params AgeRecipient[] recipients)
+    {
+        var pieces = content.Chunk(10_000).Select(piece => (ReadOnlyMemory<byte>)piece);
+        return [.. new AgeWriter(recipients).Encrypt(pieces).SelectMany(piece => piece.ToArray())];
+    }
+
+    private static byte[] Decrypt(byte[] file, AgeIdentity key)
+    {
+        ReadAt read = (offset, into) => file.AsSpan((int)offset, into.Length).CopyTo(into);
+        using var reader = AgeReader.TryOpen(read, file.Length, [key]) ?? throw new FormatException("another key");
+        var content = new byte[reader.Length];
+        reader.ReadAt(0, content);
+        return content;
+    }
+
+    private async Task AgeAsync(params string[] arguments) =>
+        (await Programs.RunAsync("age", arguments, directory: _folder.Path)).EnsureSuccess();
+}

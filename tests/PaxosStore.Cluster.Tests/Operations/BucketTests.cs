@@ -1,0 +1,287 @@
+using System.Security.Cryptography;
+using System.Text.Json;
+using Google.Protobuf;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Cluster.Tests.Operations;
+
+/// <summary>Real members upload their backups to a real S3 server.</summary>
+[Collection(ExclusiveCollection.Name)]
+[Trait("Suite", "Long")]
+public sealed class BucketTests : IDisposable
+{
+    private const string Value = "a-value-that-must-stay-secret";
+
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
+
+    private readonly string _folder = Directory.CreateTempSubdirectory("paxosstore-bucket-").FullName;
+    private readonly SeaweedFs _s3 = new();
+
+    private string Key => Path.Combine(_folder, "backup.key");
+
+    private string Bucket => $"s3://backups/prod?endpoint={_s3.Url}";
+
+    public void Dispose()
+    {
+        _s3.Dispose();
+        Directory.Delete(_folder, recursive: true);
+    }
+
+    [SkippableFact]
+    public async Task The_guide_brings_the_data_back_after_the_loss_of_all_hosts()
+    {
+        RequirePrograms();
+        var unused = await DocumentRunner.RunAsync(["operate/install.md", "operate/bucket.md"], async runner =>
+        {
+            await runner.ShellAsync("boot 10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.9");
+            await runner.ShellAsync(
+                $"""
+                echo '{SeaweedFs.Users}' >s3.json
+                setsid {SeaweedFs.Program} {SeaweedFs.Flags} -ip=10.0.0.9 </dev/null >log 2>&1 &
+                until curl {SeaweedFs.Signature} -X PUT 10.0.0.9:8333/backups; do sleep 0.5; done
+                """,
+                "10.0.0.9"
+            );
+            await runner.ShellAsync(
+                $"export AWS_ACCESS_KEY_ID=admin AWS_SECRET_ACCESS_KEY={SeaweedFs.Secret} PAXOSCTL_NEW_PASSWORD=secret"
+            );
+
+            // The guide replaces one line of the installation. The test can't wait an hour for the next backup.
+            var steps = runner.TextOf("install").Split('\n');
+            var init = Array.FindIndex(steps, step => step.StartsWith("paxosctl init", StringComparison.Ordinal));
+            await runner.ShellAsync(string.Join('\n', steps[..init]));
+            await runner.FollowAsync("bucket-init");
+            await runner.ShellAsync("sed -i '/backup-dir/a backup-interval = 10s' hosts/*/paxosstore.conf");
+            await runner.ShellAsync(string.Join('\n', steps[(init + 1)..]));
+            await runner.ShellAsync(
+                $"""
+                paxosctl put /app/secret {Value}
+                until paxosctl changes /app/ --identity backup.key \
+                  --backup 's3://backups/production?endpoint=http://10.0.0.9:8333' | grep secret; do sleep 1; done
+                """
+            );
+            await runner.FollowAsync("bucket-use");
+
+            // Only the key and the release outlive the site.
+            await runner.ShellAsync(
+                """
+                for n in 1 2 3; do destroy 10.0.0.$n; boot 10.0.0.$n; done
+                rm -r hosts tls paxosctl.conf first.snapshot
+                """
+            );
+            await runner.ShellAsync(
+                runner
+                    .TextOf("bucket-init")
+                    .Replace(
+                        "init ",
+                        "init --backup-recipient $(grep -o 'age1.*' backup.key) ",
+                        StringComparison.Ordinal
+                    )
+            );
+            await runner.FollowAsync("bucket-restore");
+
+            Assert.Equal(Value, await runner.ShellAsync("paxosctl get /app/secret"));
+            await runner.ShellAsync("until paxosctl doctor --skip flush | grep '^ok *bucket .* old'; do :; done");
+            Assert.Equal("0", await runner.ShellAsync($"grep -rl {Value} . | wc -l || true", "10.0.0.9"));
+        });
+
+        Assert.DoesNotContain(unused, name => name.StartsWith("bucket-", StringComparison.Ordinal));
+    }
+
+    [SkippableFact]
+    public async Task Three_members_upload_one_backup_in_each_interval_also_without_their_leader()
+    {
+        RequirePrograms();
+        await _s3.StartAsync();
+        await using var cluster = await StartAsync(3, _s3.Url, "--backup-interval=6s", "--backup-keep=2");
+        await cluster.RunAsync(async () =>
+        {
+            await PutAsync(cluster, "secret", ByteString.CopyFromUtf8(Value));
+            await WaitForUploadsAsync(cluster, 2);
+            cluster.Nodes[await cluster.LeaderAsync(Timeout)].Kill();
+            await WaitForUploadsAsync(cluster, 4);
+
+            // The first backup may be older than its upload, and a follower may overtake a leader that is starved.
+            var times = GetUploads(cluster).Select(ParseTime).Order().ToList();
+            Assert.InRange((times[^1] - times[0]).TotalSeconds, 6 * (times.Count - 2), 30);
+            await Poll.UntilAsync("the oldest are deleted", async () => (await _s3.ListAsync("prod")).Length <= 3);
+
+            await DenyDeletesAsync();
+            await Poll.UntilAsync("a member may not delete", () => Count(cluster, "may not delete") > 0, Timeout);
+            await WaitForUploadsAsync(cluster, GetUploads(cluster).Count + 1);
+            Assert.Equal(0, Count(cluster, "upload of backups failed"));
+        });
+
+        var stored = Path.Combine(_folder, "stored");
+        (await _s3.CallAsync($"/{(await _s3.ListAsync("prod"))[^1]}", "-o", stored)).EnsureSuccess();
+        Assert.DoesNotContain(Value, await File.ReadAllTextAsync(stored), StringComparison.Ordinal);
+        Assert.Contains(
+            Value,
+            (await Programs.RunAsync("age", ["-d", "-i", Key, stored])).EnsureSuccess(),
+            StringComparison.Ordinal
+        );
+        await AssertRefusedAsync("access is denied; allow the credentials to read", "writer", Bucket);
+        await AssertRefusedAsync("check the credentials", "stranger", Bucket);
+        await AssertRefusedAsync("there is no such object", "admin", $"s3://backups/x.age?endpoint={_s3.Url}");
+        await AssertRefusedAsync("has no backup before that time", "admin", Bucket, "--taken-before=1h");
+    }
+
+    [SkippableFact]
+    public async Task A_bucket_that_fails_during_an_upload_gets_no_partial_backup_and_stops_no_write()
+    {
+        RequirePrograms();
+        await _s3.StartAsync();
+        using var link = new FaultyLink(_s3.Url);
+        await using var cluster = await StartAsync(1, link.Url, "--backup-interval=3s");
+        await cluster.RunAsync(async () =>
+        {
+            // The backup needs two parts.
+            for (var i = 0; i < 7; i++)
+            {
+                await PutAsync(cluster, $"large{i}", ByteString.CopyFrom(RandomNumberGenerator.GetBytes(1 << 20)));
+            }
+
+            await WaitForSecondPartAsync(link);
+            link.IsCut = true;
+            var complete = await _s3.ListAsync("prod");
+            await AssertGoesOnAsync(cluster, "the newest backup in the bucket is");
+            Assert.Equal(complete, await _s3.ListAsync("prod"));
+
+            link.IsCut = false;
+            link.Reset();
+            await WaitForUploadsAsync(cluster, GetUploads(cluster).Count + 1);
+            await WaitForSecondPartAsync(link);
+            _s3.Kill();
+            await AssertGoesOnAsync(cluster, "member n1 can't upload backups: can't");
+
+            link.BytesPerSecond = null;
+            await _s3.StartAsync();
+            await WaitForUploadsAsync(cluster, GetUploads(cluster).Count + 1);
+            await RestoreAsync(cluster);
+        });
+
+        foreach (var backup in await ListAsync())
+        {
+            (await CtlAsync("admin", "snapshot", "status", backup, "--identity", Key)).EnsureSuccess();
+        }
+
+        await AssertRefusedAsync("from before and after a restore", "admin", Bucket);
+    }
+
+    private static void RequirePrograms()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd has no scheduled backups");
+        Programs.Require(SeaweedFs.Program);
+        Programs.Require("curl");
+        Programs.Require("age");
+    }
+
+    private static Task<ProgramResult> CtlAsync(string user, params string[] arguments) =>
+        Programs.RunAsync(Target.ControlProgram(), arguments, environment: SeaweedFs.GetCredentials(user));
+
+    private static async Task PutAsync(TestCluster cluster, string key, ByteString value) =>
+        await cluster
+            .Clients[0]
+            .Kv.PutAsync(
+                new() { Key = ByteString.CopyFromUtf8(key), Value = value },
+                deadline: MemberClient.Within(TimeSpan.FromSeconds(5))
+            );
+
+    private static IEnumerable<string> GetLines(TestCluster cluster, string text) =>
+        cluster
+            .Nodes.SelectMany(node => node.LogSinceStart.Split('\n'))
+            .Where(line => line.Contains(text, StringComparison.Ordinal));
+
+    private static int Count(TestCluster cluster, string text) => GetLines(cluster, text).Count();
+
+    private static List<string> GetUploads(TestCluster cluster) => [.. GetLines(cluster, "backup uploaded")];
+
+    private static DateTime ParseTime(string upload) =>
+        DateTime.ParseExact(upload.Split("Z.snapshot")[0][^15..], "yyyyMMdd'T'HHmmss", provider: null);
+
+    private static Task WaitForUploadsAsync(TestCluster cluster, int count) =>
+        Poll.UntilAsync($"{count} uploads", () => GetUploads(cluster).Count >= count, Timeout);
+
+    /// <summary>Slows the link, and returns while it carries the second part of an upload.</summary>
+    private static async Task WaitForSecondPartAsync(FaultyLink link)
+    {
+        link.BytesPerSecond = 4 << 20;
+        var (idleAt, before) = (link.RelayedBytes, -1L);
+        await Poll.UntilAsync(
+            "the link is idle",
+            () =>
+            {
+                (before, idleAt) = (idleAt, link.RelayedBytes);
+                return before == idleAt;
+            },
+            Timeout,
+            interval: TimeSpan.FromMilliseconds(200)
+        );
+        await Poll.UntilAsync("the second part", () => link.RelayedBytes - idleAt > 5_400_000, Timeout);
+    }
+
+    private static async Task AssertGoesOnAsync(TestCluster cluster, string problem)
+    {
+        var backups = Count(cluster, "backup written");
+        await Poll.UntilAsync(
+            $"doctor says '{problem}', and local backups go on",
+            async () =>
+            {
+                await PutAsync(cluster, "meanwhile", ByteString.Empty);
+                var doctor = await CtlAsync("admin", "doctor", "--endpoints", cluster.Nodes[0].ClientUrl);
+                return doctor.Output.Contains($"PROBLEM  bucket        {problem}", StringComparison.Ordinal)
+                    && Count(cluster, "backup written") > backups;
+            },
+            Timeout
+        );
+    }
+
+    private async Task<TestCluster> StartAsync(int size, Uri endpoint, params string[] flags)
+    {
+        var recipient = (await CtlAsync("admin", "snapshot", "keygen", Key)).EnsureSuccess().Trim();
+        string[] uploads =
+        [
+            $"--backup-dir={Path.Combine(_folder, "local")}",
+            $"--backup-recipients={recipient}",
+            $"--backup-bucket=s3://backups/prod?endpoint={endpoint}",
+        ];
+        var credentials = SeaweedFs.GetCredentials("writer").Select(pair => $"{pair.Key}={pair.Value}");
+        return await TestCluster.StartAsync(
+            new ClusterPlan("bucket", size, [.. uploads, .. flags]) { Wrapper = _ => ["env", .. credentials] }
+        );
+    }
+
+    private async Task RestoreAsync(TestCluster cluster)
+    {
+        string[] restore = ["restore", Bucket, "--identity", Key, "--yes", "--no-save"];
+        (await CtlAsync("admin", [.. restore, "--endpoints", cluster.Nodes[0].ClientUrl])).EnsureSuccess();
+        await Poll.UntilAsync(
+            "the restored data has a folder of its own",
+            async () => (await _s3.ListAsync("prod")).DistinctBy(Path.GetDirectoryName).Count() == 2,
+            Timeout
+        );
+    }
+
+    private async Task DenyDeletesAsync()
+    {
+        const string Policy = """
+            { "Version": "2012-10-17", "Statement": [
+              { "Effect": "Deny", "Principal": "*", "Action": "s3:DeleteObject", "Resource": "arn:aws:s3:::backups/*" } ] }
+            """;
+        (await _s3.CallAsync("?policy=", "-X", "PUT", "--json", Policy)).EnsureSuccess();
+    }
+
+    private async Task<IEnumerable<string>> ListAsync() =>
+        JsonElement
+            .Parse((await CtlAsync("admin", "snapshot", "list", Bucket, "-w", "json")).EnsureSuccess())
+            .EnumerateArray()
+            .Select(backup => backup.GetProperty("address").GetString()!);
+
+    private async Task AssertRefusedAsync(string message, string user, params string[] source)
+    {
+        var directory = Path.Combine(_folder, "restored");
+        var run = await CtlAsync(user, ["offline", "restore", .. source, "--identity", Key, "--data-dir", directory]);
+        Assert.Contains(message, run.Error, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(directory));
+    }
+}
