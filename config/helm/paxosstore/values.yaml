@@ -128,6 +128,8 @@ sidecars: []
 clusterDomain: cluster.local
 podAnnotations: {}
 podLabels: {}
+# Such as the role with which the members write to the bucket.
+serviceAccountAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []

@@ -38,8 +38,8 @@ internal static class SnapshotCommands
                 SaveAsync,
                 [Target],
                 "The first reachable endpoint streams the backup while it continues to serve clients. The backup is "
-                    + "written to FILE.part, flushed, verified, and then renamed to FILE. An existing FILE is replaced. "
-                    + "A pipe gets the backup as it arrives, so check the exit code."
+                    + "written to FILE.part, flushed, verified, and then renamed to FILE. An existing FILE is "
+                    + "replaced. A pipe gets the backup as it arrives, so check the exit code."
             ),
             CtlCommand.Offline(
                 "status",
@@ -191,6 +191,7 @@ internal static class SnapshotCommands
         context.Output.Table(
             backups,
             new("time", row => $"{row.Time:s}Z"),
+            new("stored", row => row.Stored is { } stored ? $"{stored:s}Z" : null) { IsDetail = true },
             new("size", row => Units.Size(row.Size)),
             new("address", row => row.Address)
         );

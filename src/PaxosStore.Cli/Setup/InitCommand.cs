@@ -214,8 +214,8 @@ internal static class InitCommand
         var once = isNew ? "\n\nUse --new-cluster only now. Omit it before a restore, and to replace a lost host." : "";
         var credentials = layout.Bucket is null
             ? ""
-            : $"\nUnless the hosts have a role for the bucket, write its credentials to the file {HostFolder.EnvironmentName} "
-                + "in each folder.";
+            : $"\nUnless the hosts have a role for the bucket, write its credentials to the file "
+                + $"{HostFolder.EnvironmentName} in each folder.";
         return $"""
             Wrote a folder for each host. The directories tls and hosts hold keys, so keep them private.{credentials}
             Copy each folder and the release archive to its host, and install them:

@@ -9,7 +9,11 @@ namespace PaxosStore.Cli.Snapshots;
 /// <param name="Size">Its size in bytes.</param>
 /// <param name="Address">Its path or address.</param>
 /// <param name="Series">Its folder in the bucket, or the ID of the data directory; empty if it has neither.</param>
-internal sealed record ListedBackup(DateTime Time, long Size, string Address, string Series);
+internal sealed record ListedBackup(DateTime Time, long Size, string Address, string Series)
+{
+    /// <summary>Gets when the bucket received it, in UTC; null for a file.</summary>
+    public DateTime? Stored { get; init; }
+}
 
 /// <summary>Finds the backups in a directory or a bucket.</summary>
 internal static partial class BackupListing
@@ -29,7 +33,10 @@ internal static partial class BackupListing
             backup.Bytes,
             $"{backup.Address}",
             Path.GetDirectoryName(backup.Address.Path) ?? ""
-        ));
+        )
+        {
+            Stored = backup.Stored.UtcDateTime,
+        });
     }
 
     /// <exception cref="UsageException">The address is invalid.</exception>

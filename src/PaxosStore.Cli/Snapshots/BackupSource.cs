@@ -77,6 +77,11 @@ internal static class BackupSource
     private static async Task<IReadOnlyList<AgeIdentity>> ReadIdentitiesAsync(CommandContext context)
     {
         var path = context.GetSetting(Identity);
+        if (path?.Contains("AGE-SECRET-KEY-", StringComparison.OrdinalIgnoreCase) == true)
+        {
+            throw new UsageException($"{Identity.Name} takes the path of a file, and not the key itself");
+        }
+
         try
         {
             return path is null ? [] : AgeIdentity.ParseFile(await File.ReadAllTextAsync(path, context.Cancellation));
@@ -92,7 +97,9 @@ internal static class BackupSource
     {
         var before = ReadLimit(context);
         var isBucket = BucketAddress.HasScheme(source);
-        var isFolder = isBucket ? !IsObject(BackupListing.ParseAddress(source).Path) : Directory.Exists(source);
+        var isFolder = isBucket
+            ? Path.GetExtension(BackupListing.ParseAddress(source).Path) != ".age"
+            : Directory.Exists(source);
         if (!isFolder)
         {
             return before is null ? source : throw new UsageException($"{TakenBefore.Name} needs a folder of backups");
@@ -106,6 +113,12 @@ internal static class BackupSource
                     $"{source} is a directory: specify one backup, such as the newest, {latest.Address}"
                 )
                 : source;
+        }
+
+        // It may be an object that somebody else has uploaded.
+        if (all is [] && before is null && BackupListing.ParseAddress(source).Path.Length > 0)
+        {
+            return source;
         }
 
         // The newest of all may belong to an empty cluster that was founded after the loss.
@@ -123,10 +136,27 @@ internal static class BackupSource
                 );
             case var found:
                 context.Output.Warn($"using the backup of {Describe(found[0])}");
+                WarnOfWrongClock(context, all.FindAll(backup => backup.Series == found[0].Series), found[0], before);
                 return found[0].Address;
         }
+    }
 
-        static bool IsObject(string path) => Path.GetExtension(path) is ".age" or ".snapshot" or ".db";
+    /// <summary>A member whose clock is behind gives newer data an older name.</summary>
+    private static void WarnOfWrongClock(
+        CommandContext context,
+        List<ListedBackup> series,
+        ListedBackup chosen,
+        DateTime? before
+    )
+    {
+        var last = series.Where(backup => before is null || backup.Stored < before).MaxBy(backup => backup.Stored);
+        if (chosen.Stored is not null && last?.Stored != chosen.Stored)
+        {
+            context.Output.Warn(
+                $"warning: the bucket received it at {chosen.Stored:s}Z, which does not fit the order of the names. "
+                    + "Unless the backups were copied, a member's clock was wrong: see 'paxosctl snapshot list'"
+            );
+        }
     }
 
     private static DateTime? ReadLimit(CommandContext context) =>

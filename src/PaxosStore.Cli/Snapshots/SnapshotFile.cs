@@ -181,7 +181,7 @@ internal sealed class SnapshotFile : IDisposable
         for (long at = 0; at < ImageBytes; )
         {
             var chunk = buffer.AsMemory(0, (int)Math.Min(buffer.Length, ImageBytes - at));
-            ReadAt(at, chunk.Span);
+            TranslateErrors(() => ReadAt(at, chunk.Span));
             hash.AppendData(chunk.Span);
             await copy.WriteAsync(chunk, cancellation);
             at += chunk.Length;

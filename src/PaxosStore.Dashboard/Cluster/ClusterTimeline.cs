@@ -46,7 +46,12 @@ internal sealed class ClusterTimeline
 
     public void Observe(DateTimeOffset now, Observation seen)
     {
-        var next = new Roster(seen.Own.LeaderId, seen.Members);
+        // The member list gets a name only after its member has published it.
+        var names = seen.GetStatuses().ToLookup(aged => aged.Status.Id, aged => aged.Status.Name);
+        var named = seen.Members.Select(member =>
+            member.Name is "" ? member with { Name = names[member.Id].FirstOrDefault("") } : member
+        );
+        var next = new Roster(seen.Own.LeaderId, [.. named]);
         if (_last is null)
         {
             Add(new TimelineEntry(now, Good, $"{next.NameOf(seen.Own.Id)} started"));

@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
 using Amazon.Runtime;
-using Amazon.RuntimeDependencies;
 using Amazon.S3;
 using Amazon.S3.Model;
 using Amazon.SecurityToken;
@@ -14,7 +13,11 @@ namespace PaxosStore.Formats.S3;
 /// <param name="Address">The object.</param>
 /// <param name="Time">When its state was current.</param>
 /// <param name="Bytes">Its size.</param>
-public readonly record struct BucketBackup(BucketAddress Address, DateTimeOffset Time, long Bytes);
+public readonly record struct BucketBackup(BucketAddress Address, DateTimeOffset Time, long Bytes)
+{
+    /// <summary>Gets when the bucket received it, by the bucket's clock.</summary>
+    public DateTimeOffset Stored { get; init; } = Time;
+}
 
 /// <summary>
 /// Lists and transfers backups, which are objects named <c>TIME.snapshot.age</c>. The credentials come by AWS's default
@@ -33,15 +36,6 @@ public sealed class BackupBucket(BucketAddress server) : IDisposable
     private static readonly TimeSpan TransferTimeout = TimeSpan.FromMinutes(2);
 
     private AmazonS3Client? _client;
-
-    // The SDK would load this client by reflection, for the roles of Kubernetes service accounts.
-    static BackupBucket() =>
-        GlobalRuntimeDependencyRegistry.Instance.RegisterSecurityTokenServiceClient(
-            context => new AmazonSecurityTokenServiceClient(
-                new AnonymousAWSCredentials(),
-                context.SecurityTokenServiceClientContextData.Region
-            )
-        );
 
     /// <summary>Lists the backups in a folder and below it, newest first.</summary>
     public async Task<List<BucketBackup>> ListAsync(BucketAddress folder, CancellationToken cancellation)
@@ -222,6 +216,9 @@ public sealed class BackupBucket(BucketAddress server) : IDisposable
         }
     }
 
+    // The SDK loads these types by reflection when the credentials are those of a role.
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceClient))]
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceConfig))]
     private AmazonS3Client Connect()
     {
         var config = new AmazonS3Config
@@ -257,7 +254,10 @@ public sealed class BackupBucket(BucketAddress server) : IDisposable
         }
 
         // A member whose clock is ahead must not make its backup the newest for long.
-        var stored = found.LastModified?.ToUniversalTime();
-        return new BucketBackup(server with { Path = found.Key }, stored < time ? stored.Value : time, found.Size ?? 0);
+        DateTimeOffset stored = found.LastModified?.ToUniversalTime() ?? time;
+        return new(server with { Path = found.Key }, stored < time ? stored : time, found.Size ?? 0)
+        {
+            Stored = stored,
+        };
     }
 }

@@ -64,7 +64,7 @@ internal sealed partial class BackupScheduler
         }
     }
 
-    /// <summary>Returns a backup of this process that meets a condition, or else the next one, which it asks for.</summary>
+    /// <summary>Returns a backup of this process that meets a condition, or else requests a new one.</summary>
     public async Task<TakenBackup> GetAsync(Func<TakenBackup, bool> suffices, CancellationToken stopping)
     {
         var known = _progress.Value.Latest;
@@ -80,21 +80,18 @@ internal sealed partial class BackupScheduler
     private async Task ScheduleAsync(CancellationToken stopping)
     {
         // A restore or a move gives the data a new incarnation, of which there is no backup yet.
-        var covered = 0UL;
+        var first = 0UL;
         while (true)
         {
             var (facts, incarnation) = (_context.Facts.Value, _context.View.Cluster.Incarnation);
-            covered = covered == 0 && facts.HasCaughtUp ? incarnation : covered;
+            first = first == 0 && facts.HasCaughtUp ? incarnation : first;
+            var covered = _progress.Value.Latest is { Incarnation: not 0 } latest ? latest.Incarnation : first;
             var isUrgent = _progress.Value.IsRequested || (covered != 0 && covered != incarnation);
             if (!isUrgent && facts.LastBackupAt + _settings.Interval - _context.Elapsed is { Ticks: > 0 } remaining)
             {
                 await WaitAsync(incarnation, remaining, stopping);
             }
-            else if (await TryBackUpAsync(stopping))
-            {
-                covered = _progress.Value.Latest!.Incarnation;
-            }
-            else
+            else if (!await TryBackUpAsync(stopping))
             {
                 await Task.Delay(_settings.RetryDelay, stopping);
             }

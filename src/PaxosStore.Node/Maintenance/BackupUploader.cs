@@ -23,7 +23,7 @@ internal sealed partial class BackupUploader(
     private static readonly TimeSpan MaxClockSkew = TimeSpan.FromMinutes(1);
 
     private (ulong Incarnation, TimeSpan At) _firstSeen;
-    private (ulong Incarnation, TimeSpan At)? _uploaded;
+    private (TakenBackup Backup, TimeSpan At)? _uploaded;
     private bool _mayDelete = true;
 
     /// <summary>Runs until the member stops, and then throws <see cref="OperationCanceledException"/>.</summary>
@@ -78,7 +78,7 @@ internal sealed partial class BackupUploader(
             .FirstOrDefault(t => t <= now + MaxClockSkew);
 
         // If the bucket's clock is behind, only the member's own one shows that its upload is recent.
-        var ownAt = _uploaded?.Incarnation == incarnation ? _uploaded?.At : null;
+        var ownAt = _uploaded?.Backup.Incarnation == incarnation ? _uploaded?.At : null;
         var newestAt = ((TimeSpan?[])[context.Elapsed - (now - newest), ownAt]).Max();
         context.Facts.Update(facts => facts with { LastUploadAt = newestAt ?? facts.LastUploadAt });
 
@@ -89,9 +89,13 @@ internal sealed partial class BackupUploader(
             return remaining;
         }
 
-        var maxAge = settings.Interval / 2;
+        // Retries must not displace the local backups, which are the only ones while uploads fail.
+        var maxAge = context.Facts.Value.UploadError is null ? settings.Interval / 2 : 2 * settings.Interval;
         var taken = await scheduler.GetAsync(
-            known => known.Incarnation == incarnation && (now - known.File.Time).Duration() < maxAge,
+            known =>
+                known.Incarnation == incarnation
+                && known != _uploaded?.Backup
+                && (now - known.File.Time).Duration() < maxAge,
             stopping
         );
         if (taken.Incarnation == incarnation)
@@ -117,7 +121,7 @@ internal sealed partial class BackupUploader(
             FileShare.Read | FileShare.Delete
         );
         var address = await bucket.UploadAsync(folder, taken.File.Time, file, stopping);
-        _uploaded = (taken.Incarnation, takenAt);
+        _uploaded = (taken, takenAt);
         context.Facts.Update(facts => facts with { LastUploadAt = takenAt, UploadError = null });
         LogUploaded(log, address, file.Length);
         return address;

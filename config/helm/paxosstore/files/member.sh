@@ -216,12 +216,13 @@ reset_password() {
 
 restore() {
   ! has_quorum || fail "the cluster has a quorum: use 'paxosctl restore'"
-  rm -rf $volume/restore.part $volume/restore.request
+  rm -rf $volume/restore.part
   [[ ${1:--} != -* ]] || set -- - "$@"
   [[ -n ${PAXOSCTL_PASSWORD:-} || $* == *--allow-open-access* ]] || set -- "$@" --allow-open-access
 
   # The volume has room for the download, and the pod's /tmp may not.
   TMPDIR=$volume paxosctl offline restore --data-dir $volume/restore.part "$@" >/dev/null
+  rm -rf $volume/restore.request
   mv $volume/restore.part $volume/restore.request
   say "$pod founds a cluster from the backup at its next start. To cancel, delete $volume/restore.request"
 }

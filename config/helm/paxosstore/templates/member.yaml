@@ -2,7 +2,8 @@
 {{- /* A server-side apply names its object, so the pods can create no other ConfigMap. */}}
 {{- $rule := "{ apiGroups: [''], resources: [configmaps], resourceNames: [%s], verbs: [%s] }" }}
 {{- $rules := list (printf $rule $name "get") (printf $rule (print $name "-founded") "get, create, patch") }}
-{{- include "paxosstore.account" (dict "root" . "name" $name "rules" $rules "annotations" dict) }}
+{{- $annotations := .Values.serviceAccountAnnotations | default dict }}
+{{- include "paxosstore.account" (dict "root" . "name" $name "rules" $rules "annotations" $annotations) }}
 ---
 apiVersion: v1
 kind: ConfigMap

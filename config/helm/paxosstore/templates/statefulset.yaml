@@ -32,7 +32,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (deepCopy $selector) .Values.podLabels | toYaml | nindent 8 }}
+        {{- merge (deepCopy $selector) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
