@@ -299,6 +299,36 @@ scenario_restore() {
   ok "a new installation from the backup"
 }
 
+scenario_bucket() {
+  local bucket="s3://backups/production?endpoint=http://$node_address:8333"
+  export PATH=$work/run/release:$PATH AWS_ACCESS_KEY_ID=admin AWS_SECRET_ACCESS_KEY=secret
+  mkdir s3
+  echo '{"identities": [{"name": "admin", "credentials": [{"accessKey": "admin", "secretKey": "secret"}],
+    "actions": ["Admin"]}]}' >s3.json
+  /opt/seaweedfs/bin/weed server -dir=s3 -ip="$node_address" -s3 -s3.config=s3.json -s3.port.iceberg=0 \
+    -volume.port=8334 -volume.preStopSeconds=0 -master.volumeSizeLimitMB=64 -volume.max=30 >s3.log 2>&1 &
+  eventually curl --fail --aws-sigv4 aws:amz:us-east-1:s3 --user admin:secret --request PUT \
+    --header x-amz-content-sha256:UNSIGNED-PAYLOAD "http://$node_address:8333/backups"
+
+  install
+  page credentials
+  ctl 0 put /key value
+  page bucket "s|s3://backups/production|'$bucket'|"
+  eventually paxosctl snapshot status "$bucket" --identity backup.key
+  eventually page doctor
+  ok "the pods upload an encrypted backup"
+
+  helm uninstall paxosstore
+  enter bucket-new
+  kubectl create secret generic paxosstore-root --from-file password
+  page install-from-backup
+  waits_empty 0 1 2
+  paxosctl snapshot fetch "$bucket" today.snapshot --identity backup.key
+  page found
+  expect "the key" "$(ctl 1 get /key)" value
+  ok "a new installation from the bucket and the key"
+}
+
 # The node enforces no NetworkPolicy, so the certificates alone must keep these pods out.
 scenario_strangers() {
   install

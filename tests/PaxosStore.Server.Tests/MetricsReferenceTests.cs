@@ -4,10 +4,9 @@ namespace PaxosStore.Server.Tests;
 
 public sealed partial class MetricsReferenceTests
 {
-    private const string Name = "(?:paxosstore|etcd|grpc_server|process)_[a-z_{}]+";
+    private const string Name = "(?:paxosstore|etcd|grpc_server|process)_[a-z_]+";
 
     private static readonly string[] Projects = ["src/PaxosStore.Api", "src/PaxosStore.Node"];
-    private static readonly string[] Ports = ["client", "peer"];
 
     /// <summary>Reads the sources, because no single member exports all metrics.</summary>
     [Fact]
@@ -17,7 +16,7 @@ public sealed partial class MetricsReferenceTests
             .Select(project => Path.Combine(Repository.Root, project))
             .SelectMany(folder => Directory.GetFiles(folder, "*.cs", SearchOption.AllDirectories))
             .SelectMany(file => Literal().Matches(File.ReadAllText(file)))
-            .SelectMany(literal => Ports.Select(port => literal.Value.Replace("{port}", port)));
+            .Select(literal => literal.Value);
         var page = File.ReadAllText(Path.Combine(Repository.Root, "docs/reference/metrics.md"));
         var documented = FirstColumn().Matches(page).Select(name => name.Value);
 

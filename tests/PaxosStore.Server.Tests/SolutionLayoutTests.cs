@@ -25,12 +25,13 @@ public class SolutionLayoutTests
     [InlineData("Client")]
     [InlineData("Platform")]
     [InlineData("Formats", "Kv")]
-    [InlineData("Api", "Formats", "Kv", "Platform")]
+    [InlineData("Diagnostics", "Kv", "Platform")]
+    [InlineData("Api", "Diagnostics", "Formats", "Kv", "Platform")]
     [InlineData("Dashboard", "Api", "Kv")]
-    [InlineData("Node", "Consensus", "Formats", "Kv", "Platform")]
+    [InlineData("Node", "Consensus", "Diagnostics", "Formats", "Kv", "Platform")]
     [InlineData("Sql", "Node")]
     [InlineData("Embedded", "Api", "Client", "Node")]
-    [InlineData("Cli", "Client", "Formats", "Kv", "Node", "Platform")]
+    [InlineData("Cli", "Client", "Diagnostics", "Formats", "Kv", "Node", "Platform")]
     public void A_project_references_only_its_lower_layers(string project, params string[] layers)
     {
         var references = Items("ProjectReference")

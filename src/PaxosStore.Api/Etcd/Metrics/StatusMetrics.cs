@@ -23,10 +23,22 @@ internal sealed class StatusMetrics(Meter meter, IStatusSource source, TimeProvi
         Add("paxosstore_backup_interval_seconds", "Time between two scheduled backups.", status =>
             status.Backups?.Interval.TotalSeconds
         );
-        AddExpiry("client_certificate", "certificate of the client port", CertificateKind.ClientPort);
-        AddExpiry("client_ca", "trusted CA of the client port", CertificateKind.ClientCa);
-        AddExpiry("peer_certificate", "certificate of the peer port", CertificateKind.PeerPort);
-        AddExpiry("peer_ca", "trusted CA of the peer port", CertificateKind.PeerCa);
+        AddExpiry(
+            "paxosstore_client_certificate_expiry_timestamp_seconds",
+            "certificate of the client port",
+            CertificateKind.ClientPort
+        );
+        AddExpiry(
+            "paxosstore_client_ca_expiry_timestamp_seconds",
+            "trusted CA of the client port",
+            CertificateKind.ClientCa
+        );
+        AddExpiry(
+            "paxosstore_peer_certificate_expiry_timestamp_seconds",
+            "certificate of the peer port",
+            CertificateKind.PeerPort
+        );
+        AddExpiry("paxosstore_peer_ca_expiry_timestamp_seconds", "trusted CA of the peer port", CertificateKind.PeerCa);
     }
 
     private Diagnosis Diagnose() => new([source.Observe()], ports: [], time.GetUtcNow());
@@ -44,7 +56,7 @@ internal sealed class StatusMetrics(Meter meter, IStatusSource source, TimeProvi
         meter.Gauge(name, description, () => observe(source.Observe().Own));
 
     private void AddExpiry(string name, string certificate, CertificateKind kind) =>
-        Add($"paxosstore_{name}_expiry_timestamp_seconds", $"The time at which the {certificate} expires.", status =>
+        Add(name, $"The time at which the {certificate} expires.", status =>
             status.Certificates.Where(file => file.Kind == kind).Min(file => (long?)file.Time.ToUnixTimeSeconds())
         );
 }
