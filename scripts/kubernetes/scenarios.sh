@@ -305,7 +305,10 @@ scenario_bucket() {
   mkdir s3
   echo '{"identities": [{"name": "admin", "credentials": [{"accessKey": "admin", "secretKey": "secret"}],
     "actions": ["Admin"]}]}' >s3.json
-  /opt/seaweedfs/bin/weed server -dir=s3 -ip="$node_address" -s3 -s3.config=s3.json -s3.port.iceberg=0 \
+
+  # SeaweedFS puts its sockets into /tmp, which the node can't write.
+  unshare --mount sh -c 'mount --types tmpfs tmpfs /tmp && exec "$@"' sh \
+    /opt/seaweedfs/bin/weed server -dir=s3 -ip="$node_address" -s3 -s3.config=s3.json -s3.port.iceberg=0 \
     -volume.port=8334 -volume.preStopSeconds=0 -master.volumeSizeLimitMB=64 -volume.max=30 >s3.log 2>&1 &
   eventually curl --fail --aws-sigv4 aws:amz:us-east-1:s3 --user admin:secret --request PUT \
     --header x-amz-content-sha256:UNSIGNED-PAYLOAD "http://$node_address:8333/backups"
