@@ -33,13 +33,21 @@ internal sealed partial class BackupUploader(
         await context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != 0, stopping);
         while (true)
         {
-            var incarnation = context.View.Cluster.Incarnation;
+            var (incarnation, leader) = (context.View.Cluster.Incarnation, context.Facts.Value.Leader);
             var wait = await TryStepAsync(
                 root.Append($"{context.ClusterId:x16}-{incarnation:x16}"),
                 incarnation,
                 stopping
             );
-            await context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != incarnation, wait, stopping);
+
+            // After a rolling restart every member has begun as a follower, and the new leader must not wait as one.
+            using var end = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+            await Task.WhenAny(
+                context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != incarnation, end.Token),
+                context.Facts.WaitAsync(facts => facts.Leader != leader, wait, end.Token)
+            );
+            await end.CancelAsync();
+            stopping.ThrowIfCancellationRequested();
         }
     }
 

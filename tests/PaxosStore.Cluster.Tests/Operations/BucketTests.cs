@@ -129,6 +129,26 @@ public sealed class BucketTests : IDisposable
     }
 
     [SkippableFact]
+    public async Task A_follower_that_becomes_the_leader_uploads_the_missing_backup_at_once()
+    {
+        RequirePrograms();
+        await _s3.StartAsync();
+        await using var cluster = await StartAsync(3, _s3.Url);
+        await cluster.RunAsync(async () =>
+        {
+            await WaitForUploadsAsync(cluster, 1);
+            foreach (var key in await _s3.ListAsync("prod"))
+            {
+                (await _s3.CallAsync($"/{key}", "-X", "DELETE")).EnsureSuccess();
+            }
+
+            cluster.Nodes[await cluster.LeaderAsync(Timeout)].Kill();
+
+            await Poll.UntilAsync("a new upload", async () => (await _s3.ListAsync("prod")).Length > 0, Timeout);
+        });
+    }
+
+    [SkippableFact]
     public async Task A_bucket_that_fails_during_an_upload_gets_no_partial_backup_and_stops_no_write()
     {
         RequirePrograms();
