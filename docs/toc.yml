@@ -31,6 +31,7 @@
     - { name: Backups in a bucket, href: operate/bucket.md }
     - { name: Members, href: operate/members.md }
     - { name: Read replicas, href: operate/replicas.md }
+    - { name: A second region, href: operate/regions.md }
     - { name: Restart and upgrade, href: operate/upgrade.md }
     - { name: Monitoring, href: operate/monitoring.md }
     - { name: Dashboard, href: operate/dashboard.md }

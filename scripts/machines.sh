@@ -16,6 +16,7 @@ create_network() {
 }
 
 # boot ADDRESS...
+# Starts new machines, or those that power_off has ended.
 boot() {
   local address
   for address; do
@@ -65,11 +66,13 @@ start_systemd() {
   umount --lazy /mnt
 
   # The machine starts only the journal, and lacks what this one may have of an installation.
-  rm -rf /etc/systemd/system/* $units/*.wants $units-generators /{etc,opt,var/lib,var/backups}/paxosstore
-  mkdir $units/sysinit.target.wants
-  ln -s ../systemd-journald.service $units/sysinit.target.wants/
-  cat /proc/sys/kernel/random/uuid | tr -d - >/etc/machine-id
-  echo "$2" >/etc/hostname
+  if [ "$(cat /etc/hostname)" != "$2" ]; then
+    rm -rf /etc/systemd/system/* $units/*.wants $units-generators /{etc,opt,var/lib,var/backups}/paxosstore
+    mkdir $units/sysinit.target.wants
+    ln -s ../systemd-journald.service $units/sysinit.target.wants/
+    cat /proc/sys/kernel/random/uuid | tr -d - >/etc/machine-id
+    echo "$2" >/etc/hostname
+  fi
   exec env -i container=other setpriv --bounding-set -sys_module,-sys_time,-sys_rawio \
     /lib/systemd/systemd --unit=multi-user.target
 }
@@ -82,13 +85,19 @@ on() {
     env -i -C /root HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "${@:2}"
 }
 
-# Ends a machine at once, and loses its disk.
-destroy() {
+# Ends a machine at once, and keeps its disk.
+power_off() {
   ip link delete "host${1##*.}"
   kill -KILL "$(init_of "$1")"
   until grep --quiet 'populated 0' "$machines/cgroup/$1/cgroup.events"; do sleep 0.05; done
   ip netns delete "$1"
   find "$machines/cgroup/$1" -depth -type d -delete
+  rm "$machines/$1/parent"
+}
+
+# Ends a machine at once, and loses its disk.
+destroy() {
+  power_off "$1"
   rm -rf "${machines:?}/$1"
 }
 
@@ -99,7 +108,7 @@ destroy_all() {
   rmdir "$(readlink $machines/cgroup)"
 }
 
-list_machines() { find $machines -mindepth 1 -maxdepth 1 -type d -printf '%f\n' | sort; }
+list_machines() { find $machines -mindepth 2 -maxdepth 2 -name parent -printf '%P\n' | cut -d/ -f1 | sort; }
 
 print_journals() {
   local address
@@ -112,12 +121,18 @@ print_journals() {
 # ssh root@ADDRESS COMMAND...
 ssh() { on "${1#root@}" sh -c "${*:2}"; }
 
-# scp [-r] FILE... root@ADDRESS:[DIRECTORY]
+# scp [OPTION...] FILE... root@ADDRESS:[DIRECTORY]
+# As with the real program, a file that exists keeps its owner and its mode.
 scp() {
-  local file target=${*: -1}
+  local file name target=${*: -1}
   local host=${target%%:*} directory=${target#*:}
-  [ "$1" != -r ] || shift
+  while [[ $1 == -* ]]; do shift; done
   for file in "${@:1:$#-1}"; do
-    tar -c -C "$(dirname "$file")" "$(basename "$file")" | on "${host#root@}" tar -x --overwrite -C "${directory:-.}"
+    name=$(basename "$file")
+    if [ -f "$file" ] && on "${host#root@}" test -f "${directory:-.}/$name"; then
+      on "${host#root@}" dd status=none of="${directory:-.}/$name" <"$file" || return
+    else
+      tar -c -C "$(dirname "$file")" "$name" | on "${host#root@}" tar -x --overwrite -C "${directory:-.}" || return
+    fi
   done
 }

@@ -88,6 +88,12 @@ public sealed record MemberStatus
         init;
     }
 
+    /// <summary>Gets the TLS files of the peer port, or null without TLS.</summary>
+    public TlsStatus? PeerTls { get; init; }
+
+    /// <summary>Gets the TLS files of the client ports, or null without TLS or until the APIs run.</summary>
+    public TlsStatus? ClientTls { get; init; }
+
     /// <summary>Gets the disk and the files.</summary>
     public StorageStatus Storage { get; init; }
 

@@ -25,6 +25,9 @@ public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Mem
     /// <summary>Gets the largest parts of a store that is almost full, if the reader may learn names.</summary>
     public IReadOnlyList<DataPart>? Largest { get; init; }
 
+    /// <summary>Gets the member's recent TLS clients, if the reader may learn names.</summary>
+    public IReadOnlyList<TlsCaller>? Callers { get; init; }
+
     /// <summary>Reads what <see cref="Encode"/> has written. Returns null if the bytes are malformed.</summary>
     public static Observation? TryDecode(ReadOnlySpan<byte> bytes) =>
         StatusJson.TryDecode(bytes, StatusJson.Default.Observation) is { Own: not null } found ? found : null;

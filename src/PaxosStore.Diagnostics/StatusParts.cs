@@ -163,6 +163,28 @@ public enum CertificateKind
 /// <param name="Caller">The subject and the address of a client, or null.</param>
 public readonly record struct CertificateExpiry(CertificateKind Kind, DateTimeOffset Time, string? Caller = null);
 
+/// <summary>The TLS files that a port uses.</summary>
+/// <param name="Serial">The serial number of its certificate.</param>
+/// <param name="Issuer">The issuer of its certificate.</param>
+/// <param name="Authorities">The subjects of the trusted CAs. Empty if it checks no certificates.</param>
+/// <param name="Revoked">Its revocation list, or null if it has none.</param>
+public sealed record TlsStatus(
+    string Serial,
+    string Issuer,
+    IReadOnlyList<string> Authorities,
+    RevocationStatus? Revoked = null
+);
+
+/// <summary>The number of certificates in a revocation list, and a digest of their issuers and serial numbers.</summary>
+public readonly record struct RevocationStatus(int Count, string Digest);
+
+/// <summary>A client that has had a TLS connection in the last day.</summary>
+/// <param name="Subject">The subject of its certificate, or empty if it has shown none.</param>
+/// <param name="Address">Its IP address.</param>
+/// <param name="Issuer">The issuer of its certificate, or empty.</param>
+/// <param name="Idle">The time since its last connection ended, or null while one is open.</param>
+public sealed record TlsCaller(string Subject, string Address, string Issuer, TimeSpan? Idle = null);
+
 /// <summary>The facts of the replicated state that a diagnosis needs.</summary>
 public sealed record StateStatus
 {

@@ -203,6 +203,9 @@ internal static partial class Log
     [LoggerMessage(63, LogLevel.Warning, "certificate refused from={Remote} subject={Subject}: {Reason}")]
     public static partial void CertificateRefused(this ILogger log, string remote, string subject, string reason);
 
+    [LoggerMessage(127, LogLevel.Warning, "connections closed count={Count} subject={Subject}: {Reason}")]
+    public static partial void ConnectionsClosed(this ILogger log, int count, string subject, string reason);
+
     [LoggerMessage(65, LogLevel.Warning, "a handshake on the peer port failed from={Caller}: {Reason}")]
     public static partial void HandshakeFailed(this ILogger log, string caller, string reason);
 

@@ -35,6 +35,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly StoreAdmin _admin;
     private readonly HistoryWorker _history;
     private readonly ValueWorker _values;
+    private readonly PeerTls? _tls;
     private readonly StatusBuilder _status;
     private readonly MemberContext _context;
     private readonly CancellationTokenSource _stopping = new();
@@ -68,12 +69,12 @@ public sealed class PaxosMember : IAsyncDisposable
 
         _state.Files = directory.Values.Appender;
         _values = new ValueWorker(_context, directory.Values, log, ReplaceDamaged, Fail);
-        var tls = PeerTls.Open(_settings, log, TimeProvider.System);
-        _status = new StatusBuilder(_context, _store, directory.Space, _history, _values, tls)
+        _tls = PeerTls.Open(_settings, log, TimeProvider.System);
+        _status = new StatusBuilder(_context, _store, directory.Space, _history, _values, _tls)
         {
             FoundingAdvice = start.WaitReason,
         };
-        _system = CreateSystem(tls);
+        _system = CreateSystem();
         _ = FailOnTerminationAsync(_system);
         StartActors(_system, start);
         _housekeeping = RunHousekeepingAsync();
@@ -199,6 +200,7 @@ public sealed class PaxosMember : IAsyncDisposable
         await Task.WhenAny(Task.WhenAll(_backups, _history.Stopped), Task.Delay(StopTimeout)).ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
         RecordJournalEnd();
+        _tls?.Dispose();
         _directory.Dispose();
         _stopping.Dispose();
         _released.SetResult();
@@ -220,16 +222,17 @@ public sealed class PaxosMember : IAsyncDisposable
         system.ActorOf(Props.Create(() => new StatusActor(_context, _status)), AkkaNames.StatusActor);
     }
 
-    private ActorSystem CreateSystem(PeerTls? tls)
+    private ActorSystem CreateSystem()
     {
         var links = new PeerLinks(_context, _log);
         _context.Routes.Links = links;
         try
         {
-            return AkkaConfig.Start(_settings, _log, tls, _hasThrottler, _directory, _context.Metrics, links);
+            return AkkaConfig.Start(_settings, _log, _tls, _hasThrottler, _directory, _context.Metrics, links);
         }
         catch (Exception e) when (e is not MemberStartupException && e.GetBaseException() is SocketException socket)
         {
+            _tls?.Dispose();
             throw new MemberStartupException(
                 $"can't listen for peers on {_settings.ListenPeerUrl} ({socket.Message}): is another member "
                     + "running there? Choose another port with --listen-peer-urls"

@@ -21,14 +21,15 @@ size: 256Mi
 waitForBackup: false
 
 persistence:
-  # Defaults to 12 times the size: a member needs half of that, and keeps data that it has set aside in the rest.
+  # Defaults to 12 times the size: a member needs half of that. The rest holds history files and data set aside.
   size: ""
   storageClass: ""
 
 backups:
   enabled: true
   interval: 1h
-  keep: 24
+  # The backups on each pod's volume. A bucket keeps older ones.
+  keep: 6
   # Public keys (age1...) from "paxosctl snapshot keygen", to which the backups are encrypted.
   recipients: []
   # Such as s3://backups/production?endpoint=https://s3.example.com. It needs recipients.
@@ -37,7 +38,7 @@ backups:
   credentialsSecret: ""
   # A ReadWriteMany claim that all members share. Without it each member gets a volume of its own.
   existingClaim: ""
-  # Defaults to twice the size for each backup.
+  # Defaults to twice the size for each backup, and for two more while one is written.
   size: ""
   storageClass: ""
 

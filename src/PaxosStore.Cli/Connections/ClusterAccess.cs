@@ -96,6 +96,14 @@ internal sealed class ClusterAccess(CommandContext context, bool isSource = fals
     /// <summary>Creates a client that does not sign in, because signing in needs a quorum.</summary>
     internal PaxosStoreClient ConnectAnonymously(IEnumerable<Uri> endpoints) => Create(endpoints, Timeout, null);
 
+    /// <summary>Closes all clients, so that the next ones read the TLS files again.</summary>
+    internal void Reset()
+    {
+        Dispose();
+        _clients.Clear();
+        (_client, _tls) = (null, null);
+    }
+
     public void Dispose() => _clients.ForEach(client => client.Dispose());
 
     private PaxosStoreClient Create(IEnumerable<Uri> endpoints, TimeSpan timeout, (string Name, string Password)? user)

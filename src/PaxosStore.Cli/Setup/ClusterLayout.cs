@@ -100,6 +100,7 @@ internal sealed record ClusterLayout(
               peer-cert-file = "{{Tls}}/{{member.Name}}.crt"
               peer-key-file = "{{Tls}}/{{member.Name}}.key"
               peer-trusted-ca-file = "{{Tls}}/ca.crt"
+              peer-crl-file = "{{Tls}}/{{PemDirectory.Revocations}}"
 
               # Only the certificates of members have this name, so a client can't pose as one.
               peer-cert-allowed-hostname = "{{CertificateAuthority.MemberHost}}"
@@ -165,8 +166,9 @@ internal sealed record ClusterLayout(
         {
             lines.AddRange(
                 "",
-                "# Every client needs a certificate. Without these two keys, clients sign in with passwords.",
+                "# Every client needs a certificate. Without these three keys, clients sign in with passwords.",
                 $"trusted-ca-file = \"{Tls}/{Authorities}\"",
+                $"client-crl-file = \"{Tls}/{PemDirectory.Revocations}\"",
                 "client-cert-auth = true"
             );
         }

@@ -20,7 +20,7 @@ internal static class HostFolder
     internal static string GetPath(string directory, string name) => Path.Combine(directory, ParentName, name);
 
     /// <summary>Returns the files that a host needs from the CA's directory, besides its own.</summary>
-    internal static string[] SharedFiles => ["ca.crt", "root.crt", "root.key"];
+    internal static string[] SharedFiles => [PemDirectory.Authorities, PemDirectory.Revocations, "root.crt", "root.key"];
 
     internal static void Write(string directory, ClusterLayout layout, Subject member)
     {
@@ -48,19 +48,19 @@ internal static class HostFolder
         }
     }
 
-    /// <summary>Renews the copies of a certificate too, so that a folder can still set up a lost host.</summary>
-    /// <param name="path">The certificate in the CA's directory.</param>
-    /// <param name="old">Its former content. A copy with another content belongs to another key.</param>
-    internal static void UpdateCopies(string path, string old)
+    /// <summary>Renews the folders' copies of the CA's files, so that a folder can still set up a lost host.</summary>
+    /// <param name="tls">The CA's directory.</param>
+    internal static void UpdateAll(string tls)
     {
-        var parent = Path.GetFullPath(Path.Combine(path, "..", "..", ParentName));
-        foreach (var folder in Directory.Exists(parent) ? Directory.GetDirectories(parent) : [])
+        var parent = Path.GetFullPath(Path.Combine(tls, "..", ParentName));
+        var copies =
+            from folder in Directory.Exists(parent) ? Directory.GetDirectories(parent) : []
+            where Directory.Exists(Path.Combine(folder, TlsName))
+            from copy in Directory.GetFiles(Path.Combine(folder, TlsName))
+            select (Copy: copy, Original: Path.Combine(tls, Path.GetFileName(copy)));
+        foreach (var (copy, original) in copies.Where(file => File.Exists(file.Original)))
         {
-            var copy = Path.Combine(folder, TlsName, Path.GetFileName(path));
-            if (File.Exists(copy) && File.ReadAllText(copy) == old)
-            {
-                Durable.WriteFile(copy, File.ReadAllBytes(path));
-            }
+            Durable.WriteFile(copy, File.ReadAllBytes(original));
         }
     }
 }

@@ -12,7 +12,7 @@ namespace PaxosStore.Cli.Setup;
 /// <summary>Writes everything that the hosts of a cluster need.</summary>
 internal static class InitCommand
 {
-    private const string RootUser = "root";
+    private const string RootUser = CertificateAuthority.RootUser;
     private const string BackupKeyName = "backup.key";
     private const int DefaultClientPort = 2379;
     private const int DefaultPeerPort = 2380;
@@ -86,7 +86,7 @@ internal static class InitCommand
             throw new CtlException($"{missing} is missing: specify the directory of the first 'init' with --dir");
         }
 
-        using var authority = isNew ? CertificateAuthority.Create(tls, advice) : CertificateAuthority.Open(tls);
+        var authority = isNew ? CertificateAuthority.Create(tls, advice) : new CertificateAuthority(tls);
         foreach (var subject in subjects)
         {
             authority.Issue(subject, TlsCommands.GetDays(context), isMember: layout.Members.Contains(subject));

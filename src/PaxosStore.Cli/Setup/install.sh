@@ -69,7 +69,7 @@ install -m 640 -g paxosstore "$folder/paxosstore.conf" $config
 [ ! -e "$folder/paxosstore.env" ] || install -m 600 "$folder/paxosstore.env" $config
 for file in "$folder"/tls/*; do
   case $file in
-    *.crt) install -m 644 "$file" $config/tls ;;
+    *.crt | *.crl) install -m 644 "$file" $config/tls ;;
     */root.key) install -m 600 "$file" $config/tls ;;
     *) install -m 640 -g paxosstore "$file" $config/tls ;;
   esac

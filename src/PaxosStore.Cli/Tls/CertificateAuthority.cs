@@ -2,70 +2,50 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Cli.Setup;
-using PaxosStore.Formats;
+using PaxosStore.Node.Tls;
 
 namespace PaxosStore.Cli.Tls;
 
-/// <summary>A CA and its certificates, as <c>NAME.crt</c> and <c>NAME.key</c> in one directory.</summary>
-internal sealed class CertificateAuthority : IDisposable
+/// <summary>Issues, renews and revokes the certificates in the directory <c>tls</c> of <c>paxosctl init</c>.</summary>
+internal sealed class CertificateAuthority(string directory)
 {
-    internal const string Name = "ca";
-
     /// <summary>A host name that only members' certificates have, so that a client can't pose as a peer.</summary>
     internal const string MemberHost = $"member{MemberDomain}";
 
     internal const string MemberDomain = ".paxosstore.internal";
 
-    private const int AuthorityDays = 3650;
+    /// <summary>The user whose certificate paxosctl uses, on every host too.</summary>
+    internal const string RootUser = "root";
+
     private const string ServerAuth = "1.3.6.1.5.5.7.3.1";
     private const string ClientAuth = "1.3.6.1.5.5.7.3.2";
 
-    // Certificates are valid a little earlier, for machines whose clocks are behind.
-    private static readonly TimeSpan ClockSkew = TimeSpan.FromHours(1);
+    private static readonly string[] Extensions = [".crt", ".key", ".p12"];
 
-    private readonly string _directory;
-    private readonly X509Certificate2 _certificate;
+    internal PemDirectory Files { get; } = new(directory);
 
-    private CertificateAuthority(string directory)
-    {
-        _directory = directory;
-        _certificate = Load(Name);
-    }
+    internal CaRotation Rotation => new(Files);
+
+    /// <summary>Gets the directory that has, for each holder, a copy of every certificate that it has got.</summary>
+    private string HistoryRoot => Files.PathOf("issued");
 
     /// <exception cref="CtlException">The directory already has a CA.</exception>
     internal static CertificateAuthority Create(string directory, string advice)
     {
-        RequireUnused(directory, [new Subject(Name, [])], advice);
-        Durable.CreateDirectory(directory);
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-
-        // The subject is unique, so that an old and a new CA can share a file during a rotation.
-        var request = CreateRequest($"PaxosStore CA {RandomNumberGenerator.GetHexString(8, lowercase: true)}", key);
-        request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority(0));
-        request.CertificateExtensions.Add(
-            new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true)
-        );
-        var now = TimeProvider.System.GetUtcNow();
-        using var certificate = request.CreateSelfSigned(now - ClockSkew, now.AddDays(AuthorityDays));
-        Write(Path.Combine(directory, Name + ".key"), key.ExportPkcs8PrivateKeyPem(), isPublic: false);
-        Write(Path.Combine(directory, Name + ".crt"), certificate.ExportCertificatePem(), isPublic: true);
-        return new CertificateAuthority(directory);
+        RequireUnused(directory, [new Subject(PemDirectory.Authority, [])], advice);
+        var authority = new CertificateAuthority(directory);
+        Signer.Create(authority.Files);
+        using var signer = new Signer(authority.Files);
+        authority.Files.WritePublic(PemDirectory.Revocations, signer.Revoke(lists: "", []));
+        return authority;
     }
-
-    /// <exception cref="CtlException">The directory has no usable CA.</exception>
-    internal static CertificateAuthority Open(string directory) =>
-        File.Exists(Path.Combine(directory, Name + ".key"))
-            ? new CertificateAuthority(directory)
-            : throw new CtlException(
-                $"{directory} has no ca.key: specify the directory tls of 'paxosctl init' with --dir"
-            );
 
     /// <exception cref="CtlException">A certificate or a key with one of the names exists.</exception>
     internal static void RequireUnused(string directory, IEnumerable<Subject> subjects, string advice)
     {
         var files =
             from subject in subjects
-            from extension in (string[])[".crt", ".key", ".p12"]
+            from extension in Extensions
             select Path.Combine(directory, subject.Name + extension);
         if (files.FirstOrDefault(Path.Exists) is { } file)
         {
@@ -80,82 +60,132 @@ internal sealed class CertificateAuthority : IDisposable
     internal IssuedCertificate Issue(Subject subject, long days, bool isMember)
     {
         var (name, hosts) = subject;
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var request = CreateRequest(name, key);
         var uses = new OidCollection { new Oid(ClientAuth) };
+        List<X509Extension> extensions = [];
         if (hosts.Length > 0)
         {
             uses.Add(new Oid(ServerAuth));
-            request.CertificateExtensions.Add(
-                CreateAlternativeNames(isMember ? hosts.Union(["localhost", "127.0.0.1", MemberHost]) : hosts)
-            );
+            extensions.Add(CreateAlternativeNames(isMember ? hosts.Union(["localhost", "127.0.0.1", MemberHost]) : hosts));
         }
 
-        request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForEndEntity());
-        request.CertificateExtensions.Add(
-            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
+        extensions.AddRange(
+            X509BasicConstraintsExtension.CreateForEndEntity(),
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true),
+            new X509EnhancedKeyUsageExtension(uses, critical: false)
         );
-        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(uses, critical: false));
-        request.CertificateExtensions.Add(
-            X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
-                _certificate,
-                includeKeyIdentifier: true,
-                includeIssuerAndSerial: false
-            )
-        );
-        using var certificate = Sign(request, days);
-        Write(GetPath(name, ".key"), key.ExportPkcs8PrivateKeyPem(), isPublic: false);
-        return Save(name, certificate);
+        return CreatePair(name, extensions, days, isMember);
     }
 
-    /// <summary>Returns the names of all certificates in the directory that this CA has issued.</summary>
-    internal string[] ListIssued() =>
-        [
-            .. Directory
-                .GetFiles(_directory, "*.crt")
-                .Select(file => Path.GetFileNameWithoutExtension(file))
-                .Where(IsIssued)
-                .Order(StringComparer.Ordinal),
-        ];
+    /// <summary>Returns the certificates in the directory that a trusted CA has issued.</summary>
+    internal IssuedCertificate[] ListIssued()
+    {
+        var trusted = ListTrusted();
+        var names = Files.ListNames().Where(name => $"{name}.crt" is not (PemDirectory.Authorities or EtcdSite.Authorities));
+        return [.. names.Select(Describe).Where(issued => trusted.Contains(issued.Issuer))];
+    }
+
+    /// <summary>Returns the holders all of whose certificates are revoked.</summary>
+    internal string[] ListRevoked()
+    {
+        var revoked = Files.ReadRevocations();
+        var holders = Directory.Exists(HistoryRoot) ? Directory.GetDirectories(HistoryRoot) : [];
+        return [.. holders.Where(path => IsRevoked(new PemDirectory(path))).Select(path => Path.GetFileName(path))];
+
+        bool IsRevoked(PemDirectory history) =>
+            history
+                .ListNames()
+                .All(serial =>
+                {
+                    using var certificate = history.Load(serial);
+                    return revoked.Contains(RevocationList.KeyOf(certificate));
+                });
+    }
+
+    /// <summary>Returns the subjects of the trusted CAs.</summary>
+    internal List<string> ListTrusted() => Files.ReadAll(PemDirectory.Authorities).ConvertAll(ca => ca.Subject);
+
+    /// <exception cref="CtlException">The certificate is missing or invalid.</exception>
+    internal IssuedCertificate Describe(string name)
+    {
+        using var certificate = Files.Load(name);
+        var hosts = certificate
+            .Extensions.OfType<X509SubjectAlternativeNameExtension>()
+            .SelectMany(names =>
+                names.EnumerateIPAddresses().Select(address => $"{address}").Concat(names.EnumerateDnsNames())
+            );
+        return new(
+            name,
+            Files.PathOf($"{name}.crt"),
+            Files.PathOf($"{name}.key"),
+            certificate.NotAfter.ToUniversalTime(),
+            [.. hosts],
+            Files.Has($"{name}.p12") ? Files.PathOf($"{name}.p12") : null
+        )
+        {
+            Issuer = certificate.Issuer,
+            Serial = certificate.SerialNumber,
+        };
+    }
 
     /// <summary>Signs a certificate again. The key stays, so a member never sees a pair that does not match.</summary>
     internal IssuedCertificate Renew(string name, long days)
     {
-        using var old = Load(name, withKey: false);
-        if (old.Issuer != _certificate.Subject)
+        using var old = Files.Load(name);
+        if (!ListTrusted().Contains(old.Issuer))
         {
             throw new CtlException(
-                $"another CA issued {GetPath(name, ".crt")}: delete the files of {name}, then run 'paxosctl tls issue'"
+                $"another CA issued {Files.PathOf($"{name}.crt")}: delete the files of {name}, then run "
+                    + "'paxosctl tls issue'"
             );
         }
 
-        var request = new CertificateRequest(
-            old.SubjectName,
-            old.PublicKey,
-            HashAlgorithmName.SHA256,
-            RSASignaturePadding.Pkcs1
-        );
-        foreach (var extension in old.Extensions)
-        {
-            request.CertificateExtensions.Add(extension);
-        }
-
-        using var certificate = Sign(request, days);
-        var oldText = File.ReadAllText(GetPath(name, ".crt"));
-        var renewed = Save(name, certificate);
-        HostFolder.UpdateCopies(renewed.Certificate, oldText);
-        return renewed;
+        using var signer = Rotation.OpenSigner(Describe(name).IsMember);
+        using var certificate = signer.Sign(old.SubjectName, old.PublicKey, old.Extensions, days);
+        return Save(name, certificate);
     }
 
-    public void Dispose() => _certificate.Dispose();
-
-    private static CertificateRequest CreateRequest(string commonName, ECDsa key)
+    /// <summary>Gives a holder a new key, and a certificate with the same addresses.</summary>
+    internal IssuedCertificate Replace(string name, long days)
     {
-        var subject = new X500DistinguishedNameBuilder();
-        subject.AddCommonName(commonName);
-        var request = new CertificateRequest(subject.Build(), key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
-        return request;
+        using var old = Files.Load(name);
+        return CreatePair(name, old.Extensions, days, Describe(name).IsMember);
+    }
+
+    /// <summary>
+    /// Revokes all certificates that holders have had, because a renewal keeps the key. The cluster can't work without
+    /// those of root and of its members, so they get new ones. The files of the others are deleted.
+    /// </summary>
+    /// <returns>The new certificates.</returns>
+    /// <exception cref="CtlException">A name is unknown, or the key of its CA is missing. No file has changed.</exception>
+    internal IssuedCertificate[] Revoke(IReadOnlyList<string> names, long days)
+    {
+        Files.ReadRevocations();
+        var trusted = ListTrusted();
+        var certificates = names.SelectMany(LoadHistory).ToList();
+        try
+        {
+            var lists = Files.Read(PemDirectory.Revocations);
+            foreach (var issued in certificates.GroupBy(c => c.Issuer).Where(issued => trusted.Contains(issued.Key)))
+            {
+                using var signer = Rotation.OpenSigner(issued.Key);
+                lists = signer.Revoke(lists, issued);
+            }
+
+            // This order leaves no revoked certificate for root in the directory after a crash.
+            var isKept = names.ToLookup(name => Files.Has($"{name}.crt") && (name == RootUser || Describe(name).IsMember));
+            IssuedCertificate[] replaced = [.. isKept[true].Select(name => Replace(name, days))];
+            Files.WritePublic(PemDirectory.Revocations, lists);
+            foreach (var name in isKept[false])
+            {
+                Array.ForEach(Extensions, extension => File.Delete(Files.PathOf(name + extension)));
+            }
+
+            return replaced;
+        }
+        finally
+        {
+            certificates.ForEach(certificate => certificate.Dispose());
+        }
     }
 
     private static X509Extension CreateAlternativeNames(IEnumerable<string> hosts)
@@ -176,97 +206,61 @@ internal sealed class CertificateAuthority : IDisposable
         return names.Build();
     }
 
-    private static void Write(string path, string pem, bool isPublic)
-    {
-        // The new file has mode 0600.
-        Durable.WriteFile(path, pem + "\n");
-        if (isPublic && !OperatingSystem.IsWindows())
-        {
-            File.SetUnixFileMode(path, File.GetUnixFileMode(path) | UnixFileMode.GroupRead | UnixFileMode.OtherRead);
-        }
-    }
+    private PemDirectory GetHistory(string name) => new(Path.Combine(HistoryRoot, name));
 
-    private bool IsIssued(string name)
+    private List<X509Certificate2> LoadHistory(string name)
     {
-        using var certificate = Load(name, withKey: false);
-        return certificate.Issuer == _certificate.Subject && certificate.Subject != _certificate.Subject;
-    }
-
-    private X509Certificate2 Sign(CertificateRequest request, long days)
-    {
-        var now = TimeProvider.System.GetUtcNow();
-        DateTimeOffset[] ends = [now.AddDays(days), _certificate.NotAfter];
-        DateTimeOffset[] starts = [now - ClockSkew, _certificate.NotBefore];
-        if (ends.Min() <= now)
+        var history = GetHistory(name);
+        var certificates = history.ListNames().Select(serial => history.Load(serial)).ToList();
+        if (Files.Has($"{name}.crt") && ListTrusted().Contains(Describe(name).Issuer))
         {
-            throw new CtlException($"{GetPath(Name, ".crt")} has expired: run 'paxosctl init' with a new --dir");
+            certificates.Add(Files.Load(name));
         }
 
-        using var ecdsa = _certificate.GetECDsaPrivateKey();
-        using var rsa = _certificate.GetRSAPrivateKey();
-        var signer = ecdsa is null
-            ? X509SignatureGenerator.CreateForRSA(rsa!, RSASignaturePadding.Pkcs1)
-            : X509SignatureGenerator.CreateForECDsa(ecdsa);
-        return request.Create(
-            _certificate.SubjectName,
-            signer,
-            starts.Max(),
-            ends.Min(),
-            RandomNumberGenerator.GetBytes(16)
-        );
+        return certificates.Count > 0
+            ? certificates
+            : throw new CtlException($"the CA in {Files.Path} has issued no certificate for {name}: check the name");
+    }
+
+    private IssuedCertificate CreatePair(string name, IEnumerable<X509Extension> extensions, long days, bool isMember)
+    {
+        using var signer = Rotation.OpenSigner(isMember);
+        using var key = Signer.CreateKey();
+        using var certificate = signer.Sign(Signer.CreateName(name), new PublicKey(key), extensions, days);
+        Files.WriteKey(name, key);
+        return Save(name, certificate);
     }
 
     private IssuedCertificate Save(string name, X509Certificate2 certificate)
     {
-        Write(GetPath(name, ".crt"), certificate.ExportCertificatePem(), isPublic: true);
-        var hosts = certificate
-            .Extensions.OfType<X509SubjectAlternativeNameExtension>()
-            .SelectMany(names =>
-                names.EnumerateIPAddresses().Select(address => $"{address}").Concat(names.EnumerateDnsNames())
-            )
-            .ToArray();
+        var pem = certificate.ExportCertificatePem();
+        GetHistory(name).WritePublic($"{certificate.SerialNumber}.crt", pem);
+        Files.WritePublic($"{name}.crt", pem);
 
         // A renewal does not need the key, which may have moved to its owner.
-        var hasBundle = hosts.Length == 0 && File.Exists(GetPath(name, ".key"));
-        return new(
-            name,
-            GetPath(name, ".crt"),
-            GetPath(name, ".key"),
-            certificate.NotAfter.ToUniversalTime(),
-            hosts,
-            hasBundle ? WriteBundle(name) : null
-        );
+        if (Describe(name).Hosts.Count == 0 && Files.Has($"{name}.key"))
+        {
+            WriteBundle(name);
+        }
+        else
+        {
+            File.Delete(Files.PathOf($"{name}.p12"));
+        }
+
+        return Describe(name);
     }
 
-    /// <summary>Writes a certificate and its key as PKCS #12, which browsers import, and returns the path.</summary>
-    private string WriteBundle(string name)
+    /// <summary>Writes a certificate and its key as PKCS #12, which browsers import.</summary>
+    private void WriteBundle(string name)
     {
         // As with the PEM key, only the file mode protects the key. The older cipher is the most widely supported.
-        var path = GetPath(name, ".p12");
-        using var certificate = Load(name);
-        Durable.WriteFile(path, certificate.ExportPkcs12(Pkcs12ExportPbeParameters.Pkcs12TripleDesSha1, password: ""));
-        return path;
+        using var certificate = Files.Load(name, withKey: true);
+        var bundle = certificate.ExportPkcs12(Pkcs12ExportPbeParameters.Pkcs12TripleDesSha1, password: "");
+        Durable.WriteFile(Files.PathOf($"{name}.p12"), bundle);
     }
-
-    private X509Certificate2 Load(string name, bool withKey = true)
-    {
-        var path = GetPath(name, ".crt");
-        try
-        {
-            return withKey
-                ? X509Certificate2.CreateFromPemFile(path, GetPath(name, ".key"))
-                : X509Certificate2.CreateFromPem(File.ReadAllText(path));
-        }
-        catch (Exception e) when (e is CryptographicException or ArgumentException or FileNotFoundException)
-        {
-            throw new CtlException($"can't load {path} ({e.Message}): check the name and --dir");
-        }
-    }
-
-    private string GetPath(string name, string extension) => Path.Combine(_directory, name + extension);
 }
 
-/// <summary>A certificate that was just written.</summary>
+/// <summary>A certificate in the CA's directory.</summary>
 /// <param name="Name">The common name.</param>
 /// <param name="Certificate">The path of the certificate.</param>
 /// <param name="Key">The path of the key.</param>
@@ -280,4 +274,11 @@ internal sealed record IssuedCertificate(
     DateTime Expires,
     IReadOnlyList<string> Hosts,
     string? Pkcs12
-);
+)
+{
+    internal string Issuer { get; init; } = "";
+
+    internal string Serial { get; init; } = "";
+
+    internal bool IsMember => Hosts.Contains(CertificateAuthority.MemberHost);
+}

@@ -45,7 +45,7 @@ internal sealed partial record Subject(string Name, string[] Hosts)
 
     /// <exception cref="UsageException">The name does not suit a file and a common name.</exception>
     internal static string CheckName(string name) =>
-        NameRegex().IsMatch(name) && !name.Equals(CertificateAuthority.Name, StringComparison.OrdinalIgnoreCase)
+        NameRegex().IsMatch(name) && !name.Equals(PemDirectory.Authority, StringComparison.OrdinalIgnoreCase)
             ? name
             : throw new UsageException(
                 $"'{name}' can't name a certificate; use up to 64 letters, digits and . _ - @, but not 'ca'"

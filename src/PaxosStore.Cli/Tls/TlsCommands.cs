@@ -1,10 +1,11 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Setup;
 
 namespace PaxosStore.Cli.Tls;
 
-/// <summary>Commands that issue and renew certificates with the CA of <c>paxosctl init</c>.</summary>
+/// <summary>Commands that issue, renew and revoke certificates with the CA of <c>paxosctl init</c>.</summary>
 internal static class TlsCommands
 {
     private const int DefaultDays = 365;
@@ -17,7 +18,7 @@ internal static class TlsCommands
         max: 3650
     );
 
-    private static readonly Option<string> Folder = Symbols.Text(
+    internal static readonly Option<string> Folder = Symbols.Text(
         "--dir",
         "DIR",
         $"Directory of the CA and the certificates (default {HostFolder.TlsName})."
@@ -35,6 +36,12 @@ internal static class TlsCommands
         Arity = ArgumentArity.ZeroOrMore,
     };
 
+    private static readonly Argument<string[]> Holders = new("NAME")
+    {
+        Description = "The name of a member or a user.",
+        Arity = ArgumentArity.OneOrMore,
+    };
+
     private static readonly Option<bool> Member = Symbols.Switch(
         "--member",
         "Create a member's certificate, whose holder can join the cluster and read all data."
@@ -48,7 +55,7 @@ internal static class TlsCommands
     internal static Command Create() =>
         CtlCommand.Group(
             "tls",
-            "Issue and renew certificates with the CA of 'paxosctl init'.",
+            "Issue, renew and revoke certificates with the CA of 'paxosctl init'.",
             CtlCommand.Offline(
                 "issue",
                 "Create certificates for users, or for a member with new addresses.",
@@ -61,16 +68,35 @@ internal static class TlsCommands
                 "Extend certificates. Their keys and addresses stay the same.",
                 Renew,
                 [Names, All, Folder, Days],
-                $"Copy each member's new certificate to {Installation.ConfigDirectory}/tls on its host, and each "
-                    + "user's to its application. A running member uses it for the next connection."
-            )
+                "Then run 'paxosctl tls deploy' for the members, and give each application its new certificate."
+            ),
+            CtlCommand.Online(
+                "deploy",
+                "Copy the directory's files to the members, and wait until they use them.",
+                DeployAsync,
+                [Folder, MemberFiles.NoCopy],
+                $"The command runs scp as root, to {MemberFiles.Target} on each member's host. Each gets its own "
+                    + "certificate and key, those of root, the trusted CAs and the revocation list. Members need no "
+                    + "restart."
+            ),
+            CtlCommand.Online(
+                "revoke",
+                "End the certificates of users or members on all members, with their open connections.",
+                RevokeAsync,
+                [Holders, Folder, Days, MemberFiles.NoCopy],
+                "The command revokes every certificate that the holder has had, and continues as 'tls deploy'. The "
+                    + "user root and members get new keys and certificates. For another user, run 'tls issue' again."
+            ),
+            RotateCommand.Create()
         );
 
     internal static long GetDays(CommandContext context) => context.Get(Days) ?? DefaultDays;
 
+    internal static CertificateAuthority Open(CommandContext context) =>
+        new(Path.TrimEndingDirectorySeparator(Path.GetFullPath(context.Get(Folder) ?? HostFolder.TlsName)));
+
     private static Task<int> Issue(CommandContext context)
     {
-        var directory = GetDirectory(context);
         var subjects = Subject.ParseAll(context.Get(Subjects));
         var isMember = context.Get(Member);
         if (isMember && subjects.Find(subject => subject.Hosts.Length == 0) is { } user)
@@ -78,9 +104,9 @@ internal static class TlsCommands
             throw new UsageException($"a member needs its address, such as {user.Name}=10.0.0.1");
         }
 
-        using var authority = CertificateAuthority.Open(directory);
+        var authority = Open(context);
         CertificateAuthority.RequireUnused(
-            directory,
+            authority.Files.Path,
             subjects,
             "use 'paxosctl tls renew', or delete the files with this name first"
         );
@@ -96,10 +122,47 @@ internal static class TlsCommands
             throw new UsageException($"specify either names or {All.Name}");
         }
 
-        using var authority = CertificateAuthority.Open(GetDirectory(context));
-        var renewed = context.Get(All) ? authority.ListIssued() : names;
+        var authority = Open(context);
+        var renewed = context.Get(All) ? authority.ListIssued().Select(issued => issued.Name) : names;
         Print(context, [.. renewed.Select(name => authority.Renew(name, GetDays(context)))]);
+        HostFolder.UpdateAll(authority.Files.Path);
         return Task.FromResult(Ctl.Success);
+    }
+
+    private static async Task<int> DeployAsync(CommandContext context)
+    {
+        var members = await new MemberFiles(context, Open(context)).DeployAsync();
+        context.Output.Result(
+            $"the files are in use on {string.Join(", ", members)}",
+            new JsonObject { ["members"] = new JsonArray([.. members]) }
+        );
+        return Ctl.Success;
+    }
+
+    private static async Task<int> RevokeAsync(CommandContext context)
+    {
+        string[] names = [.. context.Get(Holders).Select(Subject.CheckName).Distinct()];
+        var authority = Open(context);
+        foreach (var replaced in authority.Revoke(names, GetDays(context)))
+        {
+            context.Output.Warn($"{replaced.Name} has a new key and certificate: {replaced.Certificate}");
+        }
+
+        string[] members;
+        try
+        {
+            members = await new MemberFiles(context, authority).DeployAsync();
+        }
+        catch (CtlException e)
+        {
+            throw new CtlException($"{e.Message}\nThe revocation is incomplete until 'paxosctl tls deploy' succeeds.");
+        }
+
+        context.Output.Result(
+            $"revoked the certificates of {string.Join(", ", names)} on {string.Join(", ", members)}",
+            new JsonObject { ["revoked"] = new JsonArray([.. names]), ["members"] = new JsonArray([.. members]) }
+        );
+        return Ctl.Success;
     }
 
     private static void Print(CommandContext context, IssuedCertificate[] certificates) =>
@@ -116,13 +179,10 @@ internal static class TlsCommands
         var hosts = string.Join(", ", issued.Hosts.Except([CertificateAuthority.MemberHost]));
         return issued switch
         {
-            _ when issued.Hosts.Contains(CertificateAuthority.MemberHost) => $"the member at {hosts}",
+            { IsMember: true } => $"the member at {hosts}",
             { Hosts.Count: > 0 } => $"the user {issued.Name}, and its server at {hosts}",
             { Pkcs12: null } => $"the user {issued.Name}",
             _ => $"the user {issued.Name} (in a browser: {issued.Name}.p12)",
         };
     }
-
-    private static string GetDirectory(CommandContext context) =>
-        Path.GetFullPath(context.Get(Folder) ?? HostFolder.TlsName);
 }

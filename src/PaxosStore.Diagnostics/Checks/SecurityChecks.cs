@@ -27,6 +27,8 @@ internal static class SecurityChecks
         return inUse
             .Where(found => found.File.Time - cluster.Now < ExpiryWarning)
             .Select(found => Explain(found.Member, found.File, cluster))
+            .Concat(FindMissingRevocations(cluster, status => status.ClientTls, "client"))
+            .Concat(FindMissingRevocations(cluster, status => status.PeerTls, "peer"))
             .Concat(cluster.NotChecked(status => status.Apis is not null))
             .DefaultIfEmpty(Ok(summary));
     }
@@ -83,6 +85,29 @@ internal static class SecurityChecks
         return named.Concat(all[false].ExceptBy(all[true].Select(file => file.Time), file => file.Time));
     }
 
+    /// <summary>A member that was down during a revocation still admits the certificate.</summary>
+    private static IEnumerable<Finding> FindMissingRevocations(
+        Diagnosis cluster,
+        Func<MemberStatus, TlsStatus?> getPort,
+        string port
+    )
+    {
+        var lists = (
+            from member in cluster.Members
+            let tls = member.Status is { } status ? getPort(status) : null
+            where tls is { Authorities.Count: > 0 }
+            select (Member: member, Revoked: tls.Revoked ?? default)
+        ).ToList();
+        var longest = lists.Select(found => found.Revoked).DefaultIfEmpty().MaxBy(list => list.Count);
+        return from found in lists
+            where longest.Count > 0 && found.Revoked != longest
+            select Problem(
+                $"the {port} port of {found.Member.Name} admits certificates that another member has revoked",
+                "Give all members the same revocation list, for example with 'paxosctl tls deploy'.",
+                found.Member
+            );
+    }
+
     private static IEnumerable<Finding> CheckApis(Diagnosis cluster, StateStatus state)
     {
         if (state.OpenApis.Contains(ClientApi.Etcd))
@@ -115,9 +140,8 @@ internal static class SecurityChecks
     private static Finding Explain(MemberCondition? member, CertificateExpiry file, Diagnosis cluster)
     {
         const string Renew = "Renew it, for example with 'paxosctl tls renew --all', and ";
-        const string CopyToMember = Renew + "copy it over the old file. Members need no restart.";
-        const string ReplaceAuthority =
-            "Create a new CA, trust both CAs on every member, and then replace all certificates.";
+        const string CopyToMember = Renew + "run 'paxosctl tls deploy'. Members need no restart.";
+        const string ReplaceAuthority = "Replace the CA, for example with 'paxosctl tls rotate-ca'.";
         var caller = file.Caller is null ? "" : $" ({file.Caller})";
         var (name, advice) = file.Kind switch
         {

@@ -108,6 +108,7 @@ internal sealed class StatusBuilder(
             Options = context.Settings.PublicOptions,
             FounderUrls = context.Settings.FounderUrls,
             Certificates = tls?.DescribeCertificates() ?? [],
+            PeerTls = tls?.GetStatus(),
             Storage = DescribeStorage(facts, sample),
             Process = sample.Process with { Uptime = now },
             Backups = context.Settings.Backups is { } schedule

@@ -19,8 +19,8 @@ public static class CertificateCheck
     private const string ClientUse = "1.3.6.1.5.5.7.3.2";
     private const string ServerUse = "1.3.6.1.5.5.7.3.1";
 
-    /// <summary>Returns the reason to reject the certificate, or null if it is valid.</summary>
-    public static string? GetRefusal(
+    /// <summary>Returns the chain of a valid certificate, or else the reason to reject it.</summary>
+    public static (AcceptedChain? Chain, string? Refusal) Verify(
         TlsSettings settings,
         TlsMaterial material,
         X509Certificate2 certificate,
@@ -37,13 +37,14 @@ public static class CertificateCheck
         {
             if (!built && !EndsAtAuthority(chain, material))
             {
-                return GetReason(chain);
+                return (null, GetReason(chain));
             }
 
-            if (chain.ChainElements.FirstOrDefault(e => material.Revoked.Contains(e.Certificate)) is { } revoked)
-            {
-                return $"certificate {revoked.Certificate.SerialNumber} is in the revocation list";
-            }
+            X509Certificate2[] path = [.. chain.ChainElements.Select(element => element.Certificate)];
+            var refusal = Array.Find(path, link => material.Revoked.Contains(RevocationList.KeyOf(link))) is { } revoked
+                ? $"certificate {revoked.SerialNumber} is in the revocation list"
+                : FindNameMismatch(settings, certificate);
+            return (refusal is null ? new AcceptedChain(path) : null, refusal);
         }
         finally
         {
@@ -52,8 +53,6 @@ public static class CertificateCheck
                 element.Certificate.Dispose();
             }
         }
-
-        return FindNameMismatch(settings, certificate);
     }
 
     /// <summary>Creates the chain validation policy, which never uses the network.</summary>

@@ -8,7 +8,7 @@ namespace PaxosStore.Node.Tls;
 /// Provides TLS between peers. Each handshake uses the latest files, so certificates, CAs and revocation lists can be
 /// replaced without a restart.
 /// </summary>
-internal sealed class PeerTls
+internal sealed class PeerTls : IDisposable
 {
     private readonly TlsFiles _files;
 
@@ -47,12 +47,16 @@ internal sealed class PeerTls
     public CertificateExpiry[] DescribeCertificates() =>
         _files.Describe(CertificateKind.PeerPort, CertificateKind.PeerCa);
 
+    public TlsStatus GetStatus() => _files.GetStatus();
+
+    public void Dispose() => _files.Dispose();
+
     /// <summary>
     /// Secures a connection that a peer has opened. Blocks until the handshake or the connection ends.
     /// </summary>
     public Stream SecureInbound(Stream connection, string caller)
     {
-        var stream = Wrap(connection, caller, CertificateUse.Client);
+        var stream = new PeerStream(this, connection);
         try
         {
             stream.AuthenticateAsServer(
@@ -60,9 +64,10 @@ internal sealed class PeerTls
                 {
                     ServerCertificateContext = _files.Current.Context,
                     ClientCertificateRequired = _files.Settings.IsMutual,
+                    RemoteCertificateValidationCallback = stream.Validate(caller, CertificateUse.Client),
                 }
             );
-            return stream;
+            return stream.Watch();
         }
         catch
         {
@@ -74,16 +79,17 @@ internal sealed class PeerTls
     /// <summary>Secures a connection to a peer.</summary>
     public async Task<Stream> SecureOutboundAsync(Stream connection, string host, CancellationToken cancellation)
     {
-        var stream = Wrap(connection, host, CertificateUse.Server);
+        var stream = new PeerStream(this, connection);
         var options = new SslClientAuthenticationOptions
         {
             TargetHost = host,
             ClientCertificateContext = _files.Current.Context,
+            RemoteCertificateValidationCallback = stream.Validate(host, CertificateUse.Server),
         };
         try
         {
             await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
-            return stream;
+            return stream.Watch();
         }
         catch
         {
@@ -97,22 +103,24 @@ internal sealed class PeerTls
     /// <param name="chain">The certificates that the peer sent with it.</param>
     /// <param name="peer">The target host of an outbound connection, or the source address of an inbound one.</param>
     /// <param name="use">The peer's role in this connection.</param>
-    internal bool Accepts(X509Certificate2? certificate, X509Chain? chain, string peer, CertificateUse use)
+    /// <param name="accepted">The verified chain, or null if the certificate needs no check.</param>
+    internal bool Accepts(
+        X509Certificate2? certificate,
+        X509Chain? chain,
+        string peer,
+        CertificateUse use,
+        out AcceptedChain? accepted
+    )
     {
+        accepted = null;
         if (_acceptsAnyPeer || (use == CertificateUse.Client && !_files.Settings.IsMutual))
         {
             return true;
         }
 
-        var refusal = certificate is null
-            ? "the peer sent no certificate"
-            : CertificateCheck.GetRefusal(
-                _files.Settings,
-                _files.Current,
-                certificate,
-                chain?.ChainPolicy.ExtraStore,
-                use
-            );
+        (accepted, var refusal) = certificate is null
+            ? (null, "the peer sent no certificate")
+            : CertificateCheck.Verify(_files.Settings, _files.Current, certificate, chain?.ChainPolicy.ExtraStore, use);
         if (
             refusal is null
             && use == CertificateUse.Server
@@ -135,8 +143,31 @@ internal sealed class PeerTls
         return false;
     }
 
-    private SslStream Wrap(Stream connection, string peer, CertificateUse use) =>
-        new(connection, leaveInnerStreamOpen: false, (_, certificate, chain, _) =>
-            Accepts(certificate as X509Certificate2, chain, peer, use)
-        );
+    /// <summary>A connection that ends when the files no longer admit its peer.</summary>
+    private sealed class PeerStream(PeerTls tls, Stream connection) : SslStream(connection)
+    {
+        private AcceptedChain? _accepted;
+        private IDisposable? _watch;
+
+        public RemoteCertificateValidationCallback Validate(string peer, CertificateUse use) =>
+            (_, certificate, chain, _) => tls.Accepts(certificate as X509Certificate2, chain, peer, use, out _accepted);
+
+        public PeerStream Watch()
+        {
+            _watch = _accepted is null ? null : tls._files.Watch(_accepted, InnerStream.Dispose);
+            return this;
+        }
+
+        public override ValueTask DisposeAsync()
+        {
+            _watch?.Dispose();
+            return base.DisposeAsync();
+        }
+
+        protected override void Dispose(bool disposing)
+        {
+            _watch?.Dispose();
+            base.Dispose(disposing);
+        }
+    }
 }

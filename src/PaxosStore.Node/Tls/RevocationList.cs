@@ -6,19 +6,32 @@ using System.Text;
 namespace PaxosStore.Node.Tls;
 
 /// <summary>Certificates revoked by their issuers (RFC 5280, section 5), by issuer and serial number.</summary>
-internal sealed class RevocationList
+public sealed class RevocationList
 {
     private const string Label = "X509 CRL";
+    private const int DigestBytes = 8;
+
     private readonly HashSet<string> _revoked;
 
-    private RevocationList(HashSet<string> revoked) => _revoked = revoked;
+    private RevocationList(HashSet<string> revoked)
+    {
+        _revoked = revoked;
+        var digest = SHA256.HashData(Encoding.ASCII.GetBytes(string.Join(',', revoked.Order(StringComparer.Ordinal))));
+        Status = new RevocationStatus(revoked.Count, Convert.ToHexStringLower(digest.AsSpan(0, DigestBytes)));
+    }
 
+    /// <summary>Gets the list of a member without the file.</summary>
     public static RevocationList Empty { get; } = new([]);
 
-    /// <summary>Whether the issuer has revoked the certificate.</summary>
-    public bool Contains(X509Certificate2 certificate) =>
-        _revoked.Count > 0
-        && _revoked.Contains(Key(certificate.IssuerName.RawData, certificate.SerialNumberBytes.Span));
+    /// <summary>Gets a summary that is equal for lists of the same certificates.</summary>
+    public RevocationStatus Status { get; }
+
+    /// <summary>Returns the issuer and the serial number of a certificate.</summary>
+    public static string KeyOf(X509Certificate2 certificate) =>
+        Key(certificate.IssuerName.RawData, certificate.SerialNumberBytes.Span);
+
+    /// <summary>Whether the issuer has revoked the certificate with this result of <see cref="KeyOf"/>.</summary>
+    public bool Contains(string key) => _revoked.Contains(key);
 
     /// <summary>Reads lists in PEM form, or one in DER.</summary>
     /// <exception cref="MemberStartupException">The file holds no revocation list.</exception>
@@ -51,7 +64,8 @@ internal sealed class RevocationList
         }
     }
 
-    private static IEnumerable<byte[]> FromPem(string text)
+    /// <summary>Returns the lists of a PEM text, in DER.</summary>
+    public static IEnumerable<byte[]> FromPem(string text)
     {
         for (var rest = text; PemEncoding.TryFind(rest, out var fields); rest = rest[fields.Location.End..])
         {
@@ -62,7 +76,10 @@ internal sealed class RevocationList
         }
     }
 
-    private static void Read(byte[] list, HashSet<string> revoked)
+    /// <summary>Returns the issuer of a list in DER.</summary>
+    public static X500DistinguishedName GetIssuer(byte[] list) => new(SkipToIssuer(list).ReadEncodedValue().Span);
+
+    private static AsnReader SkipToIssuer(byte[] list)
     {
         var body = new AsnReader(list, AsnEncodingRules.DER).ReadSequence().ReadSequence();
         if (body.PeekTag().HasSameClassAndValue(Asn1Tag.Integer))
@@ -71,6 +88,12 @@ internal sealed class RevocationList
         }
 
         body.ReadSequence();
+        return body;
+    }
+
+    private static void Read(byte[] list, HashSet<string> revoked)
+    {
+        var body = SkipToIssuer(list);
         var issuer = body.ReadEncodedValue().ToArray();
         body.ReadEncodedValue();
         if (body.HasData && IsTime(body.PeekTag()))

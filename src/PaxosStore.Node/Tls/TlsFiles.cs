@@ -1,22 +1,23 @@
+using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
 
 namespace PaxosStore.Node.Tls;
 
 /// <summary>
-/// Loads the TLS files of the client ports or the peer port, and reloads them during a handshake if they have changed.
-/// If the new content is invalid, the last valid content remains in use.
+/// Loads the TLS files of the client ports or the peer port, and reloads them within a second of a change. If the new
+/// content is invalid, the last valid content remains in use.
 /// </summary>
-public sealed class TlsFiles
+public sealed class TlsFiles : IDisposable
 {
     private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(1);
     private readonly ILogger _log;
     private readonly TimeProvider _time;
-    private readonly Lock _gate = new();
-    private TlsMaterial _current;
+    private readonly ITimer _timer;
+    private readonly ConcurrentDictionary<Admission, AcceptedChain> _admissions = [];
+    private volatile TlsMaterial _current;
     private byte[] _digest;
     private string? _lastError;
-    private long _checkedAt;
 
     private TlsFiles(TlsSettings settings, ILogger log, TimeProvider time)
     {
@@ -26,33 +27,18 @@ public sealed class TlsFiles
         var contents = TlsContents.Read(settings);
         _digest = contents.Digest();
         _current = TlsMaterial.Parse(settings, contents);
-        _checkedAt = time.GetTimestamp();
         WarnOfValidity(_current);
+
+        // Each reload schedules the next, so that a disk that hangs holds one thread only.
+        _timer = time.CreateTimer(_ => Reload(), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _timer.Change(ReloadInterval, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>The operator's settings.</summary>
     public TlsSettings Settings { get; }
 
-    /// <summary>Gets the current certificates. Checks for changed files at most once per second.</summary>
-    public TlsMaterial Current
-    {
-        get
-        {
-            if (_time.GetElapsedTime(Volatile.Read(ref _checkedAt)) >= ReloadInterval && _gate.TryEnter())
-            {
-                try
-                {
-                    Reload();
-                }
-                finally
-                {
-                    _gate.Exit();
-                }
-            }
-
-            return Volatile.Read(ref _current);
-        }
-    }
+    /// <summary>Gets the current certificates.</summary>
+    public TlsMaterial Current => _current;
 
     /// <summary>Reads the files.</summary>
     /// <exception cref="MemberStartupException">A file is missing or invalid.</exception>
@@ -71,6 +57,59 @@ public sealed class TlsFiles
         return Settings.IsMutual && material.AuthorityExpiry is { } expiry ? [own, new(ofAuthority, expiry)] : [own];
     }
 
+    /// <summary>Returns which files are in use.</summary>
+    public TlsStatus GetStatus()
+    {
+        var material = Current;
+        return new TlsStatus(
+            material.Certificate.SerialNumber,
+            material.Certificate.Issuer,
+            [.. material.Authorities?.Select(authority => authority.Subject) ?? []],
+            Settings.CrlFile.Length > 0 ? material.Revoked.Status : null
+        );
+    }
+
+    /// <summary>Ends a connection once its remote certificate is revoked, or its CA is no longer trusted.</summary>
+    /// <param name="chain">The result of the connection's handshake.</param>
+    /// <param name="close">Ends the connection. It must not block or throw.</param>
+    /// <returns>A registration to dispose with the connection.</returns>
+    public IDisposable Watch(AcceptedChain chain, Action close)
+    {
+        ArgumentNullException.ThrowIfNull(chain);
+        var admission = new Admission(this, close);
+        _admissions[admission] = chain;
+
+        // The files may have changed during the handshake.
+        Review(admission, chain);
+        return admission;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _timer.Dispose();
+
+    private string? Review(Admission admission, AcceptedChain chain)
+    {
+        if (chain.GetRefusal(_current) is not { } reason || !_admissions.TryRemove(admission, out _))
+        {
+            return null;
+        }
+
+        admission.Close();
+        return reason;
+    }
+
+    private void CloseRefused()
+    {
+        var closed = _admissions
+            .ToArray()
+            .Select(open => (open.Value.Subject, Reason: Review(open.Key, open.Value)))
+            .Where(reviewed => reviewed.Reason is not null);
+        foreach (var ((subject, reason), count) in closed.CountBy(reviewed => reviewed))
+        {
+            _log.ConnectionsClosed(count, subject, reason!);
+        }
+    }
+
     private void Reload()
     {
         try
@@ -79,16 +118,17 @@ public sealed class TlsFiles
             var digest = contents.Digest();
             if (!digest.AsSpan().SequenceEqual(_digest))
             {
-                // Remember unusable content too, so that the log reports it once and not at every handshake.
+                // Remember unusable content too, so that the log reports it once and not every second.
                 _digest = digest;
                 var fresh = TlsMaterial.Parse(Settings, contents);
-                Volatile.Write(ref _current, fresh);
+                _current = fresh;
                 _log.TlsReplaced(
                     Settings.CertFile,
                     fresh.Certificate.Subject,
                     fresh.Certificate.NotAfter.ToUniversalTime()
                 );
                 WarnOfValidity(fresh);
+                CloseRefused();
             }
         }
         catch (MemberStartupException e)
@@ -102,7 +142,7 @@ public sealed class TlsFiles
             _lastError = e.Message;
         }
 
-        Volatile.Write(ref _checkedAt, _time.GetTimestamp());
+        _timer.Change(ReloadInterval, Timeout.InfiniteTimeSpan);
     }
 
     private void WarnOfValidity(TlsMaterial material)
@@ -115,6 +155,13 @@ public sealed class TlsFiles
         {
             _log.CertificateNotValidNow(Settings.CertFile, from, until);
         }
+    }
+
+    private sealed class Admission(TlsFiles files, Action close) : IDisposable
+    {
+        public Action Close => close;
+
+        public void Dispose() => files._admissions.TryRemove(this, out _);
     }
 }
 

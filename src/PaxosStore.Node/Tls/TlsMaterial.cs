@@ -7,6 +7,8 @@ namespace PaxosStore.Node.Tls;
 /// <summary>The parsed TLS files of the client ports or the peer port, all read at the same time.</summary>
 public sealed class TlsMaterial
 {
+    private readonly HashSet<string>? _authorityIds;
+
     private TlsMaterial(
         X509Certificate2 certificate,
         X509Certificate2Collection intermediates,
@@ -18,6 +20,7 @@ public sealed class TlsMaterial
         Intermediates = intermediates;
         Authorities = authorities;
         Revoked = revoked;
+        _authorityIds = authorities?.Select(IdentifyAuthority).ToHashSet(StringComparer.Ordinal);
         Context = SslStreamCertificateContext.Create(certificate, intermediates, offline: true);
     }
 
@@ -48,6 +51,13 @@ public sealed class TlsMaterial
 
     /// <summary>Revoked certificates.</summary>
     internal RevocationList Revoked { get; }
+
+    /// <summary>Returns an ID of a CA that stays the same when its certificate is renewed.</summary>
+    internal static string IdentifyAuthority(X509Certificate2 authority) =>
+        Convert.ToBase64String(SHA256.HashData([.. authority.SubjectName.RawData, .. authority.GetPublicKey()]));
+
+    /// <summary>Whether a CA is trusted. Without a CA file, the system's trust store has decided.</summary>
+    internal bool Trusts(string authorityId) => _authorityIds?.Contains(authorityId) ?? true;
 
     /// <summary>Parses the files.</summary>
     /// <exception cref="MemberStartupException">A file is invalid.</exception>

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Common;
 using PaxosStore.Diagnostics;
@@ -11,7 +12,7 @@ using PaxosStore.Server.Options;
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>Provides TLS for the client ports. Each handshake uses the latest certificate files.</summary>
-internal sealed class ClientCertificates(ServerOptions options, ILogger logger, TimeProvider time) : ClientTls
+internal sealed class ClientCertificates(ServerOptions options, ILogger logger, TimeProvider time) : ClientTls, IDisposable
 {
     private readonly ClientTlsOptions _options = options.ClientTls;
     private readonly LogThrottle _logThrottle = new(time);
@@ -55,7 +56,13 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         _files?.Describe(CertificateKind.ClientPort, CertificateKind.ClientCa) ?? [];
 
     /// <inheritdoc/>
-    protected override void ConfigureHandshake(SslServerAuthenticationOptions tls)
+    public override TlsStatus? GetStatus() => _files?.GetStatus();
+
+    /// <inheritdoc/>
+    public void Dispose() => _files?.Dispose();
+
+    /// <inheritdoc/>
+    protected override void ConfigureHandshake(ConnectionContext connection, SslServerAuthenticationOptions tls)
     {
         var material = _files!.Current;
         tls.ServerCertificateContext = material.Context;
@@ -69,7 +76,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
 
         tls.ClientCertificateRequired = true;
         tls.CertificateChainPolicy = CertificateCheck.CreatePolicy(material, null, CertificateUse.Client);
-        tls.RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(material, certificate, chain);
+        tls.RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(connection, certificate, chain);
     }
 
     /// <summary>Logs a rate-limited warning.</summary>
@@ -81,30 +88,29 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         }
     }
 
-    private bool Accepts(TlsMaterial material, X509Certificate? certificate, X509Chain? chain)
+    private bool Accepts(ConnectionContext connection, X509Certificate? certificate, X509Chain? chain)
     {
         if (certificate is not X509Certificate2 presented)
         {
             return false;
         }
 
-        if (
-            CertificateCheck.GetRefusal(
-                _files!.Settings,
-                material,
-                presented,
-                chain?.ChainPolicy.ExtraStore,
-                CertificateUse.Client
-            )
-            is not { } reason
-        )
+        var (accepted, reason) = CertificateCheck.Verify(
+            _files!.Settings,
+            _files.Current,
+            presented,
+            chain?.ChainPolicy.ExtraStore,
+            CertificateUse.Client
+        );
+        if (accepted is not null)
         {
+            DisposeWith(connection, _files.Watch(accepted, connection.Abort));
             return true;
         }
 
         if (_logThrottle.ShouldLog($"{presented.Subject} {reason}"))
         {
-            Log.ClientRefused(logger, presented.Subject, reason);
+            Log.ClientRefused(logger, presented.Subject, reason!);
         }
 
         return false;

@@ -35,13 +35,10 @@ public partial class OperationsDocumentTests
     /// <summary>Starts Debian's etcd service with a CA of its own, and gives the operator paxosctl.</summary>
     private static async Task InstallEtcdAsync(DocumentRunner runner)
     {
-        // The stop command runs in another shell, which needs ssh as a program.
         await runner.ShellAsync(
             $"""
             boot {N1} {N2} {N3}
             tar -xzf paxosstore-*.tar.gz --strip-components=1
-            printf '#!/bin/bash\n. %q\nssh "$@"\n' '{Repository.Root}/scripts/machines.sh' >ssh
-            chmod +x ssh
             export PATH=$PWD:$PATH
             paxosctl init --dir etcd-pki n1={N1} n2={N2} n3={N3}
             paxosctl tls issue --dir etcd-pki/tls patroni client

@@ -1,16 +1,17 @@
 using System.Text.Json;
 using PaxosStore.Cluster.Tests.Patroni;
 using PaxosStore.Testing.Processes;
+using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>
 /// Installs three hosts as docs/operate/install.md says, and runs all other procedures on them. Those for certificates,
-/// restores and migration run under Patroni, and each also with one step left out.
+/// restores, migration and a second region run under Patroni, and most also with one step left out.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
-public partial class OperationsDocumentTests
+public partial class OperationsDocumentTests(ITestOutputHelper output)
 {
     private const int MaxInstallCommands = 15;
     private const string N1 = "10.0.0.1";
@@ -39,13 +40,14 @@ public partial class OperationsDocumentTests
 
         PatroniCluster.RequirePrograms();
 
-        // Both runs mostly wait, so they share the time.
+        // The runs mostly wait, so they share the time.
         var unused = await Task.WhenAll(
             DocumentRunner.RunAsync(Pages, OperateAsync),
-            DocumentRunner.RunAsync(Pages, MigrateAsync)
+            DocumentRunner.RunAsync(Pages, MigrateAsync),
+            DocumentRunner.RunAsync(Pages, SurviveLossesAsync)
         );
 
-        Assert.Empty(unused[0].Intersect(unused[1]));
+        Assert.Empty(unused[0].Intersect(unused[1]).Intersect(unused[2]));
     }
 
     private static async Task OperateAsync(DocumentRunner runner)
@@ -155,7 +157,7 @@ public partial class OperationsDocumentTests
 
         // The operator has not stopped the replica.
         var (primary, replica) = (patroni.Primary, patroni.Replica);
-        await AssertFailsAsync(runner, runner.TextOf("restore"), $"on replicas (/service/demo/members/host-{replica})");
+        await AssertFailsAsync(runner, runner.TextOf("restore"), $"on replicas (/service/demo/members/pg{replica[^1]})");
 
         await runner.FollowAsync("stop-replicas", replica);
         await runner.FollowAsync("restore");

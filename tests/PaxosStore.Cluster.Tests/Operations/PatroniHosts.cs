@@ -10,6 +10,9 @@ internal sealed class PatroniHosts(DocumentRunner runner, string first, string s
 
     private bool _isSecondPrimary;
 
+    /// <summary>Gets the addresses of the store's members.</summary>
+    public string Endpoints { get; init; } = "10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379";
+
     public string Primary => _isSecondPrimary ? second : first;
 
     public string Replica => _isSecondPrimary ? first : second;
@@ -70,14 +73,14 @@ internal sealed class PatroniHosts(DocumentRunner runner, string first, string s
         Assert.Equal(successor, Primary);
     }
 
-    private static string FormatInstallation(string host, string? password) =>
+    private string FormatInstallation(string host, string? password) =>
         $$"""
             cat >/etc/patroni/config.yml <<'EOF'
             scope: demo
-            name: host-{{host}}
+            name: pg{{host[^1]}}
             restapi: { listen: "{{host}}:8008", connect_address: "{{host}}:8008" }
             etcd3:
-              hosts: 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379
+              hosts: {{Endpoints}}
               protocol: https
               cacert: /etc/patroni/ca.crt
               cert: /etc/patroni/patroni.crt
@@ -95,7 +98,7 @@ internal sealed class PatroniHosts(DocumentRunner runner, string first, string s
               authentication: { superuser: { username: postgres }, replication: { username: replicator, password: x } }
               parameters: { unix_socket_directories: /tmp, fsync: "off", shared_buffers: 16MB }
             EOF
-            systemctl start patroni
+            systemctl enable --now patroni
             """;
 
     private async Task<bool> HoldsLockAsync(string host) =>

@@ -22,7 +22,7 @@ public sealed class PeerTlsTests : IDisposable
     [Fact]
     public void All_peers_need_a_trusted_issuer_and_outbound_peers_need_a_matching_address()
     {
-        var tls = Open(Files());
+        using var tls = Open(Files());
 
         Assert.True(Accepts(tls, _authority.Issue("peer"), Inbound));
         Assert.True(Accepts(tls, _authority.Issue("peer"), Outbound));
@@ -32,13 +32,13 @@ public sealed class PeerTlsTests : IDisposable
         Assert.False(Accepts(tls, _authority.Issue("peer", ["10.0.0.9"]), Outbound));
         Assert.True(Accepts(tls, _authority.Issue("peer", ["n2.example"]), "n2.example"));
         Assert.True(Accepts(tls, _authority.Issue("peer", ["::1"]), "::1"));
-        Assert.False(tls.Accepts(null, null, Inbound, CertificateUse.Client));
+        Assert.False(tls.Accepts(null, null, Inbound, CertificateUse.Client, out _));
     }
 
     [Fact]
     public void A_certificate_without_the_required_key_usage_is_rejected()
     {
-        var tls = Open(Files());
+        using var tls = Open(Files());
 
         Assert.False(Accepts(tls, _authority.Issue("peer", client: false), Inbound));
         Assert.False(Accepts(tls, _authority.Issue("peer", server: false), Outbound));
@@ -47,7 +47,7 @@ public sealed class PeerTlsTests : IDisposable
     [Fact]
     public void Allowed_common_names_apply_in_both_directions()
     {
-        var tls = Open(Files() + "\npeer-cert-allowed-cn = \"n1,n2\"");
+        using var tls = Open(Files() + "\npeer-cert-allowed-cn = \"n1,n2\"");
         foreach (var remote in (string[])[Inbound, Outbound])
         {
             Assert.True(Accepts(tls, _authority.Issue("n2"), remote));
@@ -62,10 +62,10 @@ public sealed class PeerTlsTests : IDisposable
     [Fact]
     public void Auto_tls_accepts_any_certificate()
     {
-        var tls = Open("peer-auto-tls = true");
+        using var tls = Open("peer-auto-tls = true");
 
         Assert.True(Accepts(tls, _other.Issue("peer"), Outbound));
-        Assert.True(tls.Accepts(null, null, Inbound, CertificateUse.Client));
+        Assert.True(tls.Accepts(null, null, Inbound, CertificateUse.Client, out _));
     }
 
     [Fact]
@@ -79,7 +79,8 @@ public sealed class PeerTlsTests : IDisposable
             certificate,
             null,
             remote,
-            remote == Inbound ? CertificateUse.Client : CertificateUse.Server
+            remote == Inbound ? CertificateUse.Client : CertificateUse.Server,
+            out _
         );
     }
 

@@ -231,7 +231,7 @@ public sealed class CertificateTests : IDisposable
 
             try
             {
-                TlsFiles.Open(settings, _log, _clock);
+                TlsFiles.Open(settings, _log, _clock).Dispose();
             }
             catch (MemberStartupException e)
             {
@@ -283,17 +283,16 @@ public sealed class CertificateTests : IDisposable
     {
         TlsSettings Provide(params string[] hosts) =>
             SelfSigned.Provide(new TlsSettings { Auto = true, SelfSignedYears = 1 }, At("fixtures"), hosts, _clock);
-        string Serial() =>
-            TlsFiles.Open(Provide("127.0.0.1", "localhost"), _log, _clock).Current.Certificate.SerialNumber;
+        string Serial(params string[] otherHosts)
+        {
+            using var files = TlsFiles.Open(Provide(["127.0.0.1", "localhost", .. otherHosts]), _log, _clock);
+            return files.Current.Certificate.SerialNumber;
+        }
+
 
         var first = Serial();
         Assert.Equal(first, Serial());
-        Assert.NotEqual(
-            first,
-            TlsFiles
-                .Open(Provide("127.0.0.1", "localhost", "n1.example"), _log, _clock)
-                .Current.Certificate.SerialNumber
-        );
+        Assert.NotEqual(first, Serial("n1.example"));
         var second = Serial();
         _clock.Advance(TimeSpan.FromDays(400));
         Assert.NotEqual(second, Serial());
@@ -346,6 +345,6 @@ public sealed class CertificateTests : IDisposable
     )
     {
         using var certificate = identity.Load();
-        return CertificateCheck.GetRefusal(files.Settings, files.Current, certificate, shown, use);
+        return CertificateCheck.Verify(files.Settings, files.Current, certificate, shown, use).Refusal;
     }
 }

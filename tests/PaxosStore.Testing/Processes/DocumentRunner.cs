@@ -130,7 +130,13 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
         const string Script = """
             cd "$1"
             mkdir operator release
-            touch variables
+
+            # Programs can't call the shell's functions.
+            mkdir bin
+            for name in ssh scp; do printf '#!/bin/bash\n. %q\n%s "$@"\n' "$4" $name >bin/$name; done
+            chmod +x bin/*
+            printf 'export PATH=%q\n' "$PWD/bin:$PATH" >variables
+
             add() {
               if [[ $2 == *.dll ]]; then
                 ln -s "$(dirname "$2")" "release/$1.managed"
@@ -148,7 +154,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
         string[] programs = [Path.GetFullPath(Target.PaxosStore.Executable), Path.GetFullPath(Target.ControlProgram())];
         var result = await Programs.RunAsync(
             "bash",
-            ["-euo", "pipefail", "-c", Script, "bash", _root, .. programs],
+            ["-euo", "pipefail", "-c", Script, "bash", _root, .. programs, Library],
             timeout: Timeout
         );
         Assert.True(result.ExitCode == 0, result.ToString());

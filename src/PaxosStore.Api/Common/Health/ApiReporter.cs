@@ -33,6 +33,7 @@ internal sealed class ApiReporter(
         return status with
         {
             Apis = summary.Apis with { LastSeen = users.Count == 0 ? null : activity.Find(users) },
+            ClientTls = ports.FirstOrDefault()?.GetStatus(),
             Certificates =
             [
                 .. status.Certificates,

@@ -5,31 +5,27 @@ using Microsoft.AspNetCore.Http.Features;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Remembers when the certificates of this member's clients expire. An open connection outlives its certificate, so
-/// nothing else warns before the next handshake fails.
+/// Remembers the certificates of this member's clients. An open connection outlives its certificate, so nothing else
+/// warns before the next handshake fails.
 /// </summary>
 internal sealed class CallerCertificates(TimeProvider time)
 {
     private const int MaxCallers = 1_024;
     private const int MaxReported = 16;
-    private const int MaxSubjectLength = 128;
+    private const int MaxNameLength = 128;
 
     private static readonly TimeSpan Memory = TimeSpan.FromDays(1);
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<string, Entry> _callers = [];
+    private readonly Dictionary<TlsCaller, Entry> _callers = [];
 
     /// <summary>Serves a connection whose handshake has ended.</summary>
     public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        if (connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate is not { } certificate)
-        {
-            await next(connection);
-            return;
-        }
-
-        var subject = certificate.Subject[..Math.Min(certificate.Subject.Length, MaxSubjectLength)];
-        var entry = Open($"{subject} at {(connection.RemoteEndPoint as IPEndPoint)?.Address}", certificate.NotAfter);
+        var certificate = connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate;
+        var address = DualStack.Unmap(connection.RemoteEndPoint) is IPEndPoint remote ? $"{remote.Address}" : "";
+        var caller = new TlsCaller(Shorten(certificate?.Subject), address, Shorten(certificate?.Issuer));
+        var entry = Open(caller, certificate?.NotAfter ?? DateTimeOffset.MaxValue);
         try
         {
             await next(connection);
@@ -49,25 +45,46 @@ internal sealed class CallerCertificates(TimeProvider time)
     {
         lock (_gate)
         {
-            foreach (var (caller, entry) in _callers)
-            {
-                if (entry.Connections == 0 && time.GetElapsedTime(entry.ClosedAt) > Memory)
-                {
-                    _callers.Remove(caller);
-                }
-            }
-
-            return
-            [
-                .. _callers
-                    .OrderBy(caller => caller.Value.Expiry)
-                    .Take(MaxReported)
-                    .Select(caller => new CertificateExpiry(CertificateKind.Caller, caller.Value.Expiry, caller.Key)),
-            ];
+            var expiries =
+                from caller in GetRecent()
+                where caller.Key.Issuer.Length > 0
+                group caller.Value.Expiry by (caller.Key.Subject, caller.Key.Address) into same
+                select new CertificateExpiry(
+                    CertificateKind.Caller,
+                    same.Max(),
+                    $"{same.Key.Subject} at {same.Key.Address}"
+                );
+            return [.. expiries.OrderBy(expiry => expiry.Time).Take(MaxReported)];
         }
     }
 
-    private Entry Open(string caller, DateTimeOffset expiry)
+    /// <summary>Returns the clients of the last day, once for each CA whose certificate they have shown.</summary>
+    public TlsCaller[] List()
+    {
+        lock (_gate)
+        {
+            return [.. GetRecent().Select(caller => caller.Key with { Idle = GetIdle(caller.Value) })];
+        }
+    }
+
+    private static string Shorten(string? name) => name?[..Math.Min(name.Length, MaxNameLength)] ?? "";
+
+    private TimeSpan? GetIdle(Entry entry) => entry.Connections > 0 ? null : time.GetElapsedTime(entry.ClosedAt);
+
+    private Dictionary<TlsCaller, Entry> GetRecent()
+    {
+        foreach (var (caller, entry) in _callers)
+        {
+            if (GetIdle(entry) > Memory)
+            {
+                _callers.Remove(caller);
+            }
+        }
+
+        return _callers;
+    }
+
+    private Entry Open(TlsCaller caller, DateTimeOffset expiry)
     {
         lock (_gate)
         {

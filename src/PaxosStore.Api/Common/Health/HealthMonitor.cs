@@ -4,7 +4,7 @@ using PaxosStore.Kv.History;
 namespace PaxosStore.Api.Common;
 
 /// <summary>Gives callers this member's observation of the cluster. It needs no quorum.</summary>
-internal sealed class HealthMonitor(IKvStore store, IStatusSource source, TimeProvider time)
+internal sealed class HealthMonitor(IKvStore store, IStatusSource source, CallerCertificates callers, TimeProvider time)
 {
     private const int MaxLargest = 3;
 
@@ -17,12 +17,10 @@ internal sealed class HealthMonitor(IKvStore store, IStatusSource source, TimePr
     public Observation Observe(bool withNames)
     {
         var observation = source.Observe();
-        return observation.Own.State switch
-        {
-            _ when !withNames => observation.WithoutNames(),
-            { IsAlmostFull: true } or { IsShortOfMemory: true } => observation with { Largest = FindLargest() },
-            _ => observation,
-        };
+        var isAlmostFull = observation.Own.State is { IsAlmostFull: true } or { IsShortOfMemory: true };
+        return withNames
+            ? observation with { Largest = isAlmostFull ? FindLargest() : null, Callers = callers.List() }
+            : observation.WithoutNames();
     }
 
     /// <inheritdoc cref="Observe"/>

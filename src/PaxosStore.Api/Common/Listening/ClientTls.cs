@@ -17,11 +17,17 @@ public abstract class ClientTls
     // Key in a connection's items that marks a completed handshake.
     private static readonly object HandshakeDone = new();
 
+    // Key in a connection's items for the object to dispose at its end.
+    private static readonly object Registration = new();
+
     /// <summary>The server's current certificate.</summary>
     protected abstract X509Certificate2 Certificate { get; }
 
     /// <summary>Returns when the certificate and the trusted CA expire, or nothing if no port uses TLS.</summary>
     public abstract IEnumerable<CertificateExpiry> DescribeCertificates();
+
+    /// <summary>Returns which files are in use, or null if no port uses TLS.</summary>
+    public abstract TlsStatus? GetStatus();
 
     /// <summary>
     /// Adds TLS to <paramref name="port"/>. Middleware added after it reads and writes cleartext. ALPN offers clients
@@ -45,10 +51,10 @@ public abstract class ClientTls
             // not an option: .NET skips it if the first bytes are not a ClientHello, and Kestrel then logs the missing
             // certificate as a server error.
             https.ServerCertificateSelector = (_, _) => Certificate;
-            https.OnAuthenticate = (_, tls) =>
+            https.OnAuthenticate = (connection, tls) =>
             {
                 tls.ServerCertificateSelectionCallback = null;
-                ConfigureHandshake(tls);
+                ConfigureHandshake(connection, tls);
             };
         });
         port.Use(next =>
@@ -70,8 +76,15 @@ public abstract class ClientTls
         );
     }
 
+    /// <summary>Disposes <paramref name="registration"/> when the connection has ended.</summary>
+    protected static void DisposeWith(ConnectionContext connection, IDisposable registration)
+    {
+        ArgumentNullException.ThrowIfNull(connection);
+        connection.Items[Registration] = registration;
+    }
+
     /// <summary>Configures one handshake: the certificate, the TLS versions, and which clients are accepted.</summary>
-    protected abstract void ConfigureHandshake(SslServerAuthenticationOptions tls);
+    protected abstract void ConfigureHandshake(ConnectionContext connection, SslServerAuthenticationOptions tls);
 
     /// <summary>Reports a ClientHello that could not be parsed.</summary>
     protected abstract void OnMalformedClientHello(EndPoint? from, Exception reason);
@@ -92,6 +105,11 @@ public abstract class ClientTls
             )
         {
             OnMalformedClientHello(connection.RemoteEndPoint, e);
+        }
+        finally
+        {
+            connection.Items.TryGetValue(Registration, out var registration);
+            (registration as IDisposable)?.Dispose();
         }
     }
 }

@@ -1,0 +1,195 @@
+using System.CommandLine;
+using System.ComponentModel;
+using System.Diagnostics;
+using PaxosStore.Cli.Connections;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Setup;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Cli.Tls;
+
+/// <summary>Brings the files of the CA's directory to the members, and checks that the members use them.</summary>
+internal sealed class MemberFiles(CommandContext context, CertificateAuthority authority)
+{
+    internal const string Target = $"{Installation.ConfigDirectory}/{HostFolder.TlsName}";
+
+    internal static readonly Option<bool> NoCopy = Symbols.Switch(
+        "--no-copy",
+        "Run no scp. List the files that the members lack, for your own way of copying."
+    );
+
+    // A member reads its files every second.
+    private static readonly TimeSpan ReloadTime = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.25);
+
+    private readonly PemDirectory _files = authority.Files;
+
+    /// <summary>Returns the names of the members, once all of them use the directory's files.</summary>
+    /// <exception cref="CtlException">A member does not use them. The others have got them.</exception>
+    internal async Task<string[]> DeployAsync()
+    {
+        HostFolder.UpdateAll(_files.Path);
+        context.Cluster.Reset();
+        var members = await AskAsync();
+        Array.ForEach(members, RequireNothingLost);
+
+        // A member on this machine reads its folder. No status shows root's files, so every other host gets a copy.
+        var failures = new Dictionary<string, string>();
+        foreach (var member in members.Where(member => !member.PeerUrl.IsLoopback && !context.Get(NoCopy)))
+        {
+            if (await CopyAsync(member) is { } failure)
+            {
+                failures[member.Name] = failure;
+            }
+        }
+
+        for (var elapsed = Stopwatch.StartNew(); ; await Task.Delay(PollInterval, context.Cancellation))
+        {
+            members = await AskAsync();
+            var problems = (
+                from member in members
+                let problem = failures.GetValueOrDefault(member.Name) ?? FindDifference(member)
+                where problem is not null
+                let arguments = string.Join(' ', GetArguments(member).Select(Format.Quote))
+                select $"\n  {member.Name}: {problem}\n    scp {arguments}"
+            ).ToList();
+            if (problems.Count == 0)
+            {
+                return Array.ConvertAll(members, member => member.Name);
+            }
+
+            if (elapsed.Elapsed > ReloadTime)
+            {
+                throw new CtlException(
+                    $"not all members use the files of {_files.Path}. Copy them, or remove a member that is lost:"
+                        + string.Concat(problems)
+                );
+            }
+        }
+    }
+
+    /// <summary>Returns every member of the list that has ever started.</summary>
+    /// <exception cref="CtlException">No member answers.</exception>
+    internal async Task<Member[]> AskAsync()
+    {
+        var answers = await HealthAnswer.AskAllMembersAsync(context);
+        var reference =
+            HealthAnswer.Diagnose(answers)?.Reference
+            ?? throw MemberProbe.CreateNoneAvailable(context, [.. answers.Select(answer => answer.Failure!)]);
+        var answering = answers.Where(answer => answer.Seen?.Own.ClusterId == reference.Own.ClusterId);
+        return
+        [
+            .. reference
+                .Members.Where(member => member.Name.Length > 0)
+                .OrderBy(member => member.Name, StringComparer.Ordinal)
+                .Select(member => new Member(member, answering.FirstOrDefault(a => a.Seen!.Own.Id == member.Id))),
+        ];
+    }
+
+    /// <summary>An older copy of the directory would bring revoked certificates back, or lock clients out.</summary>
+    private void RequireNothingLost(Member member)
+    {
+        var rotation = authority.Rotation;
+        var known = ListTrustFiles().SelectMany(subjects => subjects).ToHashSet();
+        if (rotation.Phase != RotationPhase.None)
+        {
+            known.Add(rotation.OldSubject);
+        }
+
+        foreach (var port in member.Ports)
+        {
+            var (file, loss) = port switch
+            {
+                _ when port.Authorities.Except(known).FirstOrDefault() is { } other =>
+                    (PemDirectory.Authorities, $"trusts the CA '{other}'"),
+                _ when port.Revoked?.Count > _files.ReadRevocations().Status.Count =>
+                    (PemDirectory.Revocations, "has revoked certificates"),
+                _ => ("", null),
+            };
+            if (loss is not null)
+            {
+                throw new CtlException(
+                    $"{member.Name} {loss} that {_files.PathOf(file)} lacks, so nothing was copied: use the newest "
+                        + $"copy of the directory, or fetch {Target}/{file} from that member"
+                );
+            }
+        }
+    }
+
+    /// <summary>Returns the subjects in each file of trusted CAs.</summary>
+    private IEnumerable<HashSet<string>> ListTrustFiles() =>
+        from file in (string[])[PemDirectory.Authorities, EtcdSite.Authorities]
+        where _files.Has(file)
+        select _files.ReadAll(file).Select(ca => ca.Subject).ToHashSet();
+
+    private string? FindDifference(Member member)
+    {
+        if (member.Answer?.Seen?.Own is not { Apis: not null })
+        {
+            return "it does not answer";
+        }
+
+        if (member.Answer.Seen.Own.PeerTls is null || !_files.Has($"{member.Name}.crt"))
+        {
+            return "it has no certificate from this directory";
+        }
+
+        var own = authority.Describe(member.Name);
+        var trusted = authority.ListTrusted();
+        var revoked = _files.ReadRevocations().Status;
+        return member.Ports.Select(Compare).FirstOrDefault(difference => difference is not null);
+
+        // After a move from etcd, the client port has a certificate of etcd's CA.
+        string? Compare(TlsStatus port) =>
+            port switch
+            {
+                _ when trusted.Contains(port.Issuer) && port.Serial != own.Serial => "it has another certificate",
+                { Authorities.Count: 0 } => null,
+                _ when !ListTrustFiles().Any(file => file.SetEquals(port.Authorities)) => "it trusts other CAs",
+                { Revoked: null } when revoked.Count > 0 => "it needs --client-crl-file and --peer-crl-file",
+                { Revoked: { } list } when list != revoked => "it has another revocation list",
+                _ => null,
+            };
+    }
+
+    private string[] GetArguments(Member member)
+    {
+        string[] names = [.. HostFolder.SharedFiles, $"{member.Name}.crt", $"{member.Name}.key", EtcdSite.Authorities];
+        var paths = names.Where(_files.Has).Select(name => Path.GetRelativePath(".", _files.PathOf(name)));
+        return [.. paths, $"root@{member.PeerUrl.Host}:{Target}"];
+    }
+
+    /// <summary>Returns why the copy has failed, or null.</summary>
+    private async Task<string?> CopyAsync(Member member)
+    {
+        // Whoever can change the member list must not direct the keys to another host.
+        using var certificate = _files.Has($"{member.Name}.crt") ? _files.Load(member.Name) : null;
+        if (certificate?.MatchesHostname(member.PeerUrl.DnsSafeHost) != true)
+        {
+            return $"{_files.PathOf($"{member.Name}.crt")} is missing, or is not valid for {member.PeerUrl.Host}";
+        }
+
+        try
+        {
+            using var scp = Process.Start("scp", ["-q", "-oConnectTimeout=10", "--", .. GetArguments(member)]);
+            await scp.WaitForExitAsync(context.Cancellation);
+            return scp.ExitCode == 0 ? null : $"scp has ended with code {scp.ExitCode}";
+        }
+        catch (Win32Exception e)
+        {
+            return $"scp does not start ({e.Message})";
+        }
+    }
+
+    /// <summary>An entry of the member list, and the member's own answer if it has given one.</summary>
+    internal sealed record Member(MemberInfo Info, HealthAnswer? Answer)
+    {
+        internal string Name => Info.Name;
+
+        internal Uri PeerUrl => new(Info.PeerUrls[0]);
+
+        internal IEnumerable<TlsStatus> Ports =>
+            ((TlsStatus?[])[Answer?.Seen?.Own.PeerTls, Answer?.Seen?.Own.ClientTls]).OfType<TlsStatus>();
+    }
+}

@@ -1,0 +1,162 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using PaxosStore.Cli.Connections;
+using PaxosStore.Cli.Parsing;
+
+namespace PaxosStore.Cli.Tls;
+
+/// <summary>Replaces the CA and all certificates while the members serve.</summary>
+internal static class RotateCommand
+{
+    private const int MaxListed = 20;
+
+    private static readonly Option<bool> Force = Symbols.Switch(
+        "--force",
+        "Continue although clients may still depend on the old CA. Those can't connect any more."
+    );
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Online(
+            "rotate-ca",
+            "Replace the CA and all certificates and keys, without interrupting a client.",
+            RunAsync,
+            [TlsCommands.Folder, TlsCommands.Days, MemberFiles.NoCopy, Force],
+            "Run the command twice. The first run makes the members trust a new CA too, and gives each user a new "
+                + "certificate, which you then bring to its application. The second run checks that all clients use "
+                + "theirs, gives the members new certificates, and ends the trust in the old CA. Each phase copies "
+                + "files as 'tls deploy' does, and needs all members. After a failure, run the command again. It "
+                + "needs no key of the old CA."
+        );
+
+    private static async Task<int> RunAsync(CommandContext context)
+    {
+        var authority = TlsCommands.Open(context);
+        var rotation = authority.Rotation;
+        var members = new MemberFiles(context, authority);
+        if (rotation.Phase == RotationPhase.None)
+        {
+            // A directory that does not belong to this cluster fails here, before it changes.
+            await members.DeployAsync();
+            rotation.Advance();
+        }
+
+        for (var first = rotation.Phase; ; rotation.Advance())
+        {
+            var phase = rotation.Phase;
+            WriteFiles(context, authority);
+            var names = string.Join(", ", await members.DeployAsync());
+            context.Output.Warn($"phase {(int)phase} of {(int)RotationPhase.TrustNew}: {Describe(phase, names)}");
+            switch (phase)
+            {
+                case RotationPhase.Users when first < phase:
+                    context.Output.Result(DescribeNextSteps(authority), new JsonObject { ["done"] = false });
+                    return Ctl.Success;
+                case RotationPhase.Users when !context.Get(Force):
+                    await RequireClientsMovedAsync(context, authority, await members.AskAsync());
+                    break;
+                case RotationPhase.TrustNew:
+                    rotation.Finish();
+                    context.Output.Result(
+                        $"The rotation is complete. Give all clients {authority.Files.PathOf(PemDirectory.Authorities)} "
+                            + "once more: until then they also trust the old CA.",
+                        new JsonObject { ["done"] = true }
+                    );
+                    return Ctl.Success;
+            }
+        }
+    }
+
+    private static void WriteFiles(CommandContext context, CertificateAuthority authority)
+    {
+        var rotation = authority.Rotation;
+        var outdated = authority
+            .ListIssued()
+            .Where(issued => issued.Issuer == rotation.OldSubject)
+            .Where(issued => rotation.Phase >= (issued.IsMember ? RotationPhase.Members : RotationPhase.Users));
+        foreach (var issued in outdated)
+        {
+            authority.Replace(issued.Name, TlsCommands.GetDays(context));
+        }
+
+        rotation.WriteTrust();
+    }
+
+    private static string Describe(RotationPhase phase, string members) =>
+        phase switch
+        {
+            RotationPhase.TrustBoth => $"both CAs are trusted by {members}",
+            RotationPhase.Users => "all users have new keys and certificates",
+            RotationPhase.Members => $"new keys and certificates are in use on {members}",
+            _ => $"only the new CA is trusted by {members}",
+        };
+
+    private static IEnumerable<string> ListApplications(CertificateAuthority authority) =>
+        from issued in authority.ListIssued()
+        where !issued.IsMember && issued.Name != CertificateAuthority.RootUser
+        select issued.Name;
+
+    private static string DescribeNextSteps(CertificateAuthority authority)
+    {
+        var files = ListApplications(authority).Select(name => $"\n  {name}.crt {name}.key");
+        return $"""
+            Now give every client the new ca.crt from {authority.Files.Path}, and each user its own files. Then make it
+            connect again. Its old files work until the next run.
+              ca.crt{string.Concat(files)}
+
+            Then run 'paxosctl tls rotate-ca' again.
+            """;
+    }
+
+    /// <summary>A server can't see which CAs a client trusts, so the client's own certificate is the evidence.</summary>
+    private static async Task RequireClientsMovedAsync(
+        CommandContext context,
+        CertificateAuthority authority,
+        MemberFiles.Member[] members
+    )
+    {
+        var callers = new List<TlsCaller>();
+        foreach (var member in members)
+        {
+            var endpoint = member.Answer?.Endpoint ?? throw new CtlException($"{member.Name} does not answer: start it");
+            var client = context.Cluster.Connect(endpoint);
+            callers.AddRange((await HealthAnswer.ReadAsync(client, withNames: true, context.Cancellation)).Callers ?? []);
+        }
+
+        var (old, next) = (authority.Rotation.OldSubject, authority.Rotation.NewSubject);
+        var moved = callers.Where(caller => caller.Issuer == next).ToLookup(caller => caller.Subject);
+        var issued = authority.ListIssued().Where(issued => issued.IsMember).ToList();
+        var hosts = issued.SelectMany(member => member.Hosts).ToHashSet();
+        var deployed = issued.Select(member => member.Name).Append(CertificateAuthority.RootUser).Select(ToSubject);
+        var revoked = authority.ListRevoked().Select(ToSubject).ToHashSet();
+        string[] problems =
+        [
+            .. callers
+                .Where(caller => caller.Issuer == old && (caller.Idle is null || !IsReplaced(caller)))
+                .Select(caller => $"{caller.Subject} at {caller.Address} has a certificate of the old CA")
+                .Distinct(),
+            .. callers
+                .Where(caller => caller.Issuer.Length == 0)
+                .Select(caller => $"a client at {caller.Address} shows no certificate, so check its ca.crt yourself")
+                .Distinct(),
+            .. ListApplications(authority)
+                .Where(name => !callers.Exists(c => c.Subject == ToSubject(name) && (c.Issuer == old || c.Issuer == next)))
+                .Select(name => $"no member has seen {name} in the last day; if it is unused, delete its files"),
+        ];
+        if (problems.Length > 0)
+        {
+            var more = problems.Length > MaxListed ? $"\n  and {problems.Length - MaxListed} more" : "";
+            throw new CtlException(
+                "the next phase could lock clients out. Give them their new files and make them connect, or add "
+                    + $"{Force.Name}:{string.Concat(problems.Take(MaxListed).Select(text => $"\n  {text}"))}{more}"
+            );
+        }
+
+        // The client is locked out already, or has used a new certificate since, or the rotation itself replaces its files.
+        bool IsReplaced(TlsCaller caller) =>
+            revoked.Contains(caller.Subject)
+            || moved[caller.Subject].Any(later => later.Address == caller.Address && !(later.Idle > caller.Idle))
+            || (deployed.Contains(caller.Subject) && hosts.Contains(caller.Address));
+
+        static string ToSubject(string name) => Signer.CreateName(name).Name;
+    }
+}

@@ -1,0 +1,122 @@
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Cluster.Tests.Operations;
+
+// The procedures for a lost key and a lost site, on machines of their own.
+public partial class OperationsDocumentTests
+{
+    private const string BothSites = $"{N1}:2379,{N2}:2379,{N3}:2379,{N4}:2379";
+
+    private async Task SurviveLossesAsync(DocumentRunner runner)
+    {
+        await runner.ShellAsync($"boot {N1} {N2} {N3} {N4}; export PAXOSCTL_NEW_PASSWORD=secret");
+        foreach (var procedure in (string[])["install", "patroni-user", "standby"])
+        {
+            await runner.FollowAsync(procedure);
+        }
+
+        await runner.ShellAsync("unset PAXOSCTL_NEW_PASSWORD");
+        await UseCertificatesAsync(runner);
+        var patroni = new PatroniHosts(runner, N1, N4) { Endpoints = BothSites };
+        await patroni.StartAsync("tls", "secret");
+        var writers = new Writers(runner, BothSites, [N1, N4]);
+        await writers.StartAsync(N1);
+
+        await RevokeAsync(runner);
+        await RotateAsync(runner, patroni, writers);
+        var report = await ReportAsync(writers, "revocations and a new CA", N1);
+        Assert.Equal((0, 0, 0), (report.StoreFailures, report.Store.Lost, report.Database.Lost));
+
+        await runner.ShellAsync($"for host in {N1} {N2} {N3}; do power_off $host & done; wait");
+        await runner.FollowAsync("take-over", N4);
+        await ReportAsync(writers, "the takeover", N1, N4);
+
+        await runner.ShellAsync($"boot {N1} {N2} {N3}");
+        await runner.FollowAsync("save-lost-writes", N1);
+        await runner.FollowAsync("return-voters");
+        await runner.FollowAsync("return-standby");
+        await AssertVotersAsync(runner, "n1", "n2", "n3");
+        await runner.FollowAsync("return-primary", N4);
+        await patroni.WaitForOnePrimaryAsync();
+        report = await ReportAsync(writers, "the way back", N4, N1);
+        Assert.Equal((0, 0), (report.Store.Lost, report.Database.Lost));
+    }
+
+    private async Task<Writers.Report> ReportAsync(Writers writers, string period, params string[] primaries)
+    {
+        var report = await writers.ReportAsync(primaries[^1]);
+        output.WriteLine($"{period}: store {report.Store}, {report.StoreFailures} failed; database {report.Database}");
+
+        // The former primary may have taken no write since the last report.
+        Assert.Equal(primaries.TakeLast(report.Primaries.Length), report.Primaries);
+        return report;
+    }
+
+    private static async Task RevokeAsync(DocumentRunner runner)
+    {
+        // The thief has a certificate from before a renewal, and an open connection.
+        await runner.ShellAsync(
+            $"""
+            cp -r tls stolen
+            paxosctl tls renew app
+            (printf 'GET /version HTTP/1.1\r\nHost: {N2}\r\n\r\n'; sleep 600) </dev/null 2>/dev/null |
+              (openssl s_client -connect {N2}:2379 -cert stolen/app.crt -key stolen/app.key || true; echo ENDED) \
+              &>connection.log &
+            until grep etcdserver connection.log; do sleep 0.1; done
+            [ -z "$(grep ENDED connection.log)" ]
+            """
+        );
+        await runner.FollowAsync("revoke");
+        await runner.ShellAsync("timeout 5 sh -c 'until grep ENDED connection.log; do sleep 0.1; done'");
+        await AssertLockedOutAsync(runner, "stolen/app");
+
+        await runner.FollowAsync("revoke-host");
+        await AssertLockedOutAsync(runner, "stolen/root");
+        await runner.ShellAsync("journalctl -u paxosstore | grep 'connections closed.*CN=n3'; paxosctl status", N1);
+
+        // One host misses a revocation.
+        await runner.ShellAsync("paxosctl tls issue guest");
+        await AssertFailsAsync(runner, "paxosctl tls revoke guest --no-copy", "n2: it has another revocation list");
+        await runner.ShellAsync(
+            $"""
+            for host in {N1} {N3} {N4}; do scp tls/ca.crl root@$host:/etc/paxosstore/tls; done
+            until (paxosctl doctor || true) | grep 'client port of n2 admits certificates'; do :; done
+            paxosctl tls deploy
+            """
+        );
+
+        // An older copy of the directory takes no revocation back.
+        await AssertFailsAsync(runner, "paxosctl tls deploy --dir stolen", "n1 has revoked certificates");
+    }
+
+    private static async Task RotateAsync(DocumentRunner runner, PatroniHosts patroni, Writers writers)
+    {
+        await runner.ShellAsync("cp -r tls old; rm tls/ca.key");
+        await runner.FollowAsync("rotate-begin");
+        await writers.CopyCertificatesAsync();
+        await patroni.CopyCertificatesAsync("tls");
+        await runner.FollowAsync("restart-patroni", N1);
+
+        // The operator has forgotten one host.
+        await AssertFailsAsync(runner, runner.TextOf("rotate-end"), $"CN=patroni at {N4} has a certificate of the old");
+        await runner.FollowAsync("restart-patroni", N4);
+        await runner.FollowAsync("rotate-end");
+
+        await AssertLockedOutAsync(runner, "old/root");
+        await runner.ShellAsync("[ $(grep -c BEGIN tls/ca.crt) = 1 ]; [ ! -e tls/rotation ]; paxosctl tls issue late");
+        await runner.ShellAsync("paxosctl status; cmp tls/n1.crt hosts/n1/tls/n1.crt");
+        await runner.ShellAsync("paxosctl status", N2);
+    }
+
+    private static Task<string> AssertLockedOutAsync(DocumentRunner runner, string files) =>
+        runner.ShellAsync(
+            $"""
+            for host in {N1} {N2} {N3} {N4}; do
+              curl -s --cacert tls/ca.crt --cert tls/root.crt --key tls/root.key https://$host:2379/version
+              if curl -s --cacert tls/ca.crt --cert {files}.crt --key {files}.key https://$host:2379/version; then
+                exit 1
+              fi
+            done
+            """
+        );
+}
