@@ -114,7 +114,7 @@ print_journals() {
   local address
   for address in $(list_machines); do
     echo "--- $address"
-    on "$address" journalctl --unit paxosstore --unit patroni --output cat "$@"
+    on "$address" journalctl --unit "paxosstore*" --unit patroni --output cat "$@"
   done
 }
 

@@ -82,6 +82,9 @@ public interface IStoreAdmin
     /// read.
     /// </summary>
     IStoreBackup OpenBackup();
+
+    /// <summary>Makes this member's scheduled backup due now. It has no effect without a schedule.</summary>
+    void RequestBackup();
 }
 
 /// <summary>A change of the member list, as the log records it.</summary>

@@ -37,6 +37,7 @@ public sealed class ConsulMigrationTests
         (await Run.Async(api, "auth", "enable", "--api=consul", "--user=root:secret")).AssertSuccess();
 
         Assert.Contains("the session 'leader' on n1, which holds app/lock", run.Error, StringComparison.Ordinal);
+        Assert.Contains("the key app/ghost, because it ends with its session", run.Error, StringComparison.Ordinal);
         Assert.Contains("the service a/proxy", run.Error, StringComparison.Ordinal);
         foreach (var path in (string[])["kv/app/?recurse", "health/service/web", "catalog/service/none"])
         {
@@ -139,6 +140,8 @@ public sealed class ConsulMigrationTests
         await PutAsync(consul, "kv/public", "public");
         var session = (await PutAsync(consul, "session/create", """{"Name":"leader"}"""))!["ID"];
         await PutAsync(consul, $"kv/app/lock?acquire={session}", "holder");
+        session = (await PutAsync(consul, "session/create", """{"Name":"patroni","Behavior":"delete"}"""))!["ID"];
+        await PutAsync(consul, $"kv/app/ghost?acquire={session}", "holder");
         await PutAsync(
             consul,
             "catalog/register",

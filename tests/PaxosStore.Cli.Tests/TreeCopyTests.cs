@@ -1,6 +1,8 @@
 using System.Text;
+using PaxosStore.Kv;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using static PaxosStore.Testing.ZkRequest;
@@ -122,7 +124,7 @@ public sealed class TreeCopyTests
         await using var host = await ZooKeeperHost.StartAsync(store);
         using var client = await ZkClient.ConnectAsync(host.Port);
         await client.DoAsync(
-            Create("/taken"),
+            Create("/taken", "other data"),
             Create("/open"),
             Create("/open/free"),
             Create("/open/taken"),
@@ -156,6 +158,54 @@ public sealed class TreeCopyTests
 
         await ours.DoAsync(Auth(Ann));
         Assert.Equal(await ShowAsync(theirs, "/ann"), await ShowAsync(ours, "/ann"));
+    }
+
+    /// <summary>Each write of the first run is the last in turn. One znode's final ACL shuts the copy out.</summary>
+    [Fact]
+    public async Task A_copy_that_was_interrupted_at_any_write_can_be_run_again()
+    {
+        using var sourceStore = new InMemoryKvStore();
+        await using var source = await ZooKeeperHost.StartAsync(sourceStore, options =>
+            options.SuperDigest = ZkAcl.Digest("super:secret").Id
+        );
+        using var theirs = await ZkClient.ConnectAsync(source.Port);
+        await theirs.DoAsync(Auth(Ann), SetData("/", "top"), Create("/a"), Create("/a/b", "1"), SetData("/a/b", "2"));
+        await theirs.DoAsync(Create("/a/own", acl: [ZkAcl.Digest(Ann)]), Create("/a/own/c", acl: [ZkAcl.Digest(Ann)]));
+
+        var interruptions = 0;
+        for (var isInterrupted = true; isInterrupted; interruptions++)
+        {
+            using var targetStore = new InMemoryKvStore();
+            await using var target = await ZooKeeperHost.StartAsync(targetStore);
+            var allowed = interruptions;
+            targetStore.BeforeCommand = command =>
+            {
+                if (command is ZnodeWriteCommand && Interlocked.Decrement(ref allowed) < 0)
+                {
+                    throw new KvException(KvErrorCode.Timeout);
+                }
+            };
+            isInterrupted = (await CopyAsync($"{source.Port}", $"{target.Port}", "--user=super:secret")).Code != 0;
+            targetStore.BeforeCommand = null;
+
+            (await CopyAsync($"{source.Port}", $"{target.Port}", "--user=super:secret")).AssertSuccess();
+
+            using var ours = await ZkClient.ConnectAsync(target.Port);
+            await ours.DoAsync(Auth(Ann));
+            foreach (var path in (string[])["/", "/a", "/a/b", "/a/own", "/a/own/c"])
+            {
+                Assert.Equal(await ShowAsync(theirs, path), await ShowAsync(ours, path));
+            }
+
+            // A znode that a program has deleted since does not come back.
+            await ours.DoAsync(Delete("/a/b"));
+            (await CopyAsync($"{source.Port}", $"{target.Port}", "--user=super:secret")).AssertFailure(
+                Ctl.Failure,
+                "lacks /a/b"
+            );
+        }
+
+        Assert.InRange(interruptions, 4, 30);
     }
 
     [Fact]

@@ -168,6 +168,9 @@ public sealed partial class InMemoryKvStore
     /// <inheritdoc/>
     public IStoreBackup OpenBackup() => Backup?.Invoke() ?? new KvBackup(_machine.PinView());
 
+    /// <summary>Does nothing, because this store has no schedule.</summary>
+    public void RequestBackup() { }
+
     private MemberInfo Find(ulong id) =>
         Members.FirstOrDefault(m => m.Id == id) ?? throw new KvException(KvErrorCode.MemberNotFound);
 

@@ -13,13 +13,20 @@ using StepKind = Paxosstorepb.RestoreStepRequest.StepOneofCase;
 namespace PaxosStore.Api.Admin;
 
 /// <summary>Passes the steps of a restore or a move to the log. See <c>restore.proto</c>.</summary>
-internal sealed class RestoreService(IKvStore store, RestoreMonitor monitor) : Restore.RestoreBase
+internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreMonitor monitor) : Restore.RestoreBase
 {
     private const int MaxLeasedNames = 30;
 
     /// <inheritdoc/>
     public override async Task<RestoreStatus> Status(RestoreStatusRequest request, ServerCallContext context) =>
         Describe(await store.ReadAsync(ReadConsistency.Linearizable, context.CancellationToken));
+
+    /// <inheritdoc/>
+    public override Task<BackupReply> RequestBackup(BackupRequest request, ServerCallContext context)
+    {
+        admin.RequestBackup();
+        return Task.FromResult(new BackupReply());
+    }
 
     /// <inheritdoc/>
     public override Task<RestoreSummary> Summary(RestoreSummaryRequest request, ServerCallContext context)

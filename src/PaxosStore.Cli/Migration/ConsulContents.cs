@@ -133,12 +133,22 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
 
     private async Task ReadKeysAsync()
     {
-        foreach (var pair in await server.ListAsync("kv/?recurse"))
+        var pairs = await server.ListAsync("kv/?recurse");
+        var sessions = await server.ListAsync("session/list");
+        var releasing = sessions.Where(s => Text(s, "Behavior") != "delete").Select(s => Text(s, "ID")).ToHashSet();
+        foreach (var pair in pairs)
         {
             var key = Text(pair, "Key");
             if (key.Contains('\uFFFD'))
             {
                 Omissions.Add($"the key {key}, because Consul's API does not show a name that is not UTF-8");
+                continue;
+            }
+
+            // Without its session, nothing would ever delete the key.
+            if (server.IsSource && Text(pair, "Session") is { Length: > 0 } holder && !releasing.Contains(holder))
+            {
+                Omissions.Add($"the key {key}, because it ends with its session");
                 continue;
             }
 

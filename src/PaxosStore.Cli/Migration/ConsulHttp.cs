@@ -34,6 +34,7 @@ internal sealed class ConsulHttp : IDisposable
 
         _http = new HttpClient(handler) { BaseAddress = new Uri(address, "/v1/"), Timeout = access.Timeout };
         _cancellation = cancellation;
+        IsSource = token is not null;
         if (token is { Length: > 0 })
         {
             _http.DefaultRequestHeaders.Add("X-Consul-Token", token);
@@ -43,12 +44,25 @@ internal sealed class ConsulHttp : IDisposable
             var login = Convert.ToBase64String(Encoding.UTF8.GetBytes($"{name}:{password}"));
             _http.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Basic", login);
         }
+        else if (token is null && access.HasCertificate == true)
+        {
+            _http.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Certificate");
+        }
     }
 
     /// <summary>The highest index of all replies so far.</summary>
     internal long HighestIndex { get; private set; }
 
     internal string Authority => _http.BaseAddress!.Authority;
+
+    internal bool UsesTls => _http.BaseAddress!.Scheme == Uri.UriSchemeHttps;
+
+    /// <summary>Gets whether the server is the one from which the data comes.</summary>
+    internal bool IsSource { get; }
+
+    /// <summary>Reads with another token, or with none if it is empty. Returns null if the server refuses.</summary>
+    internal Task<JsonNode?> FindAsAsync(string token, string path) =>
+        SendAsync(HttpMethod.Get, path, content: null, token);
 
     /// <summary>Reads consistently. Returns null for status 404, and for 401, which means that ACLs are off.</summary>
     internal Task<JsonNode?> FindAsync(string path) =>
@@ -65,14 +79,21 @@ internal sealed class ConsulHttp : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    private async Task<JsonNode?> SendAsync(HttpMethod method, string path, HttpContent? content)
+    private async Task<JsonNode?> SendAsync(HttpMethod method, string path, HttpContent? content, string? token = null)
     {
         using var request = new HttpRequestMessage(method, path) { Content = content };
+        if (token is not null)
+        {
+            request.Headers.TryAddWithoutValidation("X-Consul-Token", token);
+        }
+
         try
         {
             using var reply = await _http.SendAsync(request, _cancellation);
             RecordIndex(reply);
-            if (method == HttpMethod.Get && reply.StatusCode is HttpStatusCode.NotFound or HttpStatusCode.Unauthorized)
+            var isMissing = reply.StatusCode is HttpStatusCode.NotFound or HttpStatusCode.Unauthorized;
+            var isHidden = token is not null && reply.StatusCode == HttpStatusCode.Forbidden;
+            if (method == HttpMethod.Get && (isMissing || isHidden))
             {
                 return null;
             }
@@ -87,7 +108,9 @@ internal sealed class ConsulHttp : IDisposable
         }
         catch (Exception e) when (e is HttpRequestException or JsonException)
         {
-            throw Failed(e.GetBaseException().Message);
+            var endedEarly = e is HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded };
+            var hint = UsesTls ? "; it may require a client certificate" : "; if it serves TLS, begin with https://";
+            throw Failed(e.GetBaseException().Message + (endedEarly ? hint : ""));
         }
         catch (TaskCanceledException) when (!_cancellation.IsCancellationRequested)
         {

@@ -55,11 +55,11 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
                 Overwrite,
                 Confirmation.DryRun,
                 Confirmation.Yes,
-                .. CommonOptions.Connection.Except([CommonOptions.Endpoints]),
+                .. CommonOptions.Connection,
             ],
             "Stop the programs that write to Consul first. Sessions and locks do not move. The command changes nothing "
                 + "in Consul and deletes nothing in the cluster, so you can run it again. ACLs need a cluster with "
-                + "authentication, and --user with the role root."
+                + "authentication, and the certificate or the --user of root. The members at --endpoints then take a backup."
         );
 
     private static async Task<int> RunAsync(CommandContext context)
@@ -138,6 +138,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         );
         await DefineChecksAsync(theirs);
         await CompareAsync(theirs, ours);
+        await MigrationPlan.RequestBackupsAsync(context);
         plan.Finish(
             context,
             $"copied {Units.Count(missing.Length, "record")}; all {theirs.Records.Count} are equal on both sides, "
@@ -168,7 +169,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         {
             throw new CtlException(
                 "Consul has ACLs, which the cluster takes only from its root user: run 'paxosctl auth enable' and "
-                    + $"specify --user root, or add {NoAcls.Name}"
+                    + $"specify root's certificate or --user root, or add {NoAcls.Name}"
             );
         }
 
@@ -237,6 +238,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
                 : "ACLs"
         );
         plan.Stays.Add("events, intentions, configuration entries and auth methods");
+        plan.Differences.AddRange(await ConsulSettings.CompareAsync(consul, cluster, _withAcls));
         return plan;
     }
 
@@ -249,7 +251,8 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         catch (CtlException e)
         {
             throw new CtlException(
-                $"{e.Message}, so nothing was copied. TO must be PaxosStore, and needs --user root if it has passwords"
+                $"{e.Message}, so nothing was copied. TO must be PaxosStore. With users, it needs root's certificate "
+                    + "or --user root"
             );
         }
     }

@@ -159,6 +159,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
             "the IDs of the cluster and its members",
             "keys of etcd's v2 API, if there are any"
         );
+        plan.Differences.AddRange(await EtcdSettings.CompareAsync(context, etcd, members[0]));
         return plan;
     }
 

@@ -1,5 +1,8 @@
 using System.Text.Json.Nodes;
+using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Restores;
+using PaxosStore.Client;
 
 namespace PaxosStore.Cli.Migration;
 
@@ -11,6 +14,9 @@ internal sealed class MigrationPlan
 
     /// <summary>What will not move, or not unchanged.</summary>
     internal List<string> Stays { get; } = [];
+
+    /// <summary>The settings and the callers for which the cluster would answer otherwise.</summary>
+    internal List<string> Differences { get; } = [];
 
     /// <summary>The estimated time of the copy and the comparison, during which nobody may write.</summary>
     internal TimeSpan Pause { get; set; }
@@ -26,6 +32,8 @@ internal sealed class MigrationPlan
             .. Moves.Select(line => $"  {line}"),
             "will not move:",
             .. Stays.Select(line => $"  {line}"),
+            .. Differences.Take(1).Select(_ => "will differ:"),
+            .. Differences.Select(line => $"  {line}"),
             $"the copy will take about {seconds} s, and nobody can write meanwhile",
         ];
         context.Output.Warn(string.Join('\n', lines));
@@ -37,6 +45,36 @@ internal sealed class MigrationPlan
 
         await Confirmation.RequireAsync(context, consequence);
         return true;
+    }
+
+    /// <summary>Asks the members for a backup of the data that a copy has added. A failure only warns.</summary>
+    internal static async Task RequestBackupsAsync(CommandContext context)
+    {
+        List<string> members = [];
+        foreach (var answer in (await HealthAnswer.AskAllMembersAsync(context)).Where(a => a.Seen?.Own.Backups is not null))
+        {
+            // --user may be an identity of ZooKeeper, so the certificate goes first.
+            if (
+                await RequestAsync(context.Cluster.ConnectAnonymously([answer.Endpoint])) is not null
+                && await RequestAsync(context.Cluster.Connect(answer.Endpoint)) is { } failure
+            )
+            {
+                context.Output.Warn($"warning: {answer.Seen!.Own.Name} takes no backup now ({failure.Reason})");
+            }
+            else
+            {
+                members.Add(answer.Seen!.Own.Name);
+            }
+        }
+
+        context.Output.Warn(
+            members.Count > 0
+                ? $"a backup has been requested on {string.Join(", ", members)}"
+                : "no member at --endpoints takes a backup now: run 'paxosctl snapshot save'"
+        );
+
+        async Task<PaxosStoreException?> RequestAsync(PaxosStoreClient client) =>
+            (await new RestoreCalls(context, client).RequestBackupAsync().TryAsync()).Item2;
     }
 
     /// <summary>Writes the result of a migration that has ended.</summary>
@@ -51,6 +89,7 @@ internal sealed class MigrationPlan
         {
             ["moves"] = new JsonArray([.. Moves.Select(line => JsonValue.Create(line))]),
             ["stays"] = new JsonArray([.. Stays.Select(line => JsonValue.Create(line))]),
+            ["differences"] = new JsonArray([.. Differences.Select(line => JsonValue.Create(line))]),
             ["pause_seconds"] = Math.Round(Pause.TotalSeconds, 3),
             ["dry_run"] = isDryRun,
         };

@@ -24,9 +24,13 @@ internal sealed class ZooKeeperClient(CommandContext context, Uri server) : IDis
     private Stream _stream = Stream.Null;
     private int _xid;
 
+    /// <summary>Gets the session timeout that the server has granted.</summary>
+    internal TimeSpan SessionTimeout { get; private set; }
+
     /// <param name="digest">The credentials as <c>user:password</c>, or null.</param>
     /// <param name="useSasl">Whether to send the credentials by SASL instead of the digest scheme.</param>
-    internal Task ConnectAsync(string? digest, bool useSasl) =>
+    /// <param name="timeoutMs">The session timeout to ask for.</param>
+    internal Task ConnectAsync(string? digest, bool useSasl, int timeoutMs = 40_000) =>
         WithTimeoutAsync(async limit =>
         {
             var socket = await Dialer.ConnectAsync(server.DnsSafeHost, server.Port, limit.Token);
@@ -38,8 +42,10 @@ internal sealed class ZooKeeperClient(CommandContext context, Uri server) : IDis
                 await tls.AuthenticateAsClientAsync(context.Cluster.Tls, limit.Token);
             }
 
-            _output.Begin().Int(0).Long(0).Int(40_000).Long(0).Buffer(new byte[16]).End();
-            await ExchangeAsync(limit);
+            _output.Begin().Int(0).Long(0).Int(timeoutMs).Long(0).Buffer(new byte[16]).End();
+            var session = (await ExchangeAsync(limit))[0];
+            session.Int();
+            SessionTimeout = TimeSpan.FromMilliseconds(session.Int());
             if (useSasl)
             {
                 await AuthenticateAsync(digest!.Split(':', 2), limit);

@@ -13,7 +13,7 @@ namespace PaxosStore.Cli.Migration;
 
 /// <summary>
 /// Copies a tree of znodes. It reads and validates the whole tree first, so a read failure leaves the destination
-/// unchanged.
+/// unchanged. A second run continues an interrupted one.
 /// </summary>
 internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
 {
@@ -48,6 +48,24 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
     private long _lastZxid;
     private int _ephemerals;
 
+    /// <summary>How far an earlier run has come with a znode.</summary>
+    private enum CopyState
+    {
+        Missing,
+        Created,
+        Restored,
+        Finished,
+    }
+
+    /// <summary>
+    /// Gets the ACL of the znodes until the end, because a final one may forbid creating children. It is open only if
+    /// the source was read without credentials.
+    /// </summary>
+    private ImmutableArray<AclEntry> TemporaryAcl =>
+        digest is null && context.GetSetting(CommonOptions.Cert) is null
+            ? ZnodeAcl.Open
+            : [new(ZnodeRights.All, new AclId("auth", ""))];
+
     internal static CtlCommand Create() =>
         CtlCommand.Offline(
             "zookeeper",
@@ -60,13 +78,14 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
                 SourceData,
                 Confirmation.DryRun,
                 Confirmation.Yes,
-                .. CommonOptions.Connection.Except([CommonOptions.Endpoints]),
+                .. CommonOptions.Connection,
             ],
             "FROM and TO are ZooKeeper addresses of the form [tls://]HOST:PORT[/PATH], such as zk1:2181/kafka. "
                 + "Stop all writers first. The copy preserves data, ACLs, versions, zxids, times and sequence "
-                + "numbers. It skips ephemeral znodes and /zookeeper, and never overwrites a znode. --user is an "
-                + "identity for both servers. On FROM it needs the READ and ADMIN permissions, which ZooKeeper's "
-                + "super user always has."
+                + "numbers. It skips ephemeral znodes and /zookeeper, and never overwrites a znode. After an "
+                + "interruption, run it again. --user is an identity for both servers. On FROM it needs the READ and "
+                + "ADMIN permissions, which ZooKeeper's super user always has. The members at --endpoints then take a "
+                + "backup."
         );
 
     private static async Task<int> RunAsync(CommandContext context)
@@ -102,6 +121,7 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             $"sessions and {Units.Count(_ephemerals, "ephemeral znode")}, which their clients must recreate",
             "the field pzxid, which grows; cversion and numChildren, where ephemeral children are left out"
         );
+        await CompareSettingsAsync();
         if (!await _plan.ConfirmAsync(context, "The programs that write to this tree must be stopped."))
         {
             return;
@@ -110,10 +130,39 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
         time.Restart();
         using var client = await ConnectAsync(_to);
         await context.Prompts.ShowProgressAsync($"writing {_to}", report => WriteAsync(client, report));
+        await MigrationPlan.RequestBackupsAsync(context);
         _plan.Finish(
             context,
             $"copied {Units.Count(_nodes.Count, "znode")} with {size} from {_from} to {_to}; both sides are equal",
             time.Elapsed
+        );
+    }
+
+    /// <summary>ZooKeeper's command conf is usually disabled, so this asks both sides for extreme sessions.</summary>
+    private async Task CompareSettingsAsync()
+    {
+        foreach (var (limit, timeoutMs) in ((string, int)[])[("min", 1), ("max", int.MaxValue)])
+        {
+            using var theirs = new ZooKeeperClient(context, _from.Server);
+            using var ours = new ZooKeeperClient(context, _to.Server);
+            await theirs.ConnectAsync(digest: null, useSasl: false, timeoutMs);
+            await ours.ConnectAsync(digest: null, useSasl: false, timeoutMs);
+            if (theirs.SessionTimeout != ours.SessionTimeout)
+            {
+                _plan.Differences.Add(
+                    $"{limit}SessionTimeout is {GoSyntax.FormatDuration(theirs.SessionTimeout)} in ZooKeeper and "
+                        + $"{GoSyntax.FormatDuration(ours.SessionTimeout)} here: set zookeeper-{limit}-session-timeout"
+                );
+            }
+        }
+
+        if (_to.Server.Scheme != _from.Server.Scheme && _to.Server.Scheme == Uri.UriSchemeHttps)
+        {
+            _plan.Differences.Add("programs that connect without TLS need it, or a tcp:// port in zookeeper-listen-urls");
+        }
+
+        _plan.Differences.Add(
+            "ZooKeeper does not show jute.maxbuffer, its super user and its SASL users: compare those yourself"
         );
     }
 
@@ -177,7 +226,7 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
     private async Task CompareAsync(ZooKeeperClient client, TreeAddress tree)
     {
         await client.SendAsync(new ZnodeRequest(OpCode.Sync, "/"));
-        foreach (var batch in _nodes.Chunk(BatchSize))
+        foreach (var batch in _nodes.Where(node => tree != _to || node.Copy != CopyState.Finished).Chunk(BatchSize))
         {
             var paths = batch.Select(node => tree.Path(node.RelativePath));
             var replies = await client.SendAsync(paths.SelectMany(ReadAll));
@@ -303,19 +352,15 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
 
     private async Task WriteAsync(ZooKeeperClient client, Action<string> report)
     {
-        // An ACL may forbid creating children, so the final ACLs are set last. The temporary ACL is open only if the
-        // source was read without credentials.
-        ImmutableArray<AclEntry> temporaryAcl =
-            digest is null && context.GetSetting(CommonOptions.Cert) is null
-                ? ZnodeAcl.Open
-                : [new(ZnodeRights.All, new AclId("auth", ""))];
+        var unfinished = _nodes.FindAll(node => node.Copy != CopyState.Finished);
         try
         {
-            await WriteBatchesAsync(client, report, "created", (node, path) =>
+            var missing = _nodes.FindAll(node => node.Copy == CopyState.Missing);
+            await WriteBatchesAsync(client, missing, report, "created", (node, path) =>
             {
                 if (path != "/")
                 {
-                    return [CreateRequest(node, path, temporaryAcl)];
+                    return [CreateRequest(node, path, TemporaryAcl)];
                 }
 
                 // The root always exists, so only its data is copied.
@@ -325,15 +370,16 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             });
 
             // The destination continues above the pzxid, so fencing tokens never decrease.
-            await WriteBatchesAsync(client, report, "set the metadata of", (node, path) =>
+            await WriteBatchesAsync(client, unfinished, report, "set the metadata of", (node, path) =>
             {
                 var stat = node.Stat with { Pzxid = _lastZxid, Aversion = AclVersion(node, path) };
                 return [new(OpCode.Restore, path, request => request.Stat(stat))];
             });
 
-            // The final ACLs may shut this client out. Their replies confirm them.
+            // The final ACLs may shut this client out, so children go first. The replies confirm them.
             await CompareAsync(client, _to);
-            await WriteBatchesAsync(client, report, "finished", (node, path) =>
+            unfinished.Reverse();
+            await WriteBatchesAsync(client, unfinished, report, "finished", (node, path) =>
                 HasFinalAcl(node, path)
                     ? []
                     : [new(OpCode.SetAcl, path, request => request.Acl(node.Acl).Int(AclVersion(node, path)))]
@@ -344,17 +390,15 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
         catch (CtlException e)
         {
             throw new CtlException(
-                $"{e.Message}. The copy is incomplete: delete what it wrote to {_to} (zkCli.sh deleteall) "
-                    + "before you copy again"
-            );
+                $"{e.Message}. The copy is incomplete: run the command again");
         }
-
-        bool HasFinalAcl(SourceZnode node, string path) =>
-            node.Acl.SequenceEqual(path == "/" ? ZnodeAcl.Open : temporaryAcl);
 
         // Setting the ACL increments its version.
         int AclVersion(SourceZnode node, string path) => node.Stat.Aversion - (HasFinalAcl(node, path) ? 0 : 1);
     }
+
+    private bool HasFinalAcl(SourceZnode node, string path) =>
+        node.Acl.SequenceEqual(path == "/" ? ZnodeAcl.Open : TemporaryAcl);
 
     /// <summary>Sends the largest create as a read. The server checks the size and ignores the extra bytes.</summary>
     private async Task CheckSizeAsync(ZooKeeperClient client)
@@ -405,29 +449,78 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             throw new CtlException($"can't write {_to.Root}: {Explain(ZnodeError.NoNode)}");
         }
 
-        string[] roots =
-            _to.Root.Length > 0
-                ? [_to.Root]
-                :
-                [
-                    .. _nodes
-                        .Select(node => node.RelativePath)
-                        .Where(relativePath => relativePath.LastIndexOf('/') == 0),
-                ];
-        var existing = Array.FindIndex(await client.SendAsync(roots.Select(path => Read(OpCode.Exists, path))), reply =>
-            reply.Error == ZnodeError.None
-        );
-        if (existing >= 0)
+        await FindEarlierCopyAsync(client);
+    }
+
+    /// <summary>Accepts the znodes that an interrupted run has left, and no others.</summary>
+    private async Task FindEarlierCopyAsync(ZooKeeperClient client)
+    {
+        var states = new Dictionary<string, CopyState>();
+        await client.SendAsync(new ZnodeRequest(OpCode.Sync, "/"));
+        foreach (var batch in _nodes.Chunk(BatchSize))
         {
-            throw new CtlException(
-                $"{roots[existing]} exists at {_to.Server.Authority} already, so nothing was copied; delete it, "
-                    + "or copy to another path"
-            );
+            var replies = await client.SendAsync(batch.Select(node => _to.Path(node.RelativePath)).SelectMany(ReadAll));
+            foreach (var (node, found) in batch.Zip(replies.Chunk(3)))
+            {
+                var path = _to.Path(node.RelativePath);
+                var parent = states.GetValueOrDefault(path[..path.LastIndexOf('/')]);
+                node.Copy = states[path] = GetState(node, path, parent, found) ?? throw Refuse($"{path} exists");
+            }
         }
+
+        // All znodes are created before any is restored. So one that is missing by then was deleted, or is new.
+        var belowRoot = _nodes.FindAll(node => _to.Path(node.RelativePath) != "/");
+        if (
+            belowRoot.Exists(node => node.Copy >= CopyState.Restored)
+            && belowRoot.Find(node => node.Copy == CopyState.Missing) is { } missing
+        )
+        {
+            throw Refuse($"an earlier copy that lacks {_to.Path(missing.RelativePath)} exists");
+        }
+
+        CtlException Refuse(string what) =>
+            new($"{what} at {_to.Server.Authority} already, so nothing was copied; delete it, or copy to another path");
+    }
+
+    /// <summary>Returns null if the destination has a znode that no run has left as it is.</summary>
+    private CopyState? GetState(SourceZnode node, string path, CopyState parent, ZnodeReply[] found)
+    {
+        if (found[0].Error != ZnodeError.None)
+        {
+            var shutsOut = parent >= CopyState.Restored && !HasFinalAcl(node, path);
+            return found[0].Error switch
+            {
+                ZnodeError.NoNode => CopyState.Missing,
+                ZnodeError.NoAuth when shutsOut => CopyState.Finished,
+                _ => null,
+            };
+        }
+
+        var (hasData, stat) = (node.HasData(found[0].Body.Buffer()), found[0].Body.Stat());
+        if (path != "/" && (!hasData || stat.EphemeralOwner != 0 || HasNewChild(node, found[2])))
+        {
+            return null;
+        }
+
+        if (hasData && node.HasHistory(stat))
+        {
+            return stat.Aversion == node.Stat.Aversion && !HasFinalAcl(node, path) ? CopyState.Finished : CopyState.Restored;
+        }
+
+        if (path == "/")
+        {
+            return hasData ? CopyState.Created : CopyState.Missing;
+        }
+
+        var isFresh = stat is { Version: 0, Aversion: 0 } && found[1].Error == ZnodeError.None;
+        return isFresh && found[1].Body.Acl().SequenceEqual(ZnodeAcl.Open) == TemporaryAcl.SequenceEqual(ZnodeAcl.Open)
+            ? CopyState.Created
+            : null;
     }
 
     private async Task WriteBatchesAsync(
         ZooKeeperClient client,
+        List<SourceZnode> nodes,
         Action<string> report,
         string verb,
         Func<SourceZnode, string, ZnodeRequest[]> createRequests
@@ -435,7 +528,7 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
     {
         var done = 0;
         var maxBytes = Math.Max(1, _nodes.Max(node => node.Stat.DataLength));
-        foreach (var batch in _nodes.Chunk(Math.Clamp(BatchBytes / maxBytes, 1, BatchSize)))
+        foreach (var batch in nodes.Chunk(Math.Clamp(BatchBytes / maxBytes, 1, BatchSize)))
         {
             var requests = batch.SelectMany(node => createRequests(node, _to.Path(node.RelativePath))).ToArray();
             foreach (var (request, reply) in requests.Zip(await client.SendAsync(requests)))
@@ -446,7 +539,7 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
                 }
             }
 
-            report($"{verb} {done += batch.Length} of {_nodes.Count} znodes");
+            report($"{verb} {done += batch.Length} of {nodes.Count} znodes");
         }
     }
 
@@ -473,6 +566,15 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
     {
         public ZnodeKind Kind { get; set; }
 
+        public CopyState Copy { get; set; }
+
+        public bool HasData(ReadOnlyMemory<byte>? data) =>
+            data.GetValueOrDefault().Span.SequenceEqual(Data.GetValueOrDefault().Span);
+
+        public bool HasHistory(ZnodeStat stat) =>
+            (stat.Czxid, stat.Mzxid, stat.Version) == (Stat.Czxid, Stat.Mzxid, Stat.Version)
+            && (stat.Ctime, stat.Mtime) == (Stat.Ctime, Stat.Mtime);
+
         /// <summary>Compares the znode with the reply to GetData, and to GetAcl unless that is null.</summary>
         public bool Matches(ZnodeReply data, ZnodeReply? acl)
         {
@@ -481,11 +583,10 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
                 return false;
             }
 
-            var hasSameData = data.Body.Buffer().GetValueOrDefault().Span.SequenceEqual(Data.GetValueOrDefault().Span);
+            var hasSameData = HasData(data.Body.Buffer());
             var stat = data.Body.Stat();
             return hasSameData
-                && (stat.Czxid, stat.Mzxid, stat.Version) == (Stat.Czxid, Stat.Mzxid, Stat.Version)
-                && (stat.Ctime, stat.Mtime) == (Stat.Ctime, Stat.Mtime)
+                && HasHistory(stat)
                 && (
                     acl is not { } set || (stat.Aversion == Stat.Aversion && set.Body.Acl().ToHashSet().SetEquals(Acl))
                 );

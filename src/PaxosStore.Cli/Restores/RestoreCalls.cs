@@ -31,6 +31,14 @@ internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient clie
             context.Cancellation
         );
 
+    internal Task<BackupReply> RequestBackupAsync() =>
+        client.Connection.CallAsync(
+            CallKind.Idempotent,
+            new BackupRequest(),
+            static (member, request, options) => member.Restore.RequestBackupAsync(request, options),
+            context.Cancellation
+        );
+
     /// <inheritdoc cref="Kv.Machine.StandbyCommand"/>
     internal Task StandbyAsync(CancellationToken cancellation) => SendAsync(new Step { Standby = new() }, cancellation);
 

@@ -3,7 +3,7 @@ using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Setup;
 
-/// <summary>Writes the folder that a member's host installs. Only its owner can open it.</summary>
+/// <summary>Writes the folder that the host of a member or an agent installs. Only its owner can open it.</summary>
 internal static class HostFolder
 {
     /// <summary>The directory of all folders. It lies beside that of the CA.</summary>
@@ -25,17 +25,28 @@ internal static class HostFolder
     internal static void Write(string directory, ClusterLayout layout, Subject member)
     {
         var folder = GetPath(directory, member.Name);
+        CopyTls(directory, folder, [.. SharedFiles, $"{member.Name}.crt", $"{member.Name}.key"]);
+        layout.Etcd?.WriteHostFiles(Path.Combine(directory, TlsName), member, Path.Combine(folder, TlsName));
+        Durable.WriteFile(Path.Combine(folder, Installation.ServerFileName), layout.FormatServerFile(member));
+        Durable.WriteFile(Path.Combine(folder, Installation.ClientFileName), layout.FormatClientFile(isForHost: true));
+        WriteInstaller(folder, "paxosstore.service");
+    }
+
+    /// <summary>Copies files of the CA's directory into a folder.</summary>
+    internal static void CopyTls(string directory, string folder, IEnumerable<string> names)
+    {
         Durable.CreateDirectory(Path.Combine(folder, TlsName));
-        foreach (var name in SharedFiles.Append($"{member.Name}.crt").Append($"{member.Name}.key"))
+        foreach (var name in names)
         {
             var content = File.ReadAllBytes(Path.Combine(directory, TlsName, name));
             Durable.WriteFile(Path.Combine(folder, TlsName, name), content);
         }
+    }
 
-        layout.Etcd?.WriteHostFiles(Path.Combine(directory, TlsName), member, Path.Combine(folder, TlsName));
-        Durable.WriteFile(Path.Combine(folder, Installation.ServerFileName), layout.FormatServerFile(member));
-        Durable.WriteFile(Path.Combine(folder, Installation.ClientFileName), layout.FormatClientFile(isForHost: true));
-        foreach (var name in (string[])["paxosstore.service", Installer])
+    /// <summary>Writes a systemd unit, and the script that installs a folder.</summary>
+    internal static void WriteInstaller(string folder, string unit)
+    {
+        foreach (var name in (string[])[unit, Installer])
         {
             using var resource = new StreamReader(typeof(HostFolder).Assembly.GetManifestResourceStream(name)!);
             Durable.WriteFile(Path.Combine(folder, name), resource.ReadToEnd().ReplaceLineEndings("\n"));

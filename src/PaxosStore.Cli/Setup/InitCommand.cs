@@ -35,6 +35,10 @@ internal static class InitCommand
         "HOST,...",
         "Hosts of a running cluster, to which the members add themselves. The directory must have its CA."
     );
+    private static readonly Option<bool> Agent = Symbols.Switch(
+        "--agent",
+        "Prepare hosts for the Consul agent instead of members. NAME is the node, and --join names the members."
+    );
     private static readonly Option<string> Bucket = Symbols.Text(
         "--backup-bucket",
         "ADDRESS",
@@ -53,7 +57,7 @@ internal static class InitCommand
             "init",
             "Write a folder for each host of a cluster: certificates, configuration and systemd unit.",
             Run,
-            [Members, Folder, Join, Bucket, Recipient, ClientPort, PeerPort, TlsCommands.Days, .. EtcdSite.Options],
+            [Members, Folder, Join, Agent, Bucket, Recipient, ClientPort, PeerPort, TlsCommands.Days, .. EtcdSite.Options],
             "Example: paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n\nThe command writes tls/ with a CA that is "
                 + "valid for ten years, hosts/NAME/ for each member, and paxosctl.conf. It replaces no file. Run it "
                 + "on a machine that is not a member, and keep the directory private."
@@ -61,6 +65,14 @@ internal static class InitCommand
 
     private static Task<int> Run(CommandContext context)
     {
+        if (context.Get(Agent))
+        {
+            var servers = context.Get(Join) ?? throw new UsageException($"{Agent.Name} needs the members in {Join.Name}");
+            var nodes = Subject.ParseAll(context.Get(Members));
+            AgentSetup.Run(context, context.Get(Folder) ?? ".", nodes, Subject.ParseHosts(servers));
+            return Task.FromResult(Ctl.Success);
+        }
+
         var directory = Path.GetFullPath(context.Get(Folder) ?? ".");
         var tls = Path.Combine(directory, HostFolder.TlsName);
         var clientFile = Path.Combine(directory, Installation.ClientFileName);

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Installs the member of this folder as the systemd service "paxosstore", and starts it. Run it as root:
+# Installs the member of this folder as the systemd service "paxosstore", or its agent as "paxosstore-agent", and starts
+# it. Run it as root:
 #
 #   ./install.sh [--new-cluster] [--no-start] paxosstore-VERSION-RUNTIME.tar.gz
 #
@@ -10,7 +11,9 @@
 # Omit the archive if paxosstore and paxosctl are installed already. "paxosctl init" writes the folder.
 set -eu
 folder=$(dirname "$0")
-config=/etc/paxosstore
+service=paxosstore settings="paxosstore.conf paxosctl.conf"
+[ ! -e "$folder/agent.env" ] || service=paxosstore-agent settings="agent.env agent.token default.token"
+config=/etc/$service
 
 fail() {
   echo "install.sh: $*" >&2
@@ -32,17 +35,20 @@ done
 
 [ "$(id -u)" = 0 ] || fail "run this script as root"
 [ -d /run/systemd/system ] || fail "systemd is not running; see docs/operate/install.md for other ways to run a member"
-for file in "$folder"/paxosstore.conf "$folder"/paxosctl.conf "$folder"/tls/*; do
-  [ -f "$file" ] || fail "$file is missing; run the script in a complete folder of 'paxosctl init'"
-  installed=$config/${file#"$folder"/}
-  [ ! -e "$installed" ] || cmp -s "$file" "$installed" ||
-    fail "$installed exists with another content, so nothing was changed; move $config away to replace it"
+for name in $settings $(cd "$folder" && echo tls/*); do
+  [ -f "$folder/$name" ] || fail "$folder/$name is missing; run the script in a complete folder of 'paxosctl init'"
+  [ ! -e "$config/$name" ] || cmp -s "$folder/$name" "$config/$name" ||
+    fail "$config/$name exists with another content, so nothing was changed; move $config away to replace it"
 done
 
-# A member with data must not be stopped below.
-data=$(sed -n 's/^ *data-dir *= *"\(.*\)" *$/\1/p' "$folder/paxosstore.conf")
-[ $founds = false ] || [ ! -e "$data/identity" ] ||
-  fail "the member in $data has a cluster already, so nothing was changed; omit --new-cluster"
+if [ $founds = true ]; then
+  [ $service = paxosstore ] || fail "an agent founds no cluster; omit --new-cluster"
+
+  # A member with data must not be stopped below.
+  data=$(sed -n 's/^ *data-dir *= *"\(.*\)" *$/\1/p' "$folder/paxosstore.conf")
+  [ ! -e "$data/identity" ] ||
+    fail "the member in $data has a cluster already, so nothing was changed; omit --new-cluster"
+fi
 
 if [ -n "$archive" ]; then
   # A directory of its own keeps a wrong archive from damaging an installed version.
@@ -58,34 +64,45 @@ if [ -n "$archive" ]; then
 fi
 command -v paxosstore >/dev/null || fail "paxosstore is not installed; specify the release archive"
 
-id paxosstore >/dev/null 2>&1 ||
-  useradd --system --user-group --home-dir /var/lib/paxosstore --shell /usr/sbin/nologin paxosstore
-install -d -o paxosstore -g paxosstore -m 700 /var/lib/paxosstore /var/backups/paxosstore
+id $service >/dev/null 2>&1 ||
+  useradd --system --user-group --home-dir /var/lib/$service --shell /usr/sbin/nologin $service
 
 # The service can read its configuration and its own key, and change neither. Only root can read root's key.
 install -d -m 755 $config $config/tls
-install -m 644 "$folder/paxosctl.conf" $config
-install -m 640 -g paxosstore "$folder/paxosstore.conf" $config
-[ ! -e "$folder/paxosstore.env" ] || install -m 600 "$folder/paxosstore.env" $config
+if [ $service = paxosstore ]; then
+  install -d -o paxosstore -g paxosstore -m 700 /var/lib/paxosstore /var/backups/paxosstore
+  install -m 644 "$folder/paxosctl.conf" $config
+  install -m 640 -g paxosstore "$folder/paxosstore.conf" $config
+  [ ! -e "$folder/paxosstore.env" ] || install -m 600 "$folder/paxosstore.env" $config
+else
+  for name in $settings; do install -m 640 -g $service "$folder/$name" $config; done
+
+  # The agent reads the definitions of Consul's agent.
+  mkdir -p /etc/consul.d
+  ! getent group consul >/dev/null || usermod --append --groups consul $service
+fi
 for file in "$folder"/tls/*; do
   case $file in
     *.crt | *.crl) install -m 644 "$file" $config/tls ;;
     */root.key) install -m 600 "$file" $config/tls ;;
-    *) install -m 640 -g paxosstore "$file" $config/tls ;;
+    *) install -m 640 -g $service "$file" $config/tls ;;
   esac
 done
 
-install -m 644 "$folder/paxosstore.service" /etc/systemd/system
+install -m 644 "$folder/$service.service" /etc/systemd/system
 systemctl daemon-reload
-systemctl enable --quiet paxosstore
+systemctl enable --quiet $service
+if [ $service = paxosstore-agent ] && systemctl is-enabled --quiet consul 2>/dev/null; then
+  systemctl disable --quiet consul
+fi
 if [ $founds = true ]; then
   # A member that was installed without the option is waiting.
   systemctl stop paxosstore
   paxosctl offline found --config-file $config/paxosstore.conf >/dev/null
 fi
 if [ $starts = false ]; then
-  echo "paxosstore is installed; start it with 'systemctl start paxosstore'"
+  echo "$service is installed; start it with 'systemctl start $service'"
   exit
 fi
-systemctl start paxosstore || fail "the service did not start; 'journalctl -u paxosstore' shows why"
-echo "paxosstore is running: $(systemctl show --property StatusText --value paxosstore)"
+systemctl start $service || fail "the service did not start; 'journalctl -u $service' shows why"
+echo "$service is running: $(systemctl show --property StatusText --value $service)"

@@ -222,6 +222,8 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
 
     public IStoreBackup OpenBackup() => new KvBackup(store.Pin(), context.Lineage);
 
+    public void RequestBackup() => context.Facts.Update(facts => facts with { BackupRequestedAt = context.Elapsed });
+
     /// <summary>Applies a membership change and waits until it is done. Retries if another comes first.</summary>
     /// <param name="change">
     /// Returns the new members, or null if no change is needed. Its second argument is true on a retry, when an earlier

@@ -9,8 +9,8 @@ using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Maintenance;
 
-/// <summary>A verified backup, and the <see cref="ClusterMetadata.Incarnation"/> of its data.</summary>
-internal sealed record TakenBackup(BackupFile File, ulong Incarnation);
+/// <summary>A verified backup, the <see cref="ClusterMetadata.Incarnation"/> of its data, and its start.</summary>
+internal sealed record TakenBackup(BackupFile File, ulong Incarnation, TimeSpan StartedAt);
 
 /// <summary>Takes this member's scheduled backups. A failure is logged, counted and retried.</summary>
 internal sealed partial class BackupScheduler
@@ -77,6 +77,26 @@ internal sealed partial class BackupScheduler
         return _progress.Value.Latest!;
     }
 
+    /// <summary>Waits until the data needs a backup at once, or until another wait ends.</summary>
+    /// <param name="known">The incarnation of the data and the last request, as the caller has seen them.</param>
+    /// <param name="other">The other wait.</param>
+    /// <param name="stopping">Ends the wait with an exception.</param>
+    public async Task WaitAsync(
+        (ulong Incarnation, TimeSpan? RequestedAt) known,
+        Func<CancellationToken, Task> other,
+        CancellationToken stopping
+    )
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(stopping);
+        await Task.WhenAny(
+            _context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != known.Incarnation, end.Token),
+            _context.Facts.WaitAsync(facts => facts.BackupRequestedAt != known.RequestedAt, end.Token),
+            other(end.Token)
+        );
+        await end.CancelAsync();
+        stopping.ThrowIfCancellationRequested();
+    }
+
     private async Task ScheduleAsync(CancellationToken stopping)
     {
         // A restore or a move gives the data a new incarnation, of which there is no backup yet.
@@ -86,27 +106,20 @@ internal sealed partial class BackupScheduler
             var (facts, incarnation) = (_context.Facts.Value, _context.View.Cluster.Incarnation);
             first = first == 0 && facts.HasCaughtUp ? incarnation : first;
             var covered = _progress.Value.Latest is { Incarnation: not 0 } latest ? latest.Incarnation : first;
-            var isUrgent = _progress.Value.IsRequested || (covered != 0 && covered != incarnation);
+            var isUrgent = _progress.Value.IsRequested || facts.BackupRequestedAt > facts.LastBackupAt || (covered != 0 && covered != incarnation);
             if (!isUrgent && facts.LastBackupAt + _settings.Interval - _context.Elapsed is { Ticks: > 0 } remaining)
             {
-                await WaitAsync(incarnation, remaining, stopping);
+                await WaitAsync(
+                    (incarnation, facts.BackupRequestedAt),
+                    end => _progress.WaitAsync(progress => progress.IsRequested, remaining, end),
+                    stopping
+                );
             }
             else if (!await TryBackUpAsync(stopping))
             {
                 await Task.Delay(_settings.RetryDelay, stopping);
             }
         }
-    }
-
-    private async Task WaitAsync(ulong incarnation, TimeSpan timeout, CancellationToken stopping)
-    {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        await Task.WhenAny(
-            _context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != incarnation, end.Token),
-            _progress.WaitAsync(progress => progress.IsRequested, timeout, end.Token)
-        );
-        await end.CancelAsync();
-        stopping.ThrowIfCancellationRequested();
     }
 
     /// <summary>Continues the schedule from the newest backup of an earlier run, if that backup is intact.</summary>
@@ -171,7 +184,7 @@ internal sealed partial class BackupScheduler
         var file = Files.Write(backup, time, stopping);
         RecordBackup(startedAt);
         LogWritten(_log, file.Path, revision, backup.Length);
-        _progress.Update(_ => new Progress(new TakenBackup(file, incarnation)));
+        _progress.Update(_ => new Progress(new TakenBackup(file, incarnation, startedAt)));
         Files.Prune(file, _settings.Keep);
     }
 

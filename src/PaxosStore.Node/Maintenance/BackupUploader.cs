@@ -23,7 +23,7 @@ internal sealed partial class BackupUploader(
     private static readonly TimeSpan MaxClockSkew = TimeSpan.FromMinutes(1);
 
     private (ulong Incarnation, TimeSpan At) _firstSeen;
-    private (TakenBackup Backup, TimeSpan At)? _uploaded;
+    private TakenBackup? _uploaded;
     private bool _mayDelete = true;
 
     /// <summary>Runs until the member stops, and then throws <see cref="OperationCanceledException"/>.</summary>
@@ -33,7 +33,7 @@ internal sealed partial class BackupUploader(
         await context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != 0, stopping);
         while (true)
         {
-            var (incarnation, leader) = (context.View.Cluster.Incarnation, context.Facts.Value.Leader);
+            var (incarnation, before) = (context.View.Cluster.Incarnation, context.Facts.Value);
             var wait = await TryStepAsync(
                 root.Append($"{context.ClusterId:x16}-{incarnation:x16}"),
                 incarnation,
@@ -41,13 +41,11 @@ internal sealed partial class BackupUploader(
             );
 
             // After a rolling restart every member has begun as a follower, and the new leader must not wait as one.
-            using var end = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-            await Task.WhenAny(
-                context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != incarnation, end.Token),
-                context.Facts.WaitAsync(facts => facts.Leader != leader, wait, end.Token)
+            await scheduler.WaitAsync(
+                (incarnation, before.BackupRequestedAt),
+                end => context.Facts.WaitAsync(facts => facts.Leader != before.Leader, wait, end),
+                stopping
             );
-            await end.CancelAsync();
-            stopping.ThrowIfCancellationRequested();
         }
     }
 
@@ -86,13 +84,16 @@ internal sealed partial class BackupUploader(
             .FirstOrDefault(t => t <= now + MaxClockSkew);
 
         // If the bucket's clock is behind, only the member's own one shows that its upload is recent.
-        var ownAt = _uploaded?.Backup.Incarnation == incarnation ? _uploaded?.At : null;
+        var ownAt = _uploaded?.Incarnation == incarnation ? _uploaded?.StartedAt : null;
         var newestAt = ((TimeSpan?[])[context.Elapsed - (now - newest), ownAt]).Max();
         context.Facts.Update(facts => facts with { LastUploadAt = newestAt ?? facts.LastUploadAt });
 
         var members = context.Newest.Members.Select(member => member.Id.Value);
         var delay = BucketSchedule.GetDelay(context.Self.Value, context.Facts.Value.Leader, members, settings.Interval);
-        if ((newestAt + settings.Interval ?? _firstSeen.At) + delay - context.Elapsed is { Ticks: > 0 } remaining)
+
+        var requestedAt = context.Facts.Value.BackupRequestedAt;
+        var dueAt = requestedAt > newestAt ? requestedAt : newestAt + settings.Interval;
+        if ((dueAt ?? _firstSeen.At) + delay - context.Elapsed is { Ticks: > 0 } remaining)
         {
             return remaining;
         }
@@ -102,7 +103,8 @@ internal sealed partial class BackupUploader(
         var taken = await scheduler.GetAsync(
             known =>
                 known.Incarnation == incarnation
-                && known != _uploaded?.Backup
+                && known != _uploaded
+                && !(requestedAt > known.StartedAt)
                 && (now - known.File.Time).Duration() < maxAge,
             stopping
         );
@@ -121,7 +123,6 @@ internal sealed partial class BackupUploader(
         CancellationToken stopping
     )
     {
-        var takenAt = context.Elapsed - (DateTimeOffset.UtcNow - taken.File.Time).Duration();
         await using var file = File.Open(
             taken.File.Path,
             FileMode.Open,
@@ -129,8 +130,8 @@ internal sealed partial class BackupUploader(
             FileShare.Read | FileShare.Delete
         );
         var address = await bucket.UploadAsync(folder, taken.File.Time, file, stopping);
-        _uploaded = (taken, takenAt);
-        context.Facts.Update(facts => facts with { LastUploadAt = takenAt, UploadError = null });
+        _uploaded = taken;
+        context.Facts.Update(facts => facts with { LastUploadAt = taken.StartedAt, UploadError = null });
         LogUploaded(log, address, file.Length);
         return address;
     }

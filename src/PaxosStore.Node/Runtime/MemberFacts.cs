@@ -53,6 +53,9 @@ internal sealed record MemberFacts
     /// <summary>When the newest verified backup began; negative before the start, null if there is none.</summary>
     public TimeSpan? LastBackupAt { get; init; }
 
+    /// <summary>When an administrator last asked for a backup. An earlier one does not suffice.</summary>
+    public TimeSpan? BackupRequestedAt { get; init; }
+
     /// <inheritdoc cref="BackupStatus.HasFailed"/>
     public bool HasBackupFailed { get; init; }
 

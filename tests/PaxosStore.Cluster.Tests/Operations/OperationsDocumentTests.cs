@@ -1,5 +1,6 @@
 using System.Text.Json;
 using PaxosStore.Cluster.Tests.Patroni;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
@@ -33,22 +34,30 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
     public async Task Every_procedure_works_on_the_documented_installation()
     {
         Skip.If(Target.UnderTest.IsEtcd, "the pages install PaxosStore");
-        foreach (var program in (string[])["openssl", "curl", "etcdctl", $"{EtcdPrograms}/etcdutl"])
+        foreach (var program in (string[])["openssl", "curl", "dig", "etcdctl", $"{EtcdPrograms}/etcdutl"])
         {
             Programs.Require(program);
         }
 
         PatroniCluster.RequirePrograms();
+        RealConsul.Require();
+        RealZooKeeper.Require();
 
         // The runs mostly wait, so they share the time.
         var unused = await Task.WhenAll(
             DocumentRunner.RunAsync(Pages, OperateAsync),
-            DocumentRunner.RunAsync(Pages, MigrateAsync),
+            RunInTurnAsync(MigrateAsync, MoveConsulAndZooKeeperAsync),
             DocumentRunner.RunAsync(Pages, SurviveLossesAsync)
         );
 
         Assert.Empty(unused[0].Intersect(unused[1]).Intersect(unused[2]));
     }
+
+    /// <summary>Runs two scenarios on machines of their own, and returns the procedures that neither has run.</summary>
+    private static async Task<IReadOnlyCollection<string>> RunInTurnAsync(
+        Func<DocumentRunner, Task> first,
+        Func<DocumentRunner, Task> second
+    ) => [.. (await DocumentRunner.RunAsync(Pages, first)).Intersect(await DocumentRunner.RunAsync(Pages, second))];
 
     private static async Task OperateAsync(DocumentRunner runner)
     {

@@ -111,7 +111,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
         var script = host is null
             ? $"""
                 . ../variables
-                trap "export -p | grep -E ' (PATH|(PAXOSCTL|AWS)_[A-Z_]+)=' >../variables" EXIT
+                trap "export -p | grep -E ' (PATH|(PAXOSCTL|AWS)_[A-Z_]+|[A-Z]+_TOKEN)=' >../variables" EXIT
                 {commands}
                 """
             : """on "$1" bash -euo pipefail -c "$2" """;

@@ -516,6 +516,9 @@ internal static class AuthMatrix
         );
         yield return Row("/paxosstorepb.Restore/Status", Everybody, (c, m) => c.Restore.StatusAsync(new(), m));
         yield return Row("/paxosstorepb.Restore/Summary", RootReads, (c, m) => c.Restore.SummaryAsync(new(), m));
+        yield return Row("/paxosstorepb.Restore/RequestBackup", RootReads, (c, m) =>
+            c.Restore.RequestBackupAsync(new(), m)
+        );
         yield return Row("/paxosstorepb.Restore/Step", RootWrites, (c, m) =>
             c.Restore.StepAsync(new() { RestoreId = 1, Cancel = new() }, m)
         );

@@ -88,11 +88,12 @@ internal sealed partial class ConsulCall
     internal string Token =>
         Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer "));
 
-    /// <summary>An ACL token (a UUID), a user's token, a user's password, or else the anonymous token.</summary>
+    /// <summary>An ACL token (a UUID), a user's token, a user's password or certificate, or else the anonymous token.</summary>
     internal Credentials Credentials =>
         Token switch
         {
             "" when BasicLogin() is { } login => new Credentials(Login: login),
+            "" when CertifiedUser() is { } user => new Credentials(CertifiedUser: user),
             "" or "anonymous" => new Credentials { Secret = "" },
             var secret when ConsulIds.IsUuid(secret) => new Credentials { Secret = secret },
             var token => new Credentials(token),
@@ -214,6 +215,17 @@ internal sealed partial class ConsulCall
         var header = Headers.Authorization.ToString();
         return header.StartsWith(prefix, StringComparison.Ordinal) ? header[prefix.Length..] : "";
     }
+
+    /// <summary>
+    /// A certificate signs in only on request, because a proxy's certificate says nothing about its clients. For the
+    /// same reason an agent's never does.
+    /// </summary>
+    private string? CertifiedUser() =>
+        Headers.Authorization == "Certificate"
+        && !Headers.ContainsKey(AgentSupport.AgentProtocol.NodeHeader)
+        && _http.Connection.ClientCertificate is { } certificate
+            ? Credentials.GetUser(certificate)
+            : null;
 
     private Login? BasicLogin()
     {

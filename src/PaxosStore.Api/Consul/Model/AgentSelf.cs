@@ -22,7 +22,7 @@ internal sealed record AgentConfig(string Datacenter, string NodeName, string No
     public long SessionTTLMin { get; } = (long)SessionInfo.MinTtl.TotalNanoseconds;
 }
 
-/// <summary>The runtime settings that Nomad reads.</summary>
+/// <summary>The runtime settings that Nomad and <c>paxosctl migrate</c> read.</summary>
 internal sealed class AgentDebugConfig(ConsulOptions options)
 {
     private const int DisabledPort = -1;
@@ -32,6 +32,12 @@ internal sealed class AgentDebugConfig(ConsulOptions options)
         [.. options.DnsEndPoints.SelectMany(address => new[] { $"tcp://{address}", $"udp://{address}" })];
     public string DNSDomain => options.Domain + ".";
     public int DNSPort => options.DnsEndPoints is [var first, ..] ? first.Port : DisabledPort;
+    public string DNSNodeTTL => GoSyntax.FormatDuration(options.NodeTtl);
+    public string[] DNSRecursors => [.. options.Recursors.Select(server => $"{server}")];
+    public Dictionary<string, string> DNSServiceTTL =>
+        options.ServiceTtl > TimeSpan.Zero ? new() { ["*"] = GoSyntax.FormatDuration(options.ServiceTtl) } : [];
+    public long KVMaxValueSize => options.MaxRequestBytes;
+    public long TxnMaxReqLen => options.MaxRequestBytes;
     public int GRPCPort { get; } = DisabledPort;
     public int GRPCTLSPort { get; } = DisabledPort;
 }

@@ -71,7 +71,7 @@ internal static class AccessRules
             .. Service("paxosstorepb.Apis", AccessRule.Anyone, "Status"),
             .. Service("paxosstorepb.Apis", AccessRule.Root, "Switch", "SetConsulRoot"),
             .. Service("paxosstorepb.Restore", AccessRule.Anyone, "Status"),
-            .. Service("paxosstorepb.Restore", AccessRule.Root, "Summary", "Step"),
+            .. Service("paxosstorepb.Restore", AccessRule.Root, "Summary", "Step", "RequestBackup"),
             .. Service("paxosstorepb.History", AccessRule.ByContent, "Changes", "Versions", "List", "Revert"),
             .. Service("paxosstorepb.History", AccessRule.Root, "Erase"),
             .. Service("paxosstorepb.Load", AccessRule.LocalRoot, "Top"),

@@ -19,6 +19,7 @@ public sealed class AuthMatrixTests
         "/paxosstorepb.Apis/Switch",
         "/paxosstorepb.Apis/SetConsulRoot",
         "/paxosstorepb.Restore/Status",
+        "/paxosstorepb.Restore/RequestBackup",
         "/paxosstorepb.Restore/Summary",
         "/paxosstorepb.Restore/Step",
         "/paxosstorepb.History/Changes",

@@ -1,0 +1,118 @@
+using System.Text.Json.Nodes;
+using static PaxosStore.Cli.Migration.ConsulContents;
+
+namespace PaxosStore.Cli.Migration;
+
+/// <summary>Finds what Consul's callers would notice after a move, although the data is equal.</summary>
+internal static class ConsulSettings
+{
+    private const string NoCounterpart = "there is no such setting";
+    private const int MaxNames = 5;
+
+    // The settings that change answers, as the field of /v1/agent/self and its default in Consul.
+    private static readonly Setting[] Settings =
+    [
+        new("SessionTTLMin", "session_ttl_min", "10s", "set consul-session-ttl-min"),
+        new("KVMaxValueSize", "limits.kv_max_value_size", "524288", "set max-request-bytes"),
+        new("TxnMaxReqLen", "limits.txn_max_req_len", "524288", "set max-request-bytes"),
+        new("DNSDomain", "domain", "consul.", "set consul-domain"),
+        new("DNSRecursors", "recursors", "", "set consul-recursors"),
+        new("DNSServiceTTL", "dns_config.service_ttl", "", "set consul-dns-service-ttl, for all services"),
+        new("DNSNodeTTL", "dns_config.node_ttl", "", "set consul-dns-node-ttl"),
+        new("DNSAltDomain", "alt_domain", "", NoCounterpart),
+        new("DNSOnlyPassing", "dns_config.only_passing", "", NoCounterpart),
+        new("DNSEnableTruncate", "dns_config.enable_truncate", "", NoCounterpart),
+        new("DNSARecordLimit", "dns_config.a_record_limit", "", NoCounterpart),
+        new("DNSUDPAnswerLimit", "dns_config.udp_answer_limit", "3", NoCounterpart),
+        new("ACLEnableKeyListPolicy", "acl.enable_key_list_policy", "", NoCounterpart),
+        new("AllowWriteHTTPFrom", "http_config.allow_write_http_from", "", NoCounterpart),
+        new("HTTPBlockEndpoints", "http_config.block_endpoints", "", NoCounterpart),
+        new("HTTPResponseHeaders", "http_config.response_headers", "", NoCounterpart),
+        new("TranslateWANAddrs", "translate_wan_addrs", "", NoCounterpart),
+        new("EnableRemoteScriptChecks", "enable_script_checks", "", "only an agent's files can define scripts"),
+        new("Watches", "watches", "", "run 'consul watch' for each"),
+    ];
+
+    /// <summary>Returns one line for each setting that differs, and for each kind of caller that is affected.</summary>
+    internal static async Task<List<string>> CompareAsync(ConsulHttp consul, ConsulHttp cluster, bool withAcls)
+    {
+        var theirs = (await consul.FindAsync("agent/self"))?["DebugConfig"];
+        var ours = (await cluster.FindAsync("agent/self"))?["DebugConfig"];
+        List<string> lines =
+        [
+            .. from setting in Settings
+            let values = (Theirs: setting.Read(theirs), Ours: setting.Read(ours))
+            where values.Theirs != values.Ours
+            select $"{setting.Name} is {Show(values.Theirs)} in Consul and {Show(values.Ours)} here: {setting.Advice}",
+        ];
+        if (cluster.UsesTls && !consul.UsesTls)
+        {
+            lines.Add("programs that call Consul without TLS need an agent on their host, or a certificate");
+        }
+
+        if (withAcls)
+        {
+            lines.AddRange(await FindCallersWithoutTokenAsync(consul, theirs));
+        }
+
+        lines.Add($"only {consul.Authority} was asked for its settings: compare those of the other agents yourself");
+        return lines;
+
+        static string Show(string value) => value.Length > 0 ? value : "not set";
+    }
+
+    /// <summary>Consul shows no default token, so this compares its answers with those for the anonymous token.</summary>
+    private static async Task<List<string>> FindCallersWithoutTokenAsync(ConsulHttp consul, JsonNode? settings)
+    {
+        const string Callers = "DNS and callers without a token";
+        const string Advice = "give each agent the same one in default.token";
+        var lost = (await ListVisibleAsync(token: "")).Except(await ListVisibleAsync("anonymous")).ToList();
+        var more = lost.Count > MaxNames ? $" and {lost.Count - MaxNames} more" : "";
+        List<string> lines =
+        [
+            lost.Count > 0
+                ? $"{Callers} would lose {string.Join(", ", lost.Take(MaxNames))}{more}, which they see through the "
+                    + $"agent's default token: {Advice}"
+                : $"{Callers} lose their access where an agent has acl.tokens.default: {Advice}",
+        ];
+        if (Text(settings?["ACLResolverSettings"] ?? settings, "ACLDefaultPolicy") == "allow")
+        {
+            lines.Add(
+                "all callers lose what no rule allows them, because Consul has default_policy = \"allow\": create the "
+                    + "policy default-policy"
+            );
+        }
+
+        return lines;
+
+        async Task<IEnumerable<string>> ListVisibleAsync(string token)
+        {
+            var services = await consul.FindAsAsync(token, "catalog/services") as JsonObject ?? [];
+            var nodes = await consul.FindAsAsync(token, "catalog/nodes") as JsonArray ?? [];
+            var keys = await consul.FindAsAsync(token, "kv/?keys") as JsonArray ?? [];
+            return
+            [
+                .. services.Select(service => $"the service {service.Key}"),
+                .. nodes.Select(node => $"the node {Text(node, "Node")}"),
+                .. keys.Select(key => $"the key {key}"),
+            ];
+        }
+    }
+
+    private sealed record Setting(string Field, string Name, string Default, string Advice)
+    {
+        /// <summary>Returns the value in a form that is equal for all versions of Consul and for the cluster.</summary>
+        public string Read(JsonNode? settings) =>
+            PickAll(settings)[Field] switch
+            {
+                null => Default,
+                JsonValue value => value.ToString(),
+                JsonArray servers when Field == "DNSRecursors" => string.Join(", ", servers.Select(WithoutPort)),
+                JsonArray { Count: var count } when Field == "Watches" => $"a list of {count}",
+                var other => other.ToJsonString(),
+            };
+
+        private static string WithoutPort(JsonNode? server) =>
+            $"{server}" is var text && text.EndsWith(":53", StringComparison.Ordinal) ? text[..^3].Trim('[', ']') : $"{server}";
+    }
+}

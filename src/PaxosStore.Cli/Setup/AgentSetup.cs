@@ -1,0 +1,73 @@
+using System.Net;
+using System.Text.Json.Nodes;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Tls;
+
+namespace PaxosStore.Cli.Setup;
+
+/// <summary>Writes the folders of hosts that run the Consul agent.</summary>
+internal static class AgentSetup
+{
+    private const string ConfigDirectory = "/etc/paxosstore-agent";
+    private const int ConsulPort = 8500;
+
+    /// <param name="context">The running command.</param>
+    /// <param name="directory">The directory of the first <c>init</c>.</param>
+    /// <param name="nodes">The names and addresses of the hosts.</param>
+    /// <param name="servers">The hosts of the members.</param>
+    internal static void Run(CommandContext context, string directory, List<Subject> nodes, string[] servers)
+    {
+        if (nodes.Find(node => node.Hosts is not [var host] || !IPAddress.TryParse(host, out _)) is { } invalid)
+        {
+            throw new UsageException($"specify one IP address for {invalid.Name}, such as {invalid.Name}=10.0.0.5");
+        }
+
+        const string Advice = "choose another name, or delete the files with this one";
+        var authority = new CertificateAuthority(Path.GetFullPath(HostFolder.TlsName, Path.GetFullPath(directory)));
+        Subject[] holders = [.. nodes.Select(node => new Subject(Subject.CheckName($"agent-{node.Name}"), []))];
+        string[] folders = [.. holders.Select(holder => HostFolder.GetPath(directory, holder.Name))];
+        CertificateAuthority.RequireUnused(authority.Files.Path, holders, Advice);
+        if (Array.Find(folders, Path.Exists) is { } existing)
+        {
+            throw new CtlException($"{existing} exists, so nothing was written: {Advice}");
+        }
+
+        List<string> commands = [];
+        foreach (var (node, holder, folder) in nodes.Zip(holders, folders))
+        {
+            authority.Issue(holder, TlsCommands.GetDays(context), isMember: false);
+            HostFolder.CopyTls(directory, folder, [PemDirectory.Authorities, $"{holder.Name}.crt", $"{holder.Name}.key"]);
+            HostFolder.WriteInstaller(folder, "paxosstore-agent.service");
+            Durable.WriteFile(Path.Combine(folder, "agent.env"), FormatEnvironment(node, holder.Name, servers));
+            Durable.WriteFile(Path.Combine(folder, "agent.token"), "");
+            Durable.WriteFile(Path.Combine(folder, "default.token"), "");
+            var target = Format.Quote($"root@{ClusterLayout.Bracket(node.Hosts[0])}:");
+            commands.Add($"  scp -r {Format.Quote(folder)} paxosstore-*.tar.gz {target}");
+            commands.Add($"  ssh root@{node.Hosts[0]} {holder.Name}/install.sh paxosstore-*.tar.gz");
+        }
+
+        context.Output.Result(
+            $"""
+            Wrote a folder for each agent. The members need consul = true.
+            With ACLs, write a token that may write the node to agent.token, and one for DNS to default.token.
+            Copy each folder and the release archive to its host, and install them. That stops Consul's agent:
+
+            {string.Join('\n', commands)}
+            """,
+            new JsonObject { ["hosts"] = new JsonArray([.. folders.Select(Path.GetFullPath)]) }
+        );
+    }
+
+    private static string FormatEnvironment(Subject node, string holder, string[] servers) =>
+        $"""
+            # After a change, run "systemctl restart paxosstore-agent". "paxosstore agent --help" lists all flags.
+            AGENT_FLAGS="--node {node.Name} --advertise {node.Hosts[0]} --config-dir /etc/consul.d \
+              --servers {string.Join(',', servers.Select(host => $"https://{ClusterLayout.Bracket(host)}:{ConsulPort}"))} \
+              --token-file {ConfigDirectory}/agent.token \
+              --default-token-file {ConfigDirectory}/default.token \
+              --ca-file {ConfigDirectory}/tls/{PemDirectory.Authorities} \
+              --cert-file {ConfigDirectory}/tls/{holder}.crt \
+              --key-file {ConfigDirectory}/tls/{holder}.key"
+
+            """;
+}

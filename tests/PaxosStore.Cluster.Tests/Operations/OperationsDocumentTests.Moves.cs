@@ -1,0 +1,101 @@
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Cluster.Tests.Operations;
+
+// The procedures of docs/migrate/consul.md and zookeeper.md, on machines of their own.
+public partial class OperationsDocumentTests
+{
+    private const string AdminToken = "11111111-1111-1111-1111-111111111111";
+    private const string DefaultToken = "22222222-1111-1111-1111-111111111111";
+    private const string AskDns = "until dig +short @127.0.0.1 -p 8600 web.service.consul | grep 10.1.1.1; do sleep 1; done";
+
+    private static async Task MoveConsulAndZooKeeperAsync(DocumentRunner runner)
+    {
+        await runner.ShellAsync($"boot {N1} {N2} {N3} {N4}; export PAXOSCTL_NEW_PASSWORD=secret");
+        await Task.WhenAll(runner.FollowAsync("install"), InstallSourcesAsync(runner));
+        await MoveConsulAsync(runner);
+        await MoveZooKeeperAsync(runner);
+    }
+
+    /// <summary>Starts a Consul whose DNS depends on the agent's default token, and a ZooKeeper.</summary>
+    private static Task<string> InstallSourcesAsync(DocumentRunner runner) =>
+        runner.ShellAsync(
+            $$"""
+            mkdir -p /etc/consul.d
+            cat >/etc/consul.d/all.hcl <<'EOF'
+            session_ttl_min = "5s"
+            acl {
+              enabled = true
+              default_policy = "deny"
+              tokens { master = "{{AdminToken}}", agent = "{{AdminToken}}", default = "{{DefaultToken}}" }
+            }
+            service { name = "web", address = "10.1.1.1", token = "{{AdminToken}}" }
+            EOF
+            systemd-run --unit consul "$(command -v consul)" agent -dev -node web1 -client 0.0.0.0 -bind {{N4}} \
+              -config-dir /etc/consul.d -hcl disable_update_check=true
+            systemd-run java -Xmx128m -Dzookeeper.admin.enableServer=false -cp /usr/share/java/zookeeper.jar \
+              org.apache.zookeeper.server.ZooKeeperServerMain 2181 /var/lib/zookeeper 3000
+
+            export CONSUL_HTTP_TOKEN={{AdminToken}}
+            until consul kv put app/color blue; do sleep 1; done
+            consul acl policy create -name readers \
+              -rules 'node_prefix "" { policy = "read" } service_prefix "" { policy = "read" }
+                key_prefix "app/" { policy = "read" }'
+            consul acl token create -policy-name readers -secret {{DefaultToken}}
+            until /usr/share/zookeeper/bin/zkCli.sh create /kafka; do sleep 1; done
+            """,
+            N4
+        );
+
+    private static async Task MoveConsulAsync(DocumentRunner runner)
+    {
+        await runner.ShellAsync(AskDns, N4);
+        await runner.FollowAsync("enable-consul");
+        await runner.ShellAsync($"export {{PAXOSCTL_SOURCE,AGENT}}_TOKEN={AdminToken} DEFAULT_TOKEN={DefaultToken}");
+        await runner.FollowAsync("plan-consul");
+        var plan = await runner.ShellAsync($"{runner.TextOf("plan-consul")} 2>&1");
+        Assert.Contains("session_ttl_min is 5s in Consul and 10s here", plan, StringComparison.Ordinal);
+        Assert.Contains("without a token would lose the service web", plan, StringComparison.Ordinal);
+
+        await runner.FollowAsync("migrate-consul");
+        await AssertBackedUpAsync(runner, "app/color");
+        await runner.FollowAsync("install-agent");
+        await runner.ShellAsync(
+            $"""
+            [ "$(systemctl is-active consul paxosstore-agent | xargs)" = "inactive active" ]
+            {AskDns}
+            [ "$(consul kv get app/color)" = blue ]
+            (consul kv put app/color red 2>&1 || true) | grep 403
+            """,
+            N4
+        );
+
+        // Root's certificate signs in only on request, and never for the clients of an agent.
+        const string Put = $"""
+            curl -s -o /dev/null -w '%{"{http_code}"}' --cacert tls/ca.crt --cert tls/root.crt --key tls/root.key \
+              -X PUT https://{N1}:8500/v1/kv/other
+            """;
+        const string SignIn = "-H 'Authorization: Certificate'";
+        Assert.Equal("403", await runner.ShellAsync(Put));
+        Assert.Equal("403", await runner.ShellAsync($"{Put} {SignIn} -H 'X-PaxosStore-Node: web1'"));
+        Assert.Equal("200", await runner.ShellAsync($"{Put} {SignIn}"));
+    }
+
+    private static async Task MoveZooKeeperAsync(DocumentRunner runner)
+    {
+        await runner.FollowAsync("enable-zookeeper");
+        await runner.FollowAsync("migrate-zookeeper");
+        await AssertBackedUpAsync(runner, "kafka");
+        Assert.Contains("[kafka, zookeeper]", await runner.FollowAsync("zookeeper-cli"), StringComparison.Ordinal);
+
+        var again = await runner.ShellAsync($"{runner.TextOf("migrate-zookeeper")} 2>&1");
+        Assert.Contains("maxSessionTimeout is 1m0s in ZooKeeper and 40s here", again, StringComparison.Ordinal);
+    }
+
+    private static Task<string[]> AssertBackedUpAsync(DocumentRunner runner, string text) =>
+        Task.WhenAll(
+            Hosts.Select(host =>
+                runner.ShellAsync($"until grep -l {text} /var/backups/paxosstore/*.snapshot; do sleep 0.2; done", host)
+            )
+        );
+}
