@@ -19,6 +19,8 @@ public sealed class ArgumentTests
             "auth enable",
             "init",
             "tls issue",
+            "tls revoke",
+            "tls rotate-ca",
             "member replace",
             "offline log",
             "migrate etcd",

@@ -1,4 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Node.Tls;
+using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;
 
@@ -103,7 +105,40 @@ public sealed class CertificateTests : IDisposable
         (await TlsAsync("renew", "alice")).AssertSuccess();
     }
 
+    [Fact]
+    public async Task A_revocation_covers_earlier_certificates_and_fails_until_the_members_have_it()
+    {
+        await InitAsync("n1=10.0.0.1");
+        (await TlsAsync("issue", "app", "other")).AssertSuccess();
+        using var first = Load("app");
+        using var root = Load("root");
+        (await TlsAsync("renew", "app")).AssertSuccess();
+        using var second = Load("app");
+        await using var stranger = await ApiHost.StartAsync();
+
+        var run = await TlsAsync("revoke", "app", "root", "n1", "--gone", Run.GetEndpoints(stranger));
+
+        run.AssertFailure(Ctl.Failure, "The revocation is incomplete");
+        Assert.DoesNotContain("scp", run.Error, StringComparison.Ordinal);
+        var list = RevocationList.Parse("", "", await File.ReadAllBytesAsync(_folder.At("hosts/n1/tls/ca.crl")));
+        using var newRoot = Load("root");
+        using var other = Load("other");
+        Assert.Equal(
+            [true, true, true, false, false],
+            ((X509Certificate2[])[first, second, root, newRoot, other]).Select(c =>
+                list.Contains(RevocationList.KeyOf(c))
+            )
+        );
+        Assert.NotEqual(root.GetPublicKey(), newRoot.GetPublicKey());
+        Assert.Empty(Directory.GetFiles(At(""), "app.*"));
+        Assert.Empty(Directory.GetFiles(At(""), "n1.*"));
+        (await TlsAsync("revoke", "other", "n2", Run.GetEndpoints(stranger))).AssertFailure(Ctl.Failure, "for n2");
+        Assert.True(File.Exists(At("other.crt")));
+    }
+
     [Theory]
+    [InlineData("no member is available", "revoke", "n1", "--endpoints=127.0.0.1:1")]
+    [InlineData("no member is available", "rotate-ca", "--endpoints=127.0.0.1:1")]
     [InlineData("n1.crt exists", "issue", "n2=10.0.0.2", "n1=10.0.0.9")]
     [InlineData("can't name a certificate", "issue", "../n2")]
     [InlineData("can't name a certificate", "renew", "ca")]

@@ -57,6 +57,26 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
     }
 
     [SkippableFact]
+    public async Task The_plan_names_the_settings_that_the_cluster_lacks()
+    {
+        await StartEtcdAsync(
+            "--quota-backend-bytes=8589934592",
+            "--max-txn-ops",
+            "1000",
+            "-auto-compaction-mode=periodic",
+            $"--listen-metrics-urls=http://127.0.0.1:{FreePorts.One()}"
+        );
+        _cluster.Store.QuotaBytes = 1 << 30;
+
+        var plan = (await MigrateAsync("--dry-run")).AssertSuccess().Error;
+
+        Assert.Contains("the quota is 8", plan, StringComparison.Ordinal);
+        Assert.Contains("etcd has --max-txn-ops=1000,", plan, StringComparison.Ordinal);
+        Assert.Contains("etcd has --listen-metrics-urls", plan, StringComparison.Ordinal);
+        Assert.DoesNotContain("auto-compaction-mode", plan, StringComparison.Ordinal);
+    }
+
+    [SkippableFact]
     public async Task A_failure_at_any_step_leaves_only_etcd_writable_and_a_later_run_succeeds()
     {
         await StartEtcdAsync();
@@ -262,10 +282,10 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         }
     }
 
-    private async Task StartEtcdAsync()
+    private async Task StartEtcdAsync(params string[] flags)
     {
         Programs.Require(Etcd);
-        _etcd = await RealEtcd.StartAsync(Etcd, []);
+        _etcd = await RealEtcd.StartAsync(Etcd, flags);
         _theirs = new EtcdClient(_etcd.Endpoint);
         await _theirs.Lease.LeaseGrantAsync(new() { ID = LeaseId, TTL = 600 });
         await _theirs.Kv.PutAsync(Put("key", "1"));

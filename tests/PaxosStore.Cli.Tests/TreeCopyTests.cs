@@ -158,9 +158,13 @@ public sealed class TreeCopyTests
 
         await ours.DoAsync(Auth(Ann));
         Assert.Equal(await ShowAsync(theirs, "/ann"), await ShowAsync(ours, "/ann"));
+
+        // A second run can't tell whether the znode is equal.
+        var again = await CopyAsync($"{source.Port}", $"{target.Port}", "--user", "super:secret");
+        again.AssertFailure(Ctl.Failure, "its ACL prevents a comparison");
     }
 
-    /// <summary>Each write of the first run is the last in turn. One znode's final ACL shuts the copy out.</summary>
+    /// <summary>Each write of the first run is the last in turn.</summary>
     [Fact]
     public async Task A_copy_that_was_interrupted_at_any_write_can_be_run_again()
     {
@@ -176,11 +180,13 @@ public sealed class TreeCopyTests
         for (var isInterrupted = true; isInterrupted; interruptions++)
         {
             using var targetStore = new InMemoryKvStore();
-            await using var target = await ZooKeeperHost.StartAsync(targetStore);
+            await using var target = await ZooKeeperHost.StartAsync(targetStore, options =>
+                options.SuperDigest = ZkAcl.Digest("super:secret").Id
+            );
             var allowed = interruptions;
             targetStore.BeforeCommand = command =>
             {
-                if (command is ZnodeWriteCommand && Interlocked.Decrement(ref allowed) < 0)
+                if (command is ZnodeWriteCommand or SequenceCommand && Interlocked.Decrement(ref allowed) < 0)
                 {
                     throw new KvException(KvErrorCode.Timeout);
                 }
@@ -203,9 +209,16 @@ public sealed class TreeCopyTests
                 Ctl.Failure,
                 "lacks /a/b"
             );
+
+            // Nor does an ACL that it has replaced.
+            await ours.DoAsync(SetAcl("/a", [ZkAcl.Digest(Ann)]));
+            (await CopyAsync($"{source.Port}", $"{target.Port}", "--user=super:secret")).AssertFailure(
+                Ctl.Failure,
+                "/a exists"
+            );
         }
 
-        Assert.InRange(interruptions, 4, 30);
+        Assert.InRange(interruptions, 3, 30);
     }
 
     [Fact]

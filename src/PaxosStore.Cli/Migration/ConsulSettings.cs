@@ -113,6 +113,8 @@ internal static class ConsulSettings
             };
 
         private static string WithoutPort(JsonNode? server) =>
-            $"{server}" is var text && text.EndsWith(":53", StringComparison.Ordinal) ? text[..^3].Trim('[', ']') : $"{server}";
+            $"{server}" is var text && text.EndsWith(":53", StringComparison.Ordinal)
+                ? text[..^3].Trim('[', ']')
+                : $"{server}";
     }
 }

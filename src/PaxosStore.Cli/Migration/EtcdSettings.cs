@@ -20,8 +20,6 @@ internal static class EtcdSettings
         "auto-compaction-mode",
         Retention,
         "auth-token-ttl",
-        "heartbeat-interval",
-        "election-timeout",
     ];
 
     // These concern clients too, but no status shows them.
@@ -84,7 +82,10 @@ internal static class EtcdSettings
 
         foreach (var name in Compared)
         {
-            if (FindFlag(arguments, name) is { } value && Normalize(name, value) != ours?.Options.GetValueOrDefault(name))
+            if (
+                FindFlag(arguments, name) is { } value
+                && Normalize(name, value) != ours?.Options.GetValueOrDefault(name)
+            )
             {
                 lines.Add($"etcd has --{name}={value}, and the members do not: set it on them");
             }
@@ -110,7 +111,9 @@ internal static class EtcdSettings
     /// <summary>Returns the value of a flag in any of Go's forms, or null.</summary>
     private static string? FindFlag(string[] arguments, string name) =>
         arguments
-            .Select((argument, i) => (IsFlag: argument.StartsWith('-'), Parts: argument.TrimStart('-').Split('=', 2), i))
+            .Select(
+                (argument, i) => (IsFlag: argument.StartsWith('-'), Parts: argument.TrimStart('-').Split('=', 2), i)
+            )
             .Where(flag => flag.IsFlag && flag.Parts[0] == name)
             .Select(flag => flag.Parts is [_, var value] ? value : arguments.ElementAtOrDefault(flag.i + 1))
             .LastOrDefault();

@@ -51,7 +51,9 @@ internal sealed class MigrationPlan
     internal static async Task RequestBackupsAsync(CommandContext context)
     {
         List<string> members = [];
-        foreach (var answer in (await HealthAnswer.AskAllMembersAsync(context)).Where(a => a.Seen?.Own.Backups is not null))
+        foreach (
+            var answer in (await HealthAnswer.AskAllMembersAsync(context)).Where(a => a.Seen?.Own.Backups is not null)
+        )
         {
             // --user may be an identity of ZooKeeper, so the certificate goes first.
             if (
@@ -74,7 +76,7 @@ internal sealed class MigrationPlan
         );
 
         async Task<PaxosStoreException?> RequestAsync(PaxosStoreClient client) =>
-            (await new RestoreCalls(context, client).RequestBackupAsync().TryAsync()).Item2;
+            (await new RestoreCalls(context, client).RequestBackupAsync().TryAsync()).Failure;
     }
 
     /// <summary>Writes the result of a migration that has ended.</summary>

@@ -71,15 +71,7 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             "zookeeper",
             "Copy a tree of znodes from ZooKeeper.",
             RunAsync,
-            [
-                From,
-                To,
-                Sasl,
-                SourceData,
-                Confirmation.DryRun,
-                Confirmation.Yes,
-                .. CommonOptions.Connection,
-            ],
+            [From, To, Sasl, SourceData, Confirmation.DryRun, Confirmation.Yes, .. CommonOptions.Connection],
             "FROM and TO are ZooKeeper addresses of the form [tls://]HOST:PORT[/PATH], such as zk1:2181/kafka. "
                 + "Stop all writers first. The copy preserves data, ACLs, versions, zxids, times and sequence "
                 + "numbers. It skips ephemeral znodes and /zookeeper, and never overwrites a znode. After an "
@@ -158,7 +150,9 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
 
         if (_to.Server.Scheme != _from.Server.Scheme && _to.Server.Scheme == Uri.UriSchemeHttps)
         {
-            _plan.Differences.Add("programs that connect without TLS need it, or a tcp:// port in zookeeper-listen-urls");
+            _plan.Differences.Add(
+                "programs that connect without TLS need it, or a tcp:// port in zookeeper-listen-urls"
+            );
         }
 
         _plan.Differences.Add(
@@ -226,7 +220,7 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
     private async Task CompareAsync(ZooKeeperClient client, TreeAddress tree)
     {
         await client.SendAsync(new ZnodeRequest(OpCode.Sync, "/"));
-        foreach (var batch in _nodes.Where(node => tree != _to || node.Copy != CopyState.Finished).Chunk(BatchSize))
+        foreach (var batch in _nodes.Chunk(BatchSize))
         {
             var paths = batch.Select(node => tree.Path(node.RelativePath));
             var replies = await client.SendAsync(paths.SelectMany(ReadAll));
@@ -376,9 +370,8 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
                 return [new(OpCode.Restore, path, request => request.Stat(stat))];
             });
 
-            // The final ACLs may shut this client out, so children go first. The replies confirm them.
+            // The final ACLs may shut this client out. Their replies confirm them.
             await CompareAsync(client, _to);
-            unfinished.Reverse();
             await WriteBatchesAsync(client, unfinished, report, "finished", (node, path) =>
                 HasFinalAcl(node, path)
                     ? []
@@ -389,16 +382,15 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
         }
         catch (CtlException e)
         {
-            throw new CtlException(
-                $"{e.Message}. The copy is incomplete: run the command again");
+            throw new CtlException($"{e.Message}. The copy is incomplete: run the command again");
         }
-
-        // Setting the ACL increments its version.
-        int AclVersion(SourceZnode node, string path) => node.Stat.Aversion - (HasFinalAcl(node, path) ? 0 : 1);
     }
 
     private bool HasFinalAcl(SourceZnode node, string path) =>
         node.Acl.SequenceEqual(path == "/" ? ZnodeAcl.Open : TemporaryAcl);
+
+    /// <summary>Returns the version of the temporary ACL. Setting the final one increments it.</summary>
+    private int AclVersion(SourceZnode node, string path) => node.Stat.Aversion - (HasFinalAcl(node, path) ? 0 : 1);
 
     /// <summary>Sends the largest create as a read. The server checks the size and ignores the extra bytes.</summary>
     private async Task CheckSizeAsync(ZooKeeperClient client)
@@ -455,7 +447,6 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
     /// <summary>Accepts the znodes that an interrupted run has left, and no others.</summary>
     private async Task FindEarlierCopyAsync(ZooKeeperClient client)
     {
-        var states = new Dictionary<string, CopyState>();
         await client.SendAsync(new ZnodeRequest(OpCode.Sync, "/"));
         foreach (var batch in _nodes.Chunk(BatchSize))
         {
@@ -463,8 +454,7 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             foreach (var (node, found) in batch.Zip(replies.Chunk(3)))
             {
                 var path = _to.Path(node.RelativePath);
-                var parent = states.GetValueOrDefault(path[..path.LastIndexOf('/')]);
-                node.Copy = states[path] = GetState(node, path, parent, found) ?? throw Refuse($"{path} exists");
+                node.Copy = GetState(node, path, found) ?? throw Refuse($"{path} exists");
             }
         }
 
@@ -478,22 +468,32 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             throw Refuse($"an earlier copy that lacks {_to.Path(missing.RelativePath)} exists");
         }
 
+        if (belowRoot.Find(node => node.Copy != CopyState.Missing && node.Kind != default) is { } special)
+        {
+            _plan.Stays.Add(
+                $"the kind of znodes that exist already, such as {_to.Path(special.RelativePath)}, unless the earlier "
+                    + $"run had {SourceData.Name} too"
+            );
+        }
+
         CtlException Refuse(string what) =>
             new($"{what} at {_to.Server.Authority} already, so nothing was copied; delete it, or copy to another path");
     }
 
     /// <summary>Returns null if the destination has a znode that no run has left as it is.</summary>
-    private CopyState? GetState(SourceZnode node, string path, CopyState parent, ZnodeReply[] found)
+    private CopyState? GetState(SourceZnode node, string path, ZnodeReply[] found)
     {
+        if (found[0].Error == ZnodeError.NoAuth)
+        {
+            throw new CtlException(
+                $"{path} exists at {_to.Server.Authority}, and its ACL prevents a comparison, so nothing was copied. "
+                    + "To continue a copy, make --user the members' zookeeper-super-digest"
+            );
+        }
+
         if (found[0].Error != ZnodeError.None)
         {
-            var shutsOut = parent >= CopyState.Restored && !HasFinalAcl(node, path);
-            return found[0].Error switch
-            {
-                ZnodeError.NoNode => CopyState.Missing,
-                ZnodeError.NoAuth when shutsOut => CopyState.Finished,
-                _ => null,
-            };
+            return found[0].Error == ZnodeError.NoNode ? CopyState.Missing : null;
         }
 
         var (hasData, stat) = (node.HasData(found[0].Body.Buffer()), found[0].Body.Stat());
@@ -504,7 +504,21 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
 
         if (hasData && node.HasHistory(stat))
         {
-            return stat.Aversion == node.Stat.Aversion && !HasFinalAcl(node, path) ? CopyState.Finished : CopyState.Restored;
+            if (stat.Aversion == AclVersion(node, path))
+            {
+                return CopyState.Restored;
+            }
+
+            if (stat.Aversion == node.Stat.Aversion)
+            {
+                return CopyState.Finished;
+            }
+
+            // Somebody has changed the ACL since.
+            if (path != "/" || stat.Aversion != 0)
+            {
+                return null;
+            }
         }
 
         if (path == "/")

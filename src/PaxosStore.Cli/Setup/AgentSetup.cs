@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Tls;
 
 namespace PaxosStore.Cli.Setup;
@@ -32,13 +33,20 @@ internal static class AgentSetup
             throw new CtlException($"{existing} exists, so nothing was written: {Advice}");
         }
 
+        // After a move from etcd, the members serve with etcd's CA, or without TLS.
+        var client = ClientConfig.Read(Path.Combine(directory, Installation.ClientFileName));
+        var authorities = Path.GetFileName(client.GetValueOrDefault(CommonOptions.CaCert));
         List<string> commands = [];
         foreach (var (node, holder, folder) in nodes.Zip(holders, folders))
         {
             authority.Issue(holder, TlsCommands.GetDays(context), isMember: false);
-            HostFolder.CopyTls(directory, folder, [PemDirectory.Authorities, $"{holder.Name}.crt", $"{holder.Name}.key"]);
+            string[] tls = [authorities ?? PemDirectory.Authorities, $"{holder.Name}.crt", $"{holder.Name}.key"];
+            HostFolder.CopyTls(directory, folder, tls);
             HostFolder.WriteInstaller(folder, "paxosstore-agent.service");
-            Durable.WriteFile(Path.Combine(folder, "agent.env"), FormatEnvironment(node, holder.Name, servers));
+            Durable.WriteFile(
+                Path.Combine(folder, "agent.env"),
+                FormatEnvironment(node, servers, authorities is null ? [] : tls)
+            );
             Durable.WriteFile(Path.Combine(folder, "agent.token"), "");
             Durable.WriteFile(Path.Combine(folder, "default.token"), "");
             var target = Format.Quote($"root@{ClusterLayout.Bracket(node.Hosts[0])}:");
@@ -58,16 +66,24 @@ internal static class AgentSetup
         );
     }
 
-    private static string FormatEnvironment(Subject node, string holder, string[] servers) =>
-        $"""
+    /// <param name="node">The host.</param>
+    /// <param name="servers">The hosts of the members.</param>
+    /// <param name="tls">The CA file, the certificate and the key; empty if the members serve no TLS.</param>
+    private static string FormatEnvironment(Subject node, string[] servers, string[] tls)
+    {
+        var scheme = tls.Length > 0 ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+        string[] flags =
+        [
+            $"--node {node.Name} --advertise {node.Hosts[0]} --config-dir /etc/consul.d",
+            $"--servers {string.Join(',', servers.Select(host => $"{scheme}://{ClusterLayout.Bracket(host)}:{ConsulPort}"))}",
+            $"--token-file {ConfigDirectory}/agent.token",
+            $"--default-token-file {ConfigDirectory}/default.token",
+            .. tls.Zip(["ca-file", "cert-file", "key-file"], (file, flag) => $"--{flag} {ConfigDirectory}/tls/{file}"),
+        ];
+        return $"""
             # After a change, run "systemctl restart paxosstore-agent". "paxosstore agent --help" lists all flags.
-            AGENT_FLAGS="--node {node.Name} --advertise {node.Hosts[0]} --config-dir /etc/consul.d \
-              --servers {string.Join(',', servers.Select(host => $"https://{ClusterLayout.Bracket(host)}:{ConsulPort}"))} \
-              --token-file {ConfigDirectory}/agent.token \
-              --default-token-file {ConfigDirectory}/default.token \
-              --ca-file {ConfigDirectory}/tls/{PemDirectory.Authorities} \
-              --cert-file {ConfigDirectory}/tls/{holder}.crt \
-              --key-file {ConfigDirectory}/tls/{holder}.key"
+            AGENT_FLAGS="{string.Join(" \\\n  ", flags)}"
 
             """;
+    }
 }

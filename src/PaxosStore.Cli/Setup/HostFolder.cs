@@ -20,7 +20,8 @@ internal static class HostFolder
     internal static string GetPath(string directory, string name) => Path.Combine(directory, ParentName, name);
 
     /// <summary>Returns the files that a host needs from the CA's directory, besides its own.</summary>
-    internal static string[] SharedFiles => [PemDirectory.Authorities, PemDirectory.Revocations, "root.crt", "root.key"];
+    internal static string[] SharedFiles =>
+        [PemDirectory.Authorities, PemDirectory.Revocations, "root.crt", "root.key"];
 
     internal static void Write(string directory, ClusterLayout layout, Subject member)
     {

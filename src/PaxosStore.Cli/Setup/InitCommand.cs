@@ -57,7 +57,18 @@ internal static class InitCommand
             "init",
             "Write a folder for each host of a cluster: certificates, configuration and systemd unit.",
             Run,
-            [Members, Folder, Join, Agent, Bucket, Recipient, ClientPort, PeerPort, TlsCommands.Days, .. EtcdSite.Options],
+            [
+                Members,
+                Folder,
+                Join,
+                Agent,
+                Bucket,
+                Recipient,
+                ClientPort,
+                PeerPort,
+                TlsCommands.Days,
+                .. EtcdSite.Options,
+            ],
             "Example: paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n\nThe command writes tls/ with a CA that is "
                 + "valid for ten years, hosts/NAME/ for each member, and paxosctl.conf. It replaces no file. Run it "
                 + "on a machine that is not a member, and keep the directory private."
@@ -67,7 +78,8 @@ internal static class InitCommand
     {
         if (context.Get(Agent))
         {
-            var servers = context.Get(Join) ?? throw new UsageException($"{Agent.Name} needs the members in {Join.Name}");
+            var servers = context.Get(Join)
+                ?? throw new UsageException($"{Agent.Name} needs the members in {Join.Name}");
             var nodes = Subject.ParseAll(context.Get(Members));
             AgentSetup.Run(context, context.Get(Folder) ?? ".", nodes, Subject.ParseHosts(servers));
             return Task.FromResult(Ctl.Success);

@@ -65,7 +65,9 @@ internal sealed class CertificateAuthority(string directory)
         if (hosts.Length > 0)
         {
             uses.Add(new Oid(ServerAuth));
-            extensions.Add(CreateAlternativeNames(isMember ? hosts.Union(["localhost", "127.0.0.1", MemberHost]) : hosts));
+            extensions.Add(
+                CreateAlternativeNames(isMember ? hosts.Union(["localhost", "127.0.0.1", MemberHost]) : hosts)
+            );
         }
 
         extensions.AddRange(
@@ -80,7 +82,9 @@ internal sealed class CertificateAuthority(string directory)
     internal IssuedCertificate[] ListIssued()
     {
         var trusted = ListTrusted();
-        var names = Files.ListNames().Where(name => $"{name}.crt" is not (PemDirectory.Authorities or EtcdSite.Authorities));
+        var names = Files
+            .ListNames()
+            .Where(name => $"{name}.crt" is not (PemDirectory.Authorities or EtcdSite.Authorities));
         return [.. names.Select(Describe).Where(issued => trusted.Contains(issued.Issuer))];
     }
 
@@ -155,9 +159,12 @@ internal sealed class CertificateAuthority(string directory)
     /// Revokes all certificates that holders have had, because a renewal keeps the key. The cluster can't work without
     /// those of root and of its members, so they get new ones. The files of the others are deleted.
     /// </summary>
+    /// <param name="names">The holders.</param>
+    /// <param name="days">The days of validity of new certificates.</param>
+    /// <param name="keepsMembers">Whether the named members stay in the cluster.</param>
     /// <returns>The new certificates.</returns>
     /// <exception cref="CtlException">A name is unknown, or the key of its CA is missing. No file has changed.</exception>
-    internal IssuedCertificate[] Revoke(IReadOnlyList<string> names, long days)
+    internal IssuedCertificate[] Revoke(IReadOnlyList<string> names, long days, bool keepsMembers)
     {
         Files.ReadRevocations();
         var trusted = ListTrusted();
@@ -172,7 +179,9 @@ internal sealed class CertificateAuthority(string directory)
             }
 
             // This order leaves no revoked certificate for root in the directory after a crash.
-            var isKept = names.ToLookup(name => Files.Has($"{name}.crt") && (name == RootUser || Describe(name).IsMember));
+            var isKept = names.ToLookup(name =>
+                Files.Has($"{name}.crt") && (name == RootUser || (keepsMembers && Describe(name).IsMember))
+            );
             IssuedCertificate[] replaced = [.. isKept[true].Select(name => Replace(name, days))];
             Files.WritePublic(PemDirectory.Revocations, lists);
             foreach (var name in isKept[false])

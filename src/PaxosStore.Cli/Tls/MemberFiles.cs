@@ -21,6 +21,7 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
 
     // A member reads its files every second.
     private static readonly TimeSpan ReloadTime = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan CopyTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.25);
 
     private readonly PemDirectory _files = authority.Files;
@@ -29,31 +30,22 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
     /// <exception cref="CtlException">A member does not use them. The others have got them.</exception>
     internal async Task<string[]> DeployAsync()
     {
+        var members = await CheckAsync();
         HostFolder.UpdateAll(_files.Path);
-        context.Cluster.Reset();
-        var members = await AskAsync();
-        Array.ForEach(members, RequireNothingLost);
 
         // A member on this machine reads its folder. No status shows root's files, so every other host gets a copy.
-        var failures = new Dictionary<string, string>();
-        foreach (var member in members.Where(member => !member.PeerUrl.IsLoopback && !context.Get(NoCopy)))
-        {
-            if (await CopyAsync(member) is { } failure)
-            {
-                failures[member.Name] = failure;
-            }
-        }
-
+        // All go at once, so that a host that hangs does not keep a member from its new key.
+        var copies = members
+            .Where(member => IsEntitled(member) && !member.PeerUrl.IsLoopback && !context.Get(NoCopy))
+            .Select(async member => (member.Name, Failure: await CopyAsync(member)));
+        var failures = (await Task.WhenAll(copies)).ToLookup(copy => copy.Name, copy => copy.Failure);
         for (var elapsed = Stopwatch.StartNew(); ; await Task.Delay(PollInterval, context.Cancellation))
         {
             members = await AskAsync();
-            var problems = (
-                from member in members
-                let problem = failures.GetValueOrDefault(member.Name) ?? FindDifference(member)
-                where problem is not null
-                let arguments = string.Join(' ', GetArguments(member).Select(Format.Quote))
-                select $"\n  {member.Name}: {problem}\n    scp {arguments}"
-            ).ToList();
+            var problems = members
+                .Select(member => DescribeProblem(member, failures[member.Name].FirstOrDefault()))
+                .OfType<string>()
+                .ToList();
             if (problems.Count == 0)
             {
                 return Array.ConvertAll(members, member => member.Name);
@@ -69,13 +61,22 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         }
     }
 
+    /// <summary>Connects with the directory's present files, and returns the members.</summary>
+    /// <exception cref="CtlException">No member answers, or one has newer files than the directory.</exception>
+    internal async Task<Member[]> CheckAsync()
+    {
+        context.Cluster.Reset();
+        var members = await AskAsync();
+        Array.ForEach(members, RequireNothingLost);
+        return members;
+    }
+
     /// <summary>Returns every member of the list that has ever started.</summary>
     /// <exception cref="CtlException">No member answers.</exception>
-    internal async Task<Member[]> AskAsync()
+    private async Task<Member[]> AskAsync()
     {
         var answers = await HealthAnswer.AskAllMembersAsync(context);
-        var reference =
-            HealthAnswer.Diagnose(answers)?.Reference
+        var reference = HealthAnswer.Diagnose(answers)?.Reference
             ?? throw MemberProbe.CreateNoneAvailable(context, [.. answers.Select(answer => answer.Failure!)]);
         var answering = answers.Where(answer => answer.Seen?.Own.ClusterId == reference.Own.ClusterId);
         return
@@ -97,20 +98,25 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
             known.Add(rotation.OldSubject);
         }
 
+        var revoked = _files.ReadRevocations().Status;
         foreach (var port in member.Ports)
         {
             var (file, loss) = port switch
             {
-                _ when port.Authorities.Except(known).FirstOrDefault() is { } other =>
-                    (PemDirectory.Authorities, $"trusts the CA '{other}'"),
-                _ when port.Revoked?.Count > _files.ReadRevocations().Status.Count =>
-                    (PemDirectory.Revocations, "has revoked certificates"),
+                _ when port.Authorities.Except(known).FirstOrDefault() is { } other => (
+                    PemDirectory.Authorities,
+                    $"trusts the CA '{other}'"
+                ),
+                _ when port.Revoked is { } list && list.Count >= revoked.Count && list != revoked => (
+                    PemDirectory.Revocations,
+                    "has revoked certificates"
+                ),
                 _ => ("", null),
             };
             if (loss is not null)
             {
                 throw new CtlException(
-                    $"{member.Name} {loss} that {_files.PathOf(file)} lacks, so nothing was copied: use the newest "
+                    $"{member.Name} {loss} that {_files.PathOf(file)} lacks, so nothing was changed: use the newest "
                         + $"copy of the directory, or fetch {Target}/{file} from that member"
                 );
             }
@@ -123,6 +129,31 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         where _files.Has(file)
         select _files.ReadAll(file).Select(ca => ca.Subject).ToHashSet();
 
+    /// <summary>Whoever can change the member list must not direct keys to another host.</summary>
+    private bool IsEntitled(Member member)
+    {
+        if (!authority.ListIssued().Any(issued => issued.Name == member.Name && issued.IsMember))
+        {
+            return false;
+        }
+
+        using var certificate = _files.Load(member.Name);
+        return certificate.MatchesHostname(member.PeerUrl.DnsSafeHost);
+    }
+
+    private string? DescribeProblem(Member member, string? copyFailure)
+    {
+        if (!IsEntitled(member))
+        {
+            return $"\n  {member.Name}: it gets no files, because there is no member's certificate for it at "
+                + member.PeerUrl.Host;
+        }
+
+        return (copyFailure ?? FindDifference(member)) is { } problem
+            ? $"\n  {member.Name}: {problem}\n    scp {string.Join(' ', GetArguments(member).Select(Format.Quote))}"
+            : null;
+    }
+
     private string? FindDifference(Member member)
     {
         if (member.Answer?.Seen?.Own is not { Apis: not null })
@@ -130,9 +161,9 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
             return "it does not answer";
         }
 
-        if (member.Answer.Seen.Own.PeerTls is null || !_files.Has($"{member.Name}.crt"))
+        if (member.Answer.Seen.Own.PeerTls is null)
         {
-            return "it has no certificate from this directory";
+            return "its peer port has no TLS";
         }
 
         var own = authority.Describe(member.Name);
@@ -163,18 +194,20 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
     /// <summary>Returns why the copy has failed, or null.</summary>
     private async Task<string?> CopyAsync(Member member)
     {
-        // Whoever can change the member list must not direct the keys to another host.
-        using var certificate = _files.Has($"{member.Name}.crt") ? _files.Load(member.Name) : null;
-        if (certificate?.MatchesHostname(member.PeerUrl.DnsSafeHost) != true)
-        {
-            return $"{_files.PathOf($"{member.Name}.crt")} is missing, or is not valid for {member.PeerUrl.Host}";
-        }
-
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation);
+        limit.CancelAfter(CopyTimeout);
         try
         {
-            using var scp = Process.Start("scp", ["-q", "-oConnectTimeout=10", "--", .. GetArguments(member)]);
-            await scp.WaitForExitAsync(context.Cancellation);
-            return scp.ExitCode == 0 ? null : $"scp has ended with code {scp.ExitCode}";
+            using var scp = Process.Start("scp", ["-q", "-B", "-oConnectTimeout=10", "--", .. GetArguments(member)]);
+            await scp.WaitForExitAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!scp.HasExited)
+            {
+                scp.Kill(entireProcessTree: true);
+                context.Cancellation.ThrowIfCancellationRequested();
+                return "scp has not ended in time";
+            }
+
+            return scp.ExitCode == 0 ? null : $"scp has ended with code {scp.ExitCode}; it can't ask for a password";
         }
         catch (Win32Exception e)
         {

@@ -80,7 +80,8 @@ internal readonly record struct PemDirectory(string Path)
         }
     }
 
-    internal void WriteKey(string name, ECDsa key) => WritePrivate(name + ".key", key.ExportPkcs8PrivateKeyPem() + "\n");
+    internal void WriteKey(string name, ECDsa key) =>
+        WritePrivate(name + ".key", key.ExportPkcs8PrivateKeyPem() + "\n");
 
     /// <summary>Writes a file that only its owner can read.</summary>
     internal void WritePrivate(string file, string text)

@@ -1,4 +1,6 @@
 using System.CommandLine;
+using System.Net;
+using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
@@ -52,7 +54,7 @@ internal static class RotateCommand
                     context.Output.Result(DescribeNextSteps(authority), new JsonObject { ["done"] = false });
                     return Ctl.Success;
                 case RotationPhase.Users when !context.Get(Force):
-                    await RequireClientsMovedAsync(context, authority, await members.AskAsync());
+                    await RequireClientsMovedAsync(context, authority, await members.CheckAsync());
                     break;
                 case RotationPhase.TrustNew:
                     rotation.Finish();
@@ -115,17 +117,23 @@ internal static class RotateCommand
     )
     {
         var callers = new List<TlsCaller>();
-        foreach (var member in members)
+
+        // A learner serves no clients, and refuses the request.
+        foreach (var member in members.Where(member => member.Info is { IsNonVoting: false } or { IsReplica: true }))
         {
-            var endpoint = member.Answer?.Endpoint ?? throw new CtlException($"{member.Name} does not answer: start it");
+            var endpoint = member.Answer?.Endpoint
+                ?? throw new CtlException($"{member.Name} does not answer: start it");
             var client = context.Cluster.Connect(endpoint);
-            callers.AddRange((await HealthAnswer.ReadAsync(client, withNames: true, context.Cancellation)).Callers ?? []);
+            callers.AddRange(
+                (await HealthAnswer.ReadAsync(client, withNames: true, context.Cancellation)).Callers ?? []
+            );
         }
 
         var (old, next) = (authority.Rotation.OldSubject, authority.Rotation.NewSubject);
         var moved = callers.Where(caller => caller.Issuer == next).ToLookup(caller => caller.Subject);
         var issued = authority.ListIssued().Where(issued => issued.IsMember).ToList();
         var hosts = issued.SelectMany(member => member.Hosts).ToHashSet();
+        hosts.UnionWith((await Task.WhenAll(members.Select(ResolveAsync))).SelectMany(found => found));
         var deployed = issued.Select(member => member.Name).Append(CertificateAuthority.RootUser).Select(ToSubject);
         var revoked = authority.ListRevoked().Select(ToSubject).ToHashSet();
         string[] problems =
@@ -139,7 +147,9 @@ internal static class RotateCommand
                 .Select(caller => $"a client at {caller.Address} shows no certificate, so check its ca.crt yourself")
                 .Distinct(),
             .. ListApplications(authority)
-                .Where(name => !callers.Exists(c => c.Subject == ToSubject(name) && (c.Issuer == old || c.Issuer == next)))
+                .Where(name =>
+                    !callers.Exists(c => c.Subject == ToSubject(name) && (c.Issuer == old || c.Issuer == next))
+                )
                 .Select(name => $"no member has seen {name} in the last day; if it is unused, delete its files"),
         ];
         if (problems.Length > 0)
@@ -156,6 +166,20 @@ internal static class RotateCommand
             revoked.Contains(caller.Subject)
             || moved[caller.Subject].Any(later => later.Address == caller.Address && !(later.Idle > caller.Idle))
             || (deployed.Contains(caller.Subject) && hosts.Contains(caller.Address));
+
+        async Task<string[]> ResolveAsync(MemberFiles.Member member)
+        {
+            try
+            {
+                var addresses = await Dns.GetHostAddressesAsync(member.PeerUrl.DnsSafeHost, context.Cancellation);
+                return Array.ConvertAll(addresses, address => $"{address}");
+            }
+            catch (SocketException)
+            {
+                // The command then names a former client on that host too.
+                return [];
+            }
+        }
 
         static string ToSubject(string name) => Signer.CreateName(name).Name;
     }

@@ -23,7 +23,7 @@ internal sealed class Signer : IDisposable
         {
             throw new CtlException(
                 $"{files.Path} has no ca.key: specify the directory tls of 'paxosctl init' with --dir. If the key is "
-                    + "lost, run 'paxosctl tls rotate-ca'"
+                    + "lost, run 'paxosctl tls rotate-ca' until the rotation is complete"
             );
         }
 
@@ -77,7 +77,9 @@ internal sealed class Signer : IDisposable
         var request = new CertificateRequest(name, key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
         X509Extension[] all =
         [
-            .. extensions.Where(e => e is not (X509SubjectKeyIdentifierExtension or X509AuthorityKeyIdentifierExtension)),
+            .. extensions.Where(e =>
+                e is not (X509SubjectKeyIdentifierExtension or X509AuthorityKeyIdentifierExtension)
+            ),
             new X509SubjectKeyIdentifierExtension(key, critical: false),
             X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
                 _certificate,

@@ -47,6 +47,11 @@ internal static class TlsCommands
         "Create a member's certificate, whose holder can join the cluster and read all data."
     );
 
+    private static readonly Option<bool> Gone = Symbols.Switch(
+        "--gone",
+        "Delete the files of the named members instead of replacing them, so that their hosts get no keys."
+    );
+
     private static readonly Option<bool> All = Symbols.Switch(
         "--all",
         "Renew every certificate in the directory that the CA has issued."
@@ -83,7 +88,7 @@ internal static class TlsCommands
                 "revoke",
                 "End the certificates of users or members on all members, with their open connections.",
                 RevokeAsync,
-                [Holders, Folder, Days, MemberFiles.NoCopy],
+                [Holders, Gone, Folder, Days, MemberFiles.NoCopy],
                 "The command revokes every certificate that the holder has had, and continues as 'tls deploy'. The "
                     + "user root and members get new keys and certificates. For another user, run 'tls issue' again."
             ),
@@ -143,15 +148,22 @@ internal static class TlsCommands
     {
         string[] names = [.. context.Get(Holders).Select(Subject.CheckName).Distinct()];
         var authority = Open(context);
-        foreach (var replaced in authority.Revoke(names, GetDays(context)))
+        var files = new MemberFiles(context, authority);
+        await files.CheckAsync();
+        foreach (var replaced in authority.Revoke(names, GetDays(context), keepsMembers: !context.Get(Gone)))
         {
             context.Output.Warn($"{replaced.Name} has a new key and certificate: {replaced.Certificate}");
+        }
+
+        if (authority.Files.Has(EtcdSite.Authorities))
+        {
+            context.Output.Warn("warning: the members also trust etcd's CA, whose certificates stay valid");
         }
 
         string[] members;
         try
         {
-            members = await new MemberFiles(context, authority).DeployAsync();
+            members = await files.DeployAsync();
         }
         catch (CtlException e)
         {

@@ -18,8 +18,6 @@ namespace PaxosStore.Dashboard.Access;
 /// </summary>
 internal sealed class Visitor : ClaimsIdentity
 {
-    private static readonly string[] ProxyHeaders = ["Forwarded", "X-Forwarded-For", "Via"];
-
     private readonly CallerStore _store;
     private readonly SignIn? _signIn;
     private readonly ConnectionAccount? _connection;
@@ -27,8 +25,7 @@ internal sealed class Visitor : ClaimsIdentity
 
     public Visitor(Authenticator authenticator, HttpContext http, SignIn? signIn, ZooKeeperOptions? zooKeeper)
     {
-        // A proxy's certificate does not identify the people behind the proxy.
-        var certificate = ProxyHeaders.Any(http.Request.Headers.ContainsKey) ? null : http.Connection.ClientCertificate;
+        var certificate = Credentials.GetCertificate(http);
         var certified = new Credentials(CertifiedUser: certificate is null ? null : Credentials.GetUser(certificate));
         _signIn = signIn;
         _connection = http.Features.Get<ConnectionAccount>();

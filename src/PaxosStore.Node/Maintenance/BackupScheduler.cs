@@ -106,7 +106,10 @@ internal sealed partial class BackupScheduler
             var (facts, incarnation) = (_context.Facts.Value, _context.View.Cluster.Incarnation);
             first = first == 0 && facts.HasCaughtUp ? incarnation : first;
             var covered = _progress.Value.Latest is { Incarnation: not 0 } latest ? latest.Incarnation : first;
-            var isUrgent = _progress.Value.IsRequested || facts.BackupRequestedAt > facts.LastBackupAt || (covered != 0 && covered != incarnation);
+            var isUrgent =
+                _progress.Value.IsRequested
+                || facts.BackupRequestedAt > facts.LastBackupAt
+                || (covered != 0 && covered != incarnation);
             if (!isUrgent && facts.LastBackupAt + _settings.Interval - _context.Elapsed is { Ticks: > 0 } remaining)
             {
                 await WaitAsync(

@@ -12,7 +12,9 @@ using PaxosStore.Server.Options;
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>Provides TLS for the client ports. Each handshake uses the latest certificate files.</summary>
-internal sealed class ClientCertificates(ServerOptions options, ILogger logger, TimeProvider time) : ClientTls, IDisposable
+internal sealed class ClientCertificates(ServerOptions options, ILogger logger, TimeProvider time)
+    : ClientTls,
+        IDisposable
 {
     private readonly ClientTlsOptions _options = options.ClientTls;
     private readonly LogThrottle _logThrottle = new(time);

@@ -86,7 +86,8 @@ public partial class OperationsDocumentTests
         );
 
         // An older copy of the directory takes no revocation back.
-        await AssertFailsAsync(runner, "paxosctl tls deploy --dir stolen", "n1 has revoked certificates");
+        await AssertFailsAsync(runner, "paxosctl tls revoke patroni --dir stolen", "n1 has revoked certificates");
+        await runner.ShellAsync("cmp tls/ca.crl hosts/n1/tls/ca.crl");
     }
 
     private static async Task RotateAsync(DocumentRunner runner, PatroniHosts patroni, Writers writers)

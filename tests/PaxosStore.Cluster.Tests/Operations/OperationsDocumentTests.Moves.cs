@@ -7,7 +7,8 @@ public partial class OperationsDocumentTests
 {
     private const string AdminToken = "11111111-1111-1111-1111-111111111111";
     private const string DefaultToken = "22222222-1111-1111-1111-111111111111";
-    private const string AskDns = "until dig +short @127.0.0.1 -p 8600 web.service.consul | grep 10.1.1.1; do sleep 1; done";
+    private const string AskDns =
+        "until dig +short @127.0.0.1 -p 8600 web.service.consul | grep 10.1.1.1; do sleep 1; done";
 
     private static async Task MoveConsulAndZooKeeperAsync(DocumentRunner runner)
     {

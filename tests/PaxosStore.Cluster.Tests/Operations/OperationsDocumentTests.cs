@@ -166,7 +166,11 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
 
         // The operator has not stopped the replica.
         var (primary, replica) = (patroni.Primary, patroni.Replica);
-        await AssertFailsAsync(runner, runner.TextOf("restore"), $"on replicas (/service/demo/members/pg{replica[^1]})");
+        await AssertFailsAsync(
+            runner,
+            runner.TextOf("restore"),
+            $"on replicas (/service/demo/members/pg{replica[^1]})"
+        );
 
         await runner.FollowAsync("stop-replicas", replica);
         await runner.FollowAsync("restore");

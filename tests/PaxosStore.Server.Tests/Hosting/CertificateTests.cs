@@ -149,6 +149,39 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
+    public void An_open_connection_ends_with_its_certificate_or_its_authority_and_not_otherwise()
+    {
+        TestIdentity[] clients = [_authority.Issue("revoked"), _other.Issue("foreign"), _authority.Issue("kept")];
+        using var files = Open(
+            authority: $"{_authority.Pem}\n{_other.Pem}",
+            revoked: System.Text.Encoding.ASCII.GetBytes(_authority.Revoke())
+        );
+        var chains = Array.ConvertAll(clients, client =>
+        {
+            using var certificate = client.Load();
+            return CertificateCheck
+                .Verify(files.Settings, files.Current, certificate, null, CertificateUse.Client)
+                .Chain!;
+        });
+        var closed = new List<int>();
+        var watches = chains.Select((chain, i) => files.Watch(chain, () => closed.Add(i))).ToList();
+        files.Watch(chains[0], () => closed.Add(-1)).Dispose();
+
+        File.WriteAllBytes(At("revoked.crl"), System.Text.Encoding.ASCII.GetBytes(_authority.Revoke(clients[0])));
+        _clock.Advance(TimeSpan.FromSeconds(1));
+        Assert.Equal([0], closed);
+
+        File.WriteAllText(At("ca.crt"), _authority.Pem);
+        _clock.Advance(TimeSpan.FromSeconds(1));
+        Assert.Equal([0, 1], closed);
+
+        // The handshake began before the change.
+        watches.Add(files.Watch(chains[0], () => closed.Add(3)));
+        Assert.Equal([0, 1, 3], closed);
+        watches.ForEach(watch => watch.Dispose());
+    }
+
+    [Fact]
     public void A_certificate_outside_its_validity_period_is_reported_immediately()
     {
         Open(server: _authority.Issue("old", fromDay: -9, untilDay: -2));
@@ -288,7 +321,6 @@ public sealed class CertificateTests : IDisposable
             using var files = TlsFiles.Open(Provide(["127.0.0.1", "localhost", .. otherHosts]), _log, _clock);
             return files.Current.Certificate.SerialNumber;
         }
-
 
         var first = Serial();
         Assert.Equal(first, Serial());

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
+using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
@@ -16,6 +17,9 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
 {
     private const string CommonNameOid = "2.5.4.3";
     private const int HashDigits = 8;
+
+    // A proxy's certificate does not identify the callers behind the proxy.
+    private static readonly string[] ProxyHeaders = ["Forwarded", "X-Forwarded-For", "Via"];
 
     // Every request of a connection asks for the name.
     private static readonly ConditionalWeakTable<X509Certificate2, StrongBox<string?>> CommonNames = [];
@@ -54,6 +58,10 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
     /// </summary>
     internal static string? GetUser(X509Certificate2 certificate) =>
         CommonNames.GetValue(certificate, static certificate => new(ReadCommonName(certificate))).Value;
+
+    /// <summary>Returns the certificate of a request's connection, unless a proxy has marked the request.</summary>
+    internal static X509Certificate2? GetCertificate(HttpContext http) =>
+        ProxyHeaders.Any(http.Request.Headers.ContainsKey) ? null : http.Connection.ClientCertificate;
 
     private static string? ReadCommonName(X509Certificate2 certificate)
     {

@@ -19,7 +19,11 @@ internal sealed class HealthMonitor(IKvStore store, IStatusSource source, Caller
         var observation = source.Observe();
         var isAlmostFull = observation.Own.State is { IsAlmostFull: true } or { IsShortOfMemory: true };
         return withNames
-            ? observation with { Largest = isAlmostFull ? FindLargest() : null, Callers = callers.List() }
+            ? observation with
+            {
+                Largest = isAlmostFull ? FindLargest() : null,
+                Callers = callers.List(),
+            }
             : observation.WithoutNames();
     }
 

@@ -223,7 +223,7 @@ internal sealed partial class ConsulCall
     private string? CertifiedUser() =>
         Headers.Authorization == "Certificate"
         && !Headers.ContainsKey(AgentSupport.AgentProtocol.NodeHeader)
-        && _http.Connection.ClientCertificate is { } certificate
+        && Credentials.GetCertificate(_http) is { } certificate
             ? Credentials.GetUser(certificate)
             : null;
 
