@@ -81,6 +81,10 @@ run_scenario() {
   # HAProxy keeps its servers for 30 seconds after the last DNS answer.
   check "requests still reach all 30, and none fails" throughout 35 prints 30 instances_reached
   check "A records still work" http c a:81
+
+  check "paxosctl saves a backup" save_backup
+  check "paxosctl restores it" restore_backup
+  check "requests still reach all 30, and none fails" throughout 35 prints 30 instances_reached
   check "one instance loses its address" ip -n b address delete 10.0.0.130/24 dev eth0
   check "its check fails, and HAProxy removes it" eventually prints 29 instances_reached
   check "the instance returns" ip -n b address add 10.0.0.130/24 dev eth0

@@ -1,17 +1,7 @@
 # kubeadm's preflight check and kube-apiserver on the etcd API
 
-paxosctl=("${PAXOSTEST_CTL:-$tools/paxosctl/paxosctl.dll}")
-[[ ${paxosctl[0]} != *.dll ]] || paxosctl=(dotnet "${paxosctl[0]}")
-
 install_program() {
   install_from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34
-  [ -n "${PAXOSTEST_CTL:-}" ] ||
-    dotnet build "$(dirname "${BASH_SOURCE[0]}")/../../src/PaxosStore.Cli" -c Release -o "$tools/paxosctl" \
-      -nodeReuse:false
-}
-
-ctl() {
-  on c "${paxosctl[@]}" "$@"
 }
 
 create_credentials() {
@@ -54,6 +44,11 @@ apply() {
 
 count_objects() {
   on b kubectl get configmaps --chunk-size 30 -o json | jq "[.items[] | select(.data.value == \"$1\")] | length"
+}
+
+# Reads from kube-apiserver's cache, which only its watch keeps up to date.
+count_cached_objects() {
+  on b kubectl get --raw "$configmaps?resourceVersion=0" | jq "[.items[] | select(.data.value == \"$1\")] | length"
 }
 
 start_watch() {
@@ -101,4 +96,11 @@ run_scenario() {
   check "paxosctl reverts the namespace" ctl --endpoints "$(member_urls 2379)" \
     revert /registry/configmaps/default/ --to "$revision" --yes
   check "kubectl shows all objects again" eventually prints 200 count_objects new
+
+  check "paxosctl saves a backup" save_backup
+  check "kubectl changes all objects" apply discarded
+  check "paxosctl restores the backup" restore_backup
+  check "kube-apiserver's cache has the objects of the backup" eventually prints 200 count_cached_objects new
+  check "kubectl changes them again" eventually apply restored
+  check "the cache follows" eventually prints 200 count_cached_objects restored
 }

@@ -54,6 +54,12 @@ run_scenario() {
   check "both instances stay healthy" throughout 35 prints "a b" passing_nodes a web v1
   check "the key changes" set_color green
   check "both templates follow" eventually both_serve "green a b"
+
+  check "paxosctl saves a backup" save_backup
+  check "the key changes again" set_color red
+  check "both templates follow" eventually both_serve "red a b"
+  check "paxosctl restores the backup" restore_backup
+  check "both templates show the key of the backup" eventually both_serve "green a b"
   check "a new release deploys" deploy v2
   check "both instances have the new tag" eventually prints "a b" passing_nodes c web v2
   check "the job stops" on c nomad job stop -detach web

@@ -56,13 +56,21 @@ run_scenario() {
   start_patroni a
   check "a becomes the primary" eventually http c a:8008/primary
   start_patroni b
+  local replica=$!
   check "b becomes its replica" eventually has_roles a b
   check "a accepts a row" sql a 'create table t as select 1 as n'
 
   kill_member_used_by a
   check "both keep their roles for longer than the TTL" throughout 30 has_roles a b
   check "a never demoted itself" lacks '[Dd]emot' "$logs/patroni-a.log"
-  check "patronictl requests a switchover" on c patronictl -c a.yaml switchover --candidate b --force
+
+  check "paxosctl saves a backup" save_backup
+  check "Patroni stops on the replica, as the guide asks" kill "$replica"
+  check "paxosctl restores the backup" eventually restore_backup
+  check "a has its lock back" eventually prints a ctl --endpoints "$(member_urls 2379)" get /service/demo/leader
+  start_patroni b
+  check "b is its replica again" eventually has_roles a b
+  check "patronictl requests a switchover" eventually on c patronictl -c a.yaml switchover --candidate b --force
   check "b is the primary, and a its replica" eventually has_roles b a
   check "b accepts a row" eventually sql b 'insert into t values (2)'
   check "a replicates both rows" eventually prints 2 sql a 'select count(*) from t'

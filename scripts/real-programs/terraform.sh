@@ -62,7 +62,13 @@ run_scenario() {
   check "a completes the apply" eventually prints 0 cat exit-code
   check "b reads the state of 4 MB" b_reads_the_state
   check "b gets the lock and plans no change" tf b plan -detailed-exitcode
+  check "paxosctl saves a backup" save_backup
   check "b creates a workspace" tf b workspace new staging
   check "a finds the workspace" tf a workspace select staging
+
+  check "a returns to the default workspace" tf a workspace select default
+  check "paxosctl restores the backup" restore_backup
+  check "the workspace is gone" eventually prints "* default" tf a workspace list
+  check "a gets the lock and plans no change" eventually tf a plan -detailed-exitcode
   check "the members rejected no request" no_request_was_rejected
 }

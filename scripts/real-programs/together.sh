@@ -99,9 +99,17 @@ run_scenario() {
   check "Vault reads them" prints "$(seq 40)" read_secrets
   check "Vault never lost its lock" lacks 'leadership lost' "$logs/vault-b.log"
 
+  check "paxosctl saves a backup" save_backup --user root:secret
   check "a real Consul imports consul kv export" real_consul_imports_the_export
   check "consul kv delete -recurse / leaves Patroni's keys" deleting_all_keys_leaves_patroni_alone
   check "Patroni stays the primary" throughout 10 http c a:8008/primary
   check "Patroni never demoted itself" lacks '[Dd]emot' "$logs/patroni-a.log"
   check "kazoo never lost its connection" kazoo_counts
+
+  check "paxosctl restores the backup" restore_backup --user root:secret
+  # The program has ended with its connection, as it would in a restart.
+  start_kazoo
+  check "Vault has its secrets back" eventually prints "$(seq 40)" read_secrets
+  check "all three work" eventually all_work
+  check "Patroni has its lock back" eventually prints a etcd --user root:secret get /service/demo/leader --print-value-only
 }

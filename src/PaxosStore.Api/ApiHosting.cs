@@ -24,10 +24,10 @@ public static class ApiHosting
     /// </summary>
     public static void AddApis(this WebApplicationBuilder builder, ApiOptions options)
     {
-        builder.WebHost.UseKestrelCore();
+        builder.AddHttpServer();
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
-            kestrel.SetServerLimits();
+            kestrel.TrackConnections();
             kestrel.ConfigureForEtcd(options.Etcd);
         });
         var services = builder.Services;

@@ -187,7 +187,7 @@ public sealed class KvStateMachine
     internal static KvStateMachine ForNewCluster(KvState stored, RestoreOptions options)
     {
         var state = stored.Renew(options);
-        if (options.RevisionBump > 0)
+        if (options.RevisionBump != 0)
         {
             // The old cluster may have ended any of these leases, and given its locks to others.
             LeaseEndings.EndClientLeases(state);

@@ -15,7 +15,7 @@ public sealed class RecoverTests : IDisposable
         var run = (
             await Run.Async("offline", "recover", "--data-dir", _folder.Path, "--i-accept-data-loss")
         ).AssertSuccess();
-        Assert.Equal("""{"version":1}""", await File.ReadAllTextAsync(_folder.At("recover.json")));
+        Assert.Equal("""{"revisionBump":null}""", await File.ReadAllTextAsync(_folder.At("recover.json")));
         Assert.Equal(
             ["LOCK", "recover.json"],
             Directory.GetFiles(_folder.Path).Select(Path.GetFileName).Order(StringComparer.Ordinal)

@@ -222,11 +222,11 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task The_default_revision_bump_is_one_billion()
+    public async Task By_default_the_clock_chooses_the_revision_bump()
     {
         (await RestoreAsync(await SavedAsync(), "--data-dir", _folder.At("n1"))).AssertSuccess();
         Assert.StartsWith(
-            """{"revisionBump":1000000000}""",
+            """{"revisionBump":null}""",
             await File.ReadAllTextAsync(_folder.At("n1/restore.json")),
             StringComparison.Ordinal
         );

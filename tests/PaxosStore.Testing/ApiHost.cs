@@ -72,6 +72,7 @@ public sealed class ApiHost : IAsyncDisposable
             );
         }
 
+        app.UseBrowserPolicy(hosts: []);
         app.MapApis();
         await app.StartAsync();
         return new ApiHost(app, store, port) { Log = log };

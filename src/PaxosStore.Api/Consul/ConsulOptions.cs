@@ -25,6 +25,12 @@ public sealed record ConsulOptions(string NodeName, string Address, OptionValues
     /// <summary>Whether all clients share one node, as they do when they call one central Consul agent.</summary>
     public bool UseSharedNode { get; init; } = Values.Get<bool>("consul-shared-node");
 
+    /// <summary>The shortest TTL that a new session may have.</summary>
+    public TimeSpan MinSessionTtl { get; init; } = Values.Get<TimeSpan>("consul-session-ttl-min");
+
+    /// <summary>The ACL token for DNS and for requests without credentials, or an empty string.</summary>
+    public string DefaultToken { get; init; } = ReadToken(Values, "consul-default-token-file");
+
     /// <summary>The networks that health checks may connect to. An empty list allows any network.</summary>
     public IReadOnlyList<IPNetwork> CheckNetworks { get; init; } = Values.Get<IPNetwork[]>("consul-check-networks");
 
@@ -45,6 +51,22 @@ public sealed record ConsulOptions(string NodeName, string Address, OptionValues
 
     /// <summary>How long resolvers may cache the records of a node.</summary>
     public TimeSpan NodeTtl { get; init; } = Values.Get<TimeSpan>("consul-dns-node-ttl");
+
+    /// <summary>Reads the ACL token in the file that an option names. Returns an empty string if it is unset.</summary>
+    /// <exception cref="MemberStartupException">The file is unreadable, or holds something else.</exception>
+    public static string ReadToken(OptionValues values, string option)
+    {
+        ArgumentNullException.ThrowIfNull(values);
+        if (values.Get<string>(option) is not { Length: > 0 } path)
+        {
+            return "";
+        }
+
+        var token = OptionValue.ReadFile(path, $"--{option}").Trim();
+        return Guid.TryParseExact(token, "D", out _)
+            ? token
+            : throw new MemberStartupException($"--{option}: {path} must contain only the SecretID of a token");
+    }
 
     /// <summary>Rejects a request that names another datacenter.</summary>
     internal void RequireLocalDatacenter(string? name)

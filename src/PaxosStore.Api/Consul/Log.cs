@@ -1,3 +1,4 @@
+using System.Net;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Kv.Primitives;
 
@@ -29,6 +30,13 @@ internal static partial class Log
 
     [LoggerMessage(LogLevel.Error, "a DNS query could not be answered")]
     internal static partial void DnsQueryFailed(this ILogger logger, Exception reason);
+
+    [LoggerMessage(
+        LogLevel.Warning,
+        "a DNS query from {client} failed, because its token is unknown or has expired: check the agent's "
+            + "--default-token-file, --consul-default-token-file, and the token of a prepared query"
+    )]
+    internal static partial void DnsTokenUnknown(this ILogger logger, IPAddress client);
 
     [LoggerMessage(LogLevel.Warning, "dropped a malformed DNS message: {reason}")]
     internal static partial void DnsMessageDropped(this ILogger logger, string reason);

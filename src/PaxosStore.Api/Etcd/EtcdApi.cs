@@ -29,9 +29,6 @@ internal static class EtcdApi
     // Kestrel stores twice this number in an int, so the largest int would overflow.
     private const int MaxStreamsPerConnection = 1 << 20;
 
-    // Some clients send their whole list of endpoints, or long tokens. A connection keeps buffers of this size.
-    private const int MaxHeaderBytes = 256 << 10;
-
     // Patroni prints this response in its log.
     private const string NoV2Api =
         "PaxosStore has no v2 API: use a v3 client (in Patroni, rename the section etcd to etcd3).";
@@ -192,18 +189,10 @@ internal static class EtcdApi
         endpoints.Map(version + "/{**path}", pipeline.Build());
     }
 
-    /// <summary>
-    /// Configures Kestrel for etcd clients: allows many streams per connection and arbitrary host headers, and enables
-    /// keep-alive pings. Kestrel has no per-port limits, so these settings apply to all APIs.
-    /// </summary>
+    /// <summary>Configures HTTP/2 for etcd clients: many streams per connection, and keep-alive pings.</summary>
     public static void ConfigureForEtcd(this KestrelServerOptions kestrel, EtcdApiOptions options)
     {
-        kestrel.AllowAlternateSchemes = true;
-        kestrel.AllowHostHeaderOverride = true;
-        kestrel.RequestHeaderEncodingSelector = AuthorityEncoding.Select;
-        kestrel.Limits.MaxRequestHeadersTotalSize = MaxHeaderBytes;
         var http2 = kestrel.Limits.Http2;
-        http2.MaxRequestHeaderFieldSize = MaxHeaderBytes;
         http2.MaxStreamsPerConnection = (int)Math.Min(options.MaxConcurrentStreams, MaxStreamsPerConnection);
         http2.InitialConnectionWindowSize = 8 * 1024 * 1024;
         http2.InitialStreamWindowSize = 1024 * 1024;

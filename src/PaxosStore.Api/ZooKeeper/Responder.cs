@@ -116,7 +116,6 @@ internal sealed class Responder(
         {
             OpCode.Exists when read.Path.Contains('\0', StringComparison.Ordinal) => ZnodeError.BadArguments,
             _ when node is null => ZnodeError.NoNode,
-            OpCode.Exists => ZnodeError.None,
             OpCode.GetAcl when node.Acl.Allows(identity.Ids, ZnodeRights.Admin) => ZnodeError.None,
             _ => node.Acl.Allows(identity.Ids, ZnodeRights.Read) ? ZnodeError.None : ZnodeError.NoAuth,
         };

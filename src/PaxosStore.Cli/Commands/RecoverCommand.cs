@@ -15,12 +15,20 @@ internal static class RecoverCommand
         "Skip the confirmation prompt."
     );
 
+    private static readonly Option<long?> RevisionBump = Symbols.Integer(
+        "--revision-bump",
+        "N",
+        "Add N to the revision; it must exceed the number of lost writes (default: follow the clock).",
+        min: 1,
+        RestoreCommand.MaxRevisionBump
+    );
+
     internal static CtlCommand Create() =>
         CtlCommand.Offline(
             "recover",
             "Create a single-member cluster from a surviving member after quorum is lost.",
             RunAsync,
-            [.. MemberDirectory.Options, AcceptDataLoss],
+            [.. MemberDirectory.Options, RevisionBump, AcceptDataLoss],
             "Use this only if you cannot restart a majority of the members. Writes that did not reach the surviving "
                 + "member are lost. Stop all members first, and choose the member with the highest applied slot. A "
                 + "member that returns with its old data stops when it reaches the survivor at its old peer URL."
@@ -45,7 +53,8 @@ internal static class RecoverCommand
             await ConfirmAsync(context);
         }
 
-        var marker = directory.WriteMarker("recover.json", """{"version":1}""");
+        var request = new JsonObject { ["revisionBump"] = context.Get(RevisionBump) };
+        var marker = directory.WriteMarker("recover.json", request.ToJsonString());
         context.Output.Result(FormatNextSteps(directory, marker), new JsonObject { ["marker"] = marker });
         return Ctl.Success;
     }

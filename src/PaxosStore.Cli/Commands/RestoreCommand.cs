@@ -10,8 +10,7 @@ namespace PaxosStore.Cli.Commands;
 /// <summary>Creates the data directory of a new cluster's member from a backup.</summary>
 internal static class RestoreCommand
 {
-    private const long DefaultRevisionBump = 1_000_000_000;
-    private const long MaxRevisionBump = long.MaxValue / 4;
+    internal const long MaxRevisionBump = long.MaxValue / 4;
 
     private static readonly Argument<string> Source = Symbols.Operand(
         "BACKUP",
@@ -20,7 +19,7 @@ internal static class RestoreCommand
     private static readonly Option<long?> RevisionBump = Symbols.Integer(
         "--revision-bump",
         "N",
-        $"Amount to add to the restored revision (default {DefaultRevisionBump}; 0 for etcd data).",
+        "Add N to the revision, as etcdutl's --bump-revision does (default: follow the clock; 0 for etcd data).",
         min: 0,
         MaxRevisionBump
     );
@@ -37,8 +36,9 @@ internal static class RestoreCommand
             [Source, .. BackupSource.Options, .. MemberDirectory.Options, RevisionBump, IgnoreLog, AccessChange.Allow],
             "Run the command on every host, with the same BACKUP and a new directory. Each member loads the data when "
                 + "it first starts. etcd data keeps its revisions and history. For a PaxosStore backup, the revision "
-                + "is increased and the history is compacted, so clients reload their data and never see the revision "
-                + "decrease. All leases and sessions end. Use --revision-bump 0 to keep revisions, history and leases."
+                + "jumps to a number that follows the clock and has up to 14 digits, so no fencing token repeats. The "
+                + "history is compacted, and all leases and sessions end. --revision-bump keeps revisions shorter, but "
+                + "must exceed the number of writes since the backup. With 0, revisions, history and leases stay."
         );
 
     private static async Task<int> RunAsync(CommandContext context)
@@ -61,10 +61,9 @@ internal static class RestoreCommand
         // A migration from etcd needs no revision bump, because its clients stop writing first. A backup is restored
         // after data loss, when clients may have seen later revisions.
         var etcdMembers = snapshot.Use(reader => reader.EtcdMembers);
-        var defaultBump = etcdMembers > 0 ? 0 : DefaultRevisionBump;
-        var bump = context.Get(RevisionBump) ?? defaultBump;
+        var bump = context.Get(RevisionBump) ?? (etcdMembers > 0 ? 0 : null);
         var view = snapshot.Load();
-        if (view.Revision > long.MaxValue / 4)
+        if (view.Revision > MaxRevisionBump)
         {
             throw new CtlException($"the backup's revision {view.Revision} is too large for a revision bump");
         }
@@ -87,12 +86,15 @@ internal static class RestoreCommand
 
         AccessChange.RequireClosed(context, view, directory.Config);
         await RestoredDirectory.WriteAsync(directory, snapshot, bump, context.Cancellation);
-        var summary =
-            bump > 0
-                ? $"{directory.Path} holds the backup at revision {view.Revision}; the restored member starts above "
-                    + $"revision {view.Revision + bump}"
-                : $"{directory.Path} holds revision {view.Revision} with its history; if clients wrote after it was "
-                    + $"saved, empty the directory and add --revision-bump {DefaultRevisionBump}";
+        var summary = bump switch
+        {
+            null => $"{directory.Path} holds the backup at revision {view.Revision}; the restored member starts at a "
+                + "higher revision, which follows the clock",
+            0 => $"{directory.Path} holds revision {view.Revision} with its history; if clients wrote after it was "
+                + "saved, empty the directory and add --revision-bump 1000000000",
+            _ => $"{directory.Path} holds the backup at revision {view.Revision}; the restored member starts above "
+                + $"revision {view.Revision + bump}",
+        };
         var members = directory.Config?.Get("initial-cluster") is { } list ? $" ({list})" : "";
         context.Output.Result(
             $"""

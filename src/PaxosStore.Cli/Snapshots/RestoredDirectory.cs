@@ -18,7 +18,7 @@ internal static class RestoredDirectory
     internal static async Task WriteAsync(
         MemberDirectory target,
         SnapshotFile snapshot,
-        long revisionBump,
+        long? revisionBump,
         CancellationToken cancellation
     )
     {

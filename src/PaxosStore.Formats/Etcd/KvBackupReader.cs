@@ -150,7 +150,7 @@ public sealed class KvBackupReader
             state.Store.ClearLease(key);
         }
 
-        if (options.RevisionBump > Math.Max(0, MaxBumpedRevision - state.Store.Revision))
+        if (options.GetBump(state.Store.Revision) > Math.Max(0, MaxBumpedRevision - state.Store.Revision))
         {
             throw new FormatException("the revision bump leaves too few revisions; restore with a smaller one");
         }
@@ -163,7 +163,7 @@ public sealed class KvBackupReader
     /// <exception cref="FormatException">The file is damaged.</exception>
     public RestoreImage CreateImage(bool isMove)
     {
-        var state = Restore(isMove ? new RestoreOptions(RevisionBump: 0) : new RestoreOptions());
+        var state = Restore(isMove ? new RestoreOptions(RevisionBump: 0) : RestoreOptions.ForRunningCluster);
         var id = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
         return new RestoreImage(state.View, id, isMove);
     }

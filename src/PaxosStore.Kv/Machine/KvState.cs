@@ -15,13 +15,6 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     // The work of any command: its envelope, its session and its result.
     private const int UnitsPerCommand = 4;
 
-    // More than a store can write. Until the year 2500, revisions stay exact in clients that use doubles.
-    private const long RevisionsPerMs = 250;
-    private const long MaxUnixMs = (1L << 52) / RevisionsPerMs;
-
-    // No store writes this many revisions, so a higher one comes from the clock.
-    private const long MinClockRevision = 1L << 48;
-
     public MvccStore Store { get; private set; } = new();
 
     public ClientSessions Sessions { get; } = new();
@@ -129,23 +122,8 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             return;
         }
 
-        var revision = Math.Clamp(Store.WallClockUnixMs, 0, MaxUnixMs) * RevisionsPerMs;
-        if (revision > Store.Revision)
-        {
-            Store.CompactAll(revision - Store.Revision);
-        }
-        else if (Store.Revision > MinClockRevision)
-        {
-            // This clock is behind that of an earlier restore.
-            Store.CompactAll(RestoreOptions.DefaultRevisionBump);
-        }
-
-        Cluster = Cluster with
-        {
-            AwaitsRevisionJump = false,
-            IndexFloor = Store.Revision,
-            HistoryStart = Store.CompactRevision,
-        };
+        Skip(RevisionClock.GetJump(Store.Revision, Store.WallClockUnixMs));
+        Cluster = Cluster with { AwaitsRevisionJump = false };
     }
 
     /// <summary>Drops the unfinished restore, if there is one.</summary>
@@ -177,11 +155,16 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             return;
         }
 
+        // A backup that is ahead of this cluster comes from another one, which may have counted further.
+        var isForeign = Store.CompactRevision - RestoreOptions.ForRunningCluster.RevisionBump > replaced.Revision;
+
         // A watcher resumes at the revision after its last one. That revision must be compacted too.
         Auth = restored.Auth.Succeed(Auth);
-        Store.CompactAll(Math.Max(0, replaced.Revision - Store.Revision) + 2);
-        Cluster = Cluster with { AwaitsRevisionJump = true };
-        JumpRevision();
+        Skip(Math.Max(0, replaced.Revision - Store.Revision) + 2);
+        if (isForeign)
+        {
+            Skip(RevisionClock.GetJump(Store.Revision, Store.WallClockUnixMs));
+        }
     }
 
     /// <summary>
@@ -189,24 +172,22 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// </summary>
     public KvState Renew(RestoreOptions options)
     {
-        if (options.RevisionBump > 0)
+        var bump = options.GetBump(Store.Revision);
+        if (bump > 0)
         {
-            // The default bump would put a recently restored store ahead of the clock, and prevent its next jump.
-            var followsClock =
-                options.RevisionBump == RestoreOptions.DefaultRevisionBump && Store.Revision > MinClockRevision;
-            Store.CompactAll(followsClock ? 1 : options.RevisionBump);
+            Store.CompactAll(bump);
         }
 
         Store.Leases.Restart(LogTime);
-        var keepsSignedTokens = options.RevisionBump == 0 && Auth.Enabled;
+        var keepsSignedTokens = bump == 0 && Auth.Enabled;
         return new KvState(endLease)
         {
             Store = Store,
             Cluster = Cluster.ForNewCluster() with
             {
                 MovedFrom = keepsSignedTokens ? Cluster.LastIncarnation : 0,
-                AwaitsRevisionJump = options.RevisionBump >= RestoreOptions.DefaultRevisionBump,
-                IndexFloor = options.RevisionBump > 0 ? Store.Revision : 0,
+                AwaitsRevisionJump = options.RevisionBump is null,
+                IndexFloor = bump > 0 ? Store.Revision : 0,
                 HistoryStart = Math.Max(0, Store.CompactRevision),
             },
             Auth = Auth.WithoutTokens(),
@@ -214,6 +195,13 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             Slot = options.Slot ?? Slot,
             LogTime = LogTime,
         };
+    }
+
+    /// <summary>Skips revisions and drops the history, so that all clients read again.</summary>
+    private void Skip(long revisions)
+    {
+        Store.CompactAll(revisions);
+        Cluster = Cluster with { IndexFloor = Store.Revision, HistoryStart = Store.CompactRevision };
     }
 
     private KvResult Apply(KvCommand command)

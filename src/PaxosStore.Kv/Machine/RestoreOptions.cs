@@ -7,14 +7,15 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="RevisionBump">
 /// The amount to add to the revision. A bump also compacts the history, so clients that saw later revisions reload
 /// their data instead of missing changes. It ends all leases and sessions, so that no old lock returns. Use 0 to keep
-/// the revision, the history and the leases if nothing was written after the snapshot.
+/// the revision, the history and the leases if nothing was written after the snapshot. With null, the
+/// <see cref="RevisionClock"/> chooses the amount when the new cluster applies its first command.
 /// </param>
 /// <param name="Slot">The slot of the new state; null keeps the snapshot's.</param>
-public sealed record RestoreOptions(long RevisionBump = RestoreOptions.DefaultRevisionBump, long? Slot = null)
+public sealed record RestoreOptions(long? RevisionBump = null, long? Slot = null)
 {
-    /// <summary>
-    /// The default bump, which exceeds the number of writes expected between a backup and its restore. With at least
-    /// this bump, the new cluster also moves its revision to its clock; see <see cref="KvState.JumpRevision"/>.
-    /// </summary>
-    public const long DefaultRevisionBump = 1_000_000_000;
+    /// <summary>Gets the options for a <see cref="StagedRestore"/>, whose cluster chooses the revision.</summary>
+    public static RestoreOptions ForRunningCluster { get; } = new(RevisionBump: 1);
+
+    /// <summary>Returns the amount that a state at this revision gets at once.</summary>
+    internal long GetBump(long revision) => RevisionBump ?? RevisionClock.GetFirstBump(revision);
 }

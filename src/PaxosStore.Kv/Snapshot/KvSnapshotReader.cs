@@ -123,10 +123,11 @@ public sealed class KvSnapshotReader : IDisposable
     public KvStateMachine Complete(RestoreOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        ArgumentOutOfRangeException.ThrowIfNegative(options.RevisionBump);
+        ArgumentOutOfRangeException.ThrowIfNegative(options.RevisionBump ?? 0);
         ArgumentOutOfRangeException.ThrowIfNegative(options.Slot ?? 0);
         var state = TakeState();
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(options.RevisionBump, long.MaxValue - state.Store.Revision);
+        var revision = state.Store.Revision;
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(options.GetBump(revision), long.MaxValue - revision);
         return KvStateMachine.ForNewCluster(state, options);
     }
 

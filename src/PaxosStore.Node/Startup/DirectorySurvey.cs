@@ -23,6 +23,9 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
     /// </summary>
     public SafeFileHandle? BackupFile { get; private init; }
 
+    /// <summary>The options of the requested recovery, or null if there is none.</summary>
+    public RestoreOptions? Recovery { get; private init; }
+
     /// <summary>Reads the directory and the journal.</summary>
     public static DirectorySurvey Read(DataDirectory directory, MemberSettings settings, StartFlags flags, ILogger log)
     {
@@ -40,9 +43,12 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         directory.Values.IsRescuing = facts.RecoverRequested;
         directory.Values.Open();
         var snapshots = SnapshotSurvey.None;
-        var reading = "the identity file";
+        RestoreOptions? recovery = null;
+        var reading = DataDirectory.RecoverName;
         try
         {
+            recovery = facts.RecoverRequested ? ReadRequest(directory, DataDirectory.RecoverName) : null;
+            reading = "the identity file";
             facts = facts with { Identity = directory.ReadIdentity(), Joining = directory.ReadJoining() };
             if (facts.Identity?.FeatureLevel > flags.MaxFeatureLevel)
             {
@@ -80,7 +86,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             facts = facts with { UnsupportedFormat = $"{reading}: {e.Message}" };
         }
 
-        return new DirectorySurvey(facts, snapshots).WithBackup(directory);
+        return new DirectorySurvey(facts, snapshots) { Recovery = recovery }.WithBackup(directory);
     }
 
     private static ForeignStore FindForeignStore(string directory)
@@ -137,18 +143,33 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         return JournalReader.ReadAsync(system, identity.Owner).GetAwaiter().GetResult();
     }
 
+    /// <summary>Reads the marker file of a restore or a recovery.</summary>
+    /// <exception cref="FormatException">The file is invalid.</exception>
+    private static RestoreOptions ReadRequest(DataDirectory directory, string name)
+    {
+        try
+        {
+            using var request = JsonDocument.Parse(File.ReadAllBytes(directory.PathOf(name)));
+            var value = request.RootElement.GetProperty("revisionBump");
+            long? bump = value.ValueKind == JsonValueKind.Null ? null : value.GetInt64();
+
+            // A recovery without a bump would keep locks that the lost members have given to others.
+            return bump < (name == DataDirectory.RecoverName ? 1 : 0)
+                ? throw new FormatException("the revision bump is too small")
+                : new RestoreOptions(bump);
+        }
+        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException)
+        {
+            throw new FormatException(e.Message, e);
+        }
+    }
+
     private static (KvStateMachine State, BackupPosition Position) ReadBackup(
         DataDirectory directory,
         SafeFileHandle file
     )
     {
-        using var request = JsonDocument.Parse(File.ReadAllBytes(directory.PathOf(DataDirectory.RestoreName)));
-        var options = new RestoreOptions(request.RootElement.GetProperty("revisionBump").GetInt64());
-        if (options.RevisionBump < 0)
-        {
-            throw new FormatException("the revision bump is negative");
-        }
-
+        var options = ReadRequest(directory, DataDirectory.RestoreName);
         ReadAt read = (offset, into) => FileReads.ReadExactly(file, into, offset);
         var length = RandomAccess.GetLength(file);
         KvBackupReader.CheckHash(read, length);
@@ -177,14 +198,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             var (backup, position) = ReadBackup(directory, file);
             return this with { Facts = Facts with { Backup = position }, Backup = backup, BackupFile = file };
         }
-        catch (Exception e)
-            when (e
-                    is FormatException
-                        or IOException
-                        or JsonException
-                        or KeyNotFoundException
-                        or InvalidOperationException
-            )
+        catch (Exception e) when (e is FormatException or IOException or InvalidOperationException)
         {
             file?.Dispose();
             return this with { Facts = Facts with { BackupError = e.Message } };

@@ -381,7 +381,7 @@ internal sealed class MemberStart
             _log.ValuesLost(loss);
         }
 
-        var recovered = CopyValues(state, new RestoreOptions(Slot: start.Through.Number));
+        var recovered = CopyValues(state, survey.Recovery! with { Slot = start.Through.Number });
         replayed.Discard();
         return recovered;
     }

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Api.Consul;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Node;
 using PaxosStore.Node.Tls;
@@ -42,7 +43,8 @@ internal static class AgentFlags
             ServerDnsPort = values.Get<int>("server-dns-port"),
             ConfigDirectory = values.Get<string>("config-dir") is { Length: > 0 } directory ? directory : null,
             EnableLocalScriptChecks = values.Get<bool>("enable-local-script-checks"),
-            Token = values.Get<string>("token-file") is { Length: > 0 } path ? ReadToken(path) : "",
+            Token = ConsulOptions.ReadToken(values, "token-file"),
+            DefaultToken = ConsulOptions.ReadToken(values, "default-token-file"),
             Tls = ReadTls(values, servers),
         };
     }
@@ -57,14 +59,6 @@ internal static class AgentFlags
 
     private static ConfigOption Find(string name) =>
         All.GetValueOrDefault(name) ?? throw new MemberStartupException($"unknown flag --{name}");
-
-    private static string ReadToken(string path)
-    {
-        var token = OptionValue.ReadFile(path, "--token-file").Trim();
-        return Guid.TryParseExact(token, "D", out _)
-            ? token
-            : throw new MemberStartupException($"--token-file: {path} must contain only the SecretID of a token");
-    }
 
     private static SslClientAuthenticationOptions ReadTls(OptionValues values, Uri[] servers)
     {

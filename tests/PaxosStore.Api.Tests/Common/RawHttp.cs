@@ -20,7 +20,8 @@ internal sealed class RawHttp : IDisposable
         _reader = new StreamReader(_socket.GetStream(), Encoding.Latin1);
     }
 
-    public async Task SendAsync(string text) => await _socket.GetStream().WriteAsync(Encoding.UTF8.GetBytes(text));
+    public async Task SendAsync(string text, Encoding? encoding = null) =>
+        await _socket.GetStream().WriteAsync((encoding ?? Encoding.UTF8).GetBytes(text));
 
     /// <summary>Returns the status code, and the header lines.</summary>
     public async Task<(string Status, List<string> Headers)> ReadHeadAsync()

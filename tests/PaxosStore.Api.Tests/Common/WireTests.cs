@@ -6,29 +6,9 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Common;
 
-/// <summary>Checks raw requests and raw chunks, on this store and on the real servers.</summary>
+/// <summary>Checks the framing of requests and of chunks, on this store and on the real servers.</summary>
 public sealed class WireTests
 {
-    private const string Http11 = " HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n";
-
-    // nginx uses HTTP/1.0 by default, and passes on a request without a length. curl does not escape UTF-8.
-    private static readonly string[] ConsulRequests =
-    [
-        "PUT /v1/session/create HTTP/1.0\r\n\r\n",
-        "PUT /v1/kv/clé HTTP/1.0\r\nContent-Length: 1\r\n\r\nx",
-        "GET /v1/kv/cl%C3%A9" + Http11,
-        "GET /v1/health/service/x?tag=é" + Http11,
-        $"PUT /v1/kv/{new string('k', 9_000)}" + Http11,
-        $"GET /v1/catalog/nodes?filter=Node+!%3D+{new string('n', 11_000)}" + Http11,
-    ];
-
-    private static readonly string[] EtcdRequests =
-    [
-        "POST /v3/cluster/member/list HTTP/1.0\r\n\r\n",
-        "POST /v3/maintenance/status HTTP/1.0\nHost: 127.0.0.1\n\n",
-        "GET /version?é" + Http11,
-    ];
-
     [Theory]
     [InlineData("PUT /é HTTP/1.0\r\n\r\n", "PUT /%C3%A9 HTTP/1.0\r\nContent-Length: 0\r\n\r\n")]
     [InlineData("PUT / HTTP/1.0\r\ncontent-length: 4\r\n\r\né\r\n", null)]
@@ -57,7 +37,7 @@ public sealed class WireTests
     }
 
     [Fact]
-    public async Task The_etcd_API_takes_raw_requests_and_sends_each_message_as_one_chunk()
+    public async Task The_etcd_API_sends_each_message_as_one_chunk()
     {
         await using var api = await ApiHost.StartAsync();
 
@@ -73,22 +53,6 @@ public sealed class WireTests
         await CheckEtcdAsync(etcd.Endpoint);
     }
 
-    [SkippableFact]
-    [Trait("Suite", "Long")]
-    public async Task Raw_requests_get_the_status_and_the_header_names_of_Consul()
-    {
-        RealConsul.Require();
-        await using var real = await RealConsul.StartAsync();
-        await using var host = await ConsulHost.StartAsync();
-
-        foreach (var request in ConsulRequests)
-        {
-            var theirs = await DescribeAsync(real.Address.Port, request);
-            Assert.StartsWith("200", theirs, StringComparison.Ordinal);
-            Assert.Equal(theirs, await DescribeAsync(host.Address.Port, request));
-        }
-    }
-
     private static string Repair(string input, int size)
     {
         var repair = new RequestRepair();
@@ -101,24 +65,9 @@ public sealed class WireTests
         return Encoding.UTF8.GetString(output.WrittenSpan);
     }
 
-    private static async Task<string> DescribeAsync(int port, string request)
-    {
-        using var http = new RawHttp(port);
-        await http.SendAsync(request);
-        var (status, headers) = await http.ReadHeadAsync();
-        var names = headers
-            .Select(header => header.Split(':')[0])
-            .Where(name => name.StartsWith("X-Consul-", StringComparison.Ordinal));
-        return string.Join(' ', names.Order(StringComparer.Ordinal).Prepend(status));
-    }
-
     private static async Task CheckEtcdAsync(string endpoint)
     {
         var port = new Uri(endpoint).Port;
-        foreach (var request in EtcdRequests)
-        {
-            Assert.Equal("200", await DescribeAsync(port, request));
-        }
 
         // A watch from a past revision has two messages at once, and the later ones exceed every buffer.
         using var client = new EtcdClient(endpoint);

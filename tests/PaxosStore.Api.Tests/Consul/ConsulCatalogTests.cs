@@ -40,6 +40,30 @@ public class ConsulCatalogTests
     }
 
     [Fact]
+    public async Task After_a_restore_only_a_client_with_a_discarded_version_gets_an_answer_at_once()
+    {
+        await using var host = await ConsulHost.StartAsync();
+        using var client = new HttpClient { BaseAddress = host.Address };
+        await PutAsync(client, "kv/k", "saved");
+        var (_, saved) = await GetAsync(client, "kv/k");
+        using var archive = new ByteArrayContent(await client.GetByteArrayAsync(new Uri("/v1/snapshot", UriKind.Relative)));
+        await PutAsync(client, "kv/k", "discarded");
+        var (_, discarded) = await GetAsync(client, "kv/k");
+        using var restored = await client.PutAsync(new Uri("/v1/snapshot", UriKind.Relative), archive);
+        restored.EnsureSuccessStatusCode();
+
+        var (pairs, next) = await GetAsync(client, $"kv/k?index={discarded}&wait=1m").WaitAsync(TimeSpan.FromSeconds(30));
+        Assert.Equal(saved, (long)pairs[0]!["ModifyIndex"]!);
+        Assert.InRange(next, discarded + 1, discarded + 4);
+        foreach (var index in (long[])[saved, next])
+        {
+            var since = Stopwatch.StartNew();
+            Assert.Equal(index, (await GetAsync(client, $"kv/k?index={index}&wait=200ms")).Index);
+            Assert.True(since.Elapsed >= TimeSpan.FromMilliseconds(190), $"answered after {since.Elapsed}");
+        }
+    }
+
+    [Fact]
     public async Task Clients_wait_for_the_next_event_by_the_index_that_they_make_of_its_id()
     {
         await using var host = await ConsulHost.StartAsync();
@@ -83,7 +107,7 @@ public class ConsulCatalogTests
 
     [Theory]
     [InlineData("python-requests/2.28", HttpStatusCode.OK, 0)]
-    [InlineData("Mozilla/5.0", HttpStatusCode.MethodNotAllowed, 1)]
+    [InlineData("Mozilla/5.0 Gecko/20100101", HttpStatusCode.MethodNotAllowed, 1)]
     public async Task Old_clients_deregister_by_get_and_browsers_do_not(string agent, HttpStatusCode status, int left)
     {
         await using var host = await ConsulHost.StartAsync();

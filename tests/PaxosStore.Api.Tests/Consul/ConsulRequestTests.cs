@@ -109,6 +109,17 @@ public class ConsulRequestTests : ConsulTestBase
     }
 
     [Fact]
+    public async Task The_shortest_session_is_an_option()
+    {
+        await Client.FailsAsync("""PUT session/create {"TTL":"5s"}""", 500, "between [10s=24h0m0s]");
+        await ConfigureAsync(options => options with { MinSessionTtl = TimeSpan.FromSeconds(5) });
+
+        await Client.OkAsync("""PUT session/create {"TTL":"5s"}""");
+        await Client.FailsAsync("""PUT session/create {"TTL":"4s"}""", 500, "between [5s=24h0m0s]");
+        Assert.Equal(5_000_000_000, (long)(await Client.OkAsync("GET agent/self")).Json["Config"]!["SessionTTLMin"]!);
+    }
+
+    [Fact]
     public async Task A_path_may_contain_any_UTF8()
     {
         await Client.OkAsync("PUT kv/€ 1");

@@ -160,6 +160,20 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
         );
 
     [Fact]
+    public async Task Exists_needs_the_permission_to_read_and_sets_no_watch_without_it() =>
+        Assert.Equal(
+            [Ok, Ok, NoAuth, NoWatcher, NoNode],
+            await PipelineAsync(
+                await ConnectAsync(),
+                Create("/k"),
+                SetAcl("/k", [ZkAcl.World(ZkAcl.All ^ ZkAcl.Read)]),
+                Exists("/k", watch: true),
+                RemoveWatches("/k", ZkWatchType.Any),
+                Exists("/k/missing")
+            )
+        );
+
+    [Fact]
     public async Task A_quota_includes_pending_writes_and_rejects_only_when_enforced()
     {
         var client = await ConnectAsync(await AddHostAsync(options => options.EnforceQuota = true));

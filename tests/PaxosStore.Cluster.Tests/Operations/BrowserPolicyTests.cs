@@ -10,7 +10,7 @@ public sealed class BrowserPolicyTests
     private const string Range = "v3/kv/range";
     private const string Key = "kv/key";
 
-    private static readonly (string, string) Browser = ("User-Agent", "Mozilla/5.0");
+    private static readonly (string, string) Browser = ("User-Agent", "Mozilla/5.0 Gecko/20100101");
     private static readonly (string, string) OtherSite = ("Origin", "http://other.example");
     private static readonly (string, string) ReboundHost = ("Host", "rebound.example");
 

@@ -56,16 +56,46 @@ public class IncarnationTests
         var first = Restore(backup, Now + 60_000).View.Revision;
         var second = Restore(backup, Now + 120_000).View.Revision;
 
-        Assert.InRange(first, restored.View.Revision + 1_000_000, second - 1_000_000);
+        Assert.InRange(first, restored.View.Revision + 600_000, second - 600_000);
         Assert.True(Restore(backup, Now - 60_000).View.Revision > restored.View.Revision + 1_000_000);
+    }
 
-        static KvStateMachine Restore(byte[] backup, long unixMs)
+    [Theory]
+    [InlineData(1970)]
+    [InlineData(2027)]
+    [InlineData(2300)]
+    [InlineData(9999)]
+    public void Revisions_grow_and_keep_14_digits_through_many_restores_at_one_moment(int year)
+    {
+        var unixMs = new DateTimeOffset(year, 1, 1, 0, 0, 0, TimeSpan.Zero).ToUnixTimeMilliseconds();
+        var state = new StateMachineHarness().State;
+        for (var restores = 0; restores < 90; restores++)
         {
-            var state = BackupTests.Read(backup, new RestoreOptions());
-            var open = CommandCodec.Encode(OtherClient, 0, 0, new OpenClientSessionCommand());
-            state.Apply(new LogBatch(state.View.AppliedSlot + 1, 1, state.View.LogTime, unixMs, [open]));
-            return state;
+            var before = state.View.Revision;
+            state = Restore(BackupTests.Write(state), unixMs);
+            Assert.InRange(state.View.Revision, before + 1_000_000_000, 99_999_999_999_999);
         }
+    }
+
+    [Fact]
+    public void Two_restores_of_a_store_that_is_ahead_of_the_clock_issue_different_revisions()
+    {
+        var store = new StateMachineHarness();
+        store.Run(new RaiseIndexCommand(1_000L << 32));
+        var backup = BackupTests.Write(store.State);
+
+        var first = Restore(backup, 1_800_000_000_000).View.Revision;
+        var second = Restore(backup, 1_800_000_060_000).View.Revision;
+
+        Assert.InRange(first, store.View.Revision + 1_000_000_000, second - 600_000);
+    }
+
+    [Fact]
+    public void A_plain_bump_ignores_the_clock()
+    {
+        var backup = BackupTests.Write(new StateMachineHarness().State);
+
+        Assert.Equal(1_000_000_001, Restore(backup, 1_800_000_000_000, bump: 1_000_000_000).View.Revision);
     }
 
     [Fact]
@@ -123,6 +153,15 @@ public class IncarnationTests
     }
 
     /// <summary>Opens a client session, and returns the IDs of a new lease and of a new session of each API.</summary>
+    /// <summary>Restores a backup offline, and applies the first batch of the new cluster.</summary>
+    private static KvStateMachine Restore(byte[] backup, long unixMs, long? bump = null)
+    {
+        var state = BackupTests.Read(backup, new RestoreOptions(bump));
+        var open = CommandCodec.Encode(OtherClient, 0, 0, new OpenClientSessionCommand());
+        state.Apply(new LogBatch(state.View.AppliedSlot + 1, 1, state.View.LogTime, unixMs, [open]));
+        return state;
+    }
+
     private static long[] GenerateIds(KvStateMachine state, ulong client)
     {
         KvCommand[] commands =

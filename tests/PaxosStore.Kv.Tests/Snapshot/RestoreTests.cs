@@ -66,6 +66,33 @@ public class RestoreTests
     }
 
     [Fact]
+    public void A_restore_of_its_own_backup_continues_from_the_revision_of_the_cluster()
+    {
+        _store.Run(new LeaseGrantCommand(5, 10));
+        _store.Put("lock", "holder", lease: 5);
+        for (var id = 1UL; id < 10; id++)
+        {
+            var image = ImageOf(_store, id);
+            var before = id % 2 == 0 ? _store.Put("later", "1").Revision : _store.View.Revision;
+
+            Upload(image);
+            Commit(id, unixMs: 1_800_000_000_000);
+
+            Assert.InRange(_store.View.CompactRevision, before + 2, before + 4);
+        }
+    }
+
+    [Fact]
+    public void A_backup_that_is_ahead_of_the_cluster_takes_it_to_the_clock()
+    {
+        Upload(ImageOf(_source));
+        Commit(Id, unixMs: 1_800_000_000_000);
+
+        Assert.Equal(643_104_000_000, _store.View.Revision);
+        Assert.Equal(_store.View.Revision, _store.View.Cluster.IndexFloor);
+    }
+
+    [Fact]
     public void A_backup_that_began_before_the_commit_holds_the_old_state()
     {
         _store.Put("old", "1");
@@ -522,7 +549,7 @@ public class RestoreTests
     /// <summary>Makes the image as paxosctl does, from a backup.</summary>
     internal static RestoreImage ImageOf(StateMachineHarness source, ulong id = Id, bool isMove = false)
     {
-        var options = isMove ? new RestoreOptions(RevisionBump: 0) : new RestoreOptions();
+        var options = isMove ? new RestoreOptions(RevisionBump: 0) : RestoreOptions.ForRunningCluster;
         return new RestoreImage(BackupTests.Read(BackupTests.Write(source.State), options).View, id, isMove);
     }
 
@@ -534,6 +561,17 @@ public class RestoreTests
             new UserRoleCommand("root", "root", Grant: true),
             new AuthSwitchCommand(Enable: true),
         ]);
+
+    private void Commit(ulong id, long unixMs)
+    {
+        ReadOnlyMemory<byte>[] commands =
+        [
+            CommandCodec.Encode(100 + id, 0, 0, new OpenClientSessionCommand()),
+            CommandCodec.Encode(100 + id, 1, 0, new RestoreCommitCommand(id)),
+        ];
+        _store.State.Apply(new LogBatch(_store.View.AppliedSlot + 1, 1, _store.View.LogTime, unixMs, commands));
+        Assert.Equal(id, _store.View.Cluster.RestoreId);
+    }
 
     private void Move(ulong id = Id)
     {

@@ -228,7 +228,7 @@ public class SnapshotTests
         machine.Put("k", "v");
         var backup = Bytes.Snapshot(machine.View);
 
-        Assert.InRange(RevisionAtStart(Now + 1_000) - RevisionAtStart(Now), 100_000, long.MaxValue);
+        Assert.InRange(RevisionAtStart(Now + 1_000) - RevisionAtStart(Now), 10_000, long.MaxValue);
 
         // A member writes the restored state to a snapshot before its first batch.
         long RevisionAtStart(long unixMs)
@@ -357,7 +357,7 @@ public class SnapshotTests
         var other = RestoreAsNewCluster(bytes, new RestoreOptions());
         Assert.Equal(Bytes.Digest(one.View), Bytes.Digest(other.View));
 
-        var compacted = machine.View.Revision + RestoreOptions.DefaultRevisionBump;
+        var compacted = machine.View.Revision + RevisionClock.Margin;
         Assert.Equal((compacted + 1, compacted), (one.View.Revision, one.View.CompactRevision));
         Assert.Empty(one.View.Members);
         Assert.Empty(one.View.Alarms);

@@ -178,7 +178,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
 
     /// <summary>Marks a directory as <c>paxosctl offline recover</c> does.</summary>
     public Task RequestRecoveryAsync(string name) =>
-        File.WriteAllTextAsync(Path.Combine(DirectoryOf(name), "recover.json"), "{}", End);
+        File.WriteAllTextAsync(Path.Combine(DirectoryOf(name), "recover.json"), """{"revisionBump":null}""", End);
 
     /// <summary>Prepares a directory as <c>paxosctl offline restore</c> does.</summary>
     public async Task RequestRestoreAsync(string name, byte[] backup)

@@ -151,7 +151,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     {
         var path = Path.Combine(Home, file);
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-        await File.WriteAllTextAsync(path, "data");
+        await File.WriteAllTextAsync(path, """{"revisionBump":null}""");
         await RefusedAsync(step.Replace("{0}", Home, StringComparison.Ordinal));
     }
 
@@ -453,7 +453,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     private async Task RequestRecoveryAsync()
     {
         await _cluster.StopAsync("a");
-        await File.WriteAllTextAsync(Path.Combine(Home, "recover.json"), "{}");
+        await File.WriteAllTextAsync(Path.Combine(Home, "recover.json"), """{"revisionBump":null}""");
     }
 
     /// <summary>

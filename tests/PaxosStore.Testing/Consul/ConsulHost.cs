@@ -44,6 +44,7 @@ public sealed class ConsulHost : IAsyncDisposable
                 return next(http);
             }
         );
+        _app.UseBrowserPolicy(hosts: []);
         _app.MapApis();
     }
 

@@ -20,6 +20,7 @@ namespace PaxosStore.Testing;
 /// <item>A reconfig returns Unimplemented (−6). ZooKeeper's error code (−123) crashes old clients.</item>
 /// <item>A client that has seen a higher zxid than the cluster is told that its session has expired. ZooKeeper closes
 /// the connection, and the client retries indefinitely.</item>
+/// <item>An exists needs the permission to read, as since 3.8.4.</item>
 /// <item>An event has the zxid of its change, as in 3.9.</item>
 /// <item>An ACL larger than 8 KiB is invalid, because each write to the znode copies the ACL.</item>
 /// <item>The work of a multi and the reply size of a multiRead are limited, so that one request cannot stall the

@@ -15,6 +15,9 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
 
     private bool Faulty => Chance(_faultPercent);
 
+    // Only such a run can compare exists; see ZooKeeperDifferences.
+    private bool AllAreReadable => _aclPercent == 0;
+
     /// <summary>Returns the setup requests that the administrator sends before the run.</summary>
     public IEnumerable<ZkRequest> Begin()
     {
@@ -178,7 +181,7 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
         }
 
         return new(
-            Pick(ZkOp.Exists, ZkOp.Exists, ZkOp.GetData, ZkOp.GetChildren, ZkOp.GetChildren2),
+            AllAreReadable && Chance(60) ? ZkOp.Exists : Pick(ZkOp.GetData, ZkOp.GetChildren, ZkOp.GetChildren2),
             path,
             kind == ZkWatchType.Any && Chance(80)
         );
@@ -258,6 +261,11 @@ public sealed class ZooKeeperGenerator(Random random, string root, bool hasQuota
 
     private ZkAcl[]? PickAcl()
     {
+        if (AllAreReadable)
+        {
+            return Faulty ? Pick<ZkAcl[]?>(null, []) : [ZkAcl.World()];
+        }
+
         if (Faulty)
         {
             return Pick<ZkAcl[]?>(

@@ -26,19 +26,18 @@ public static class BrowserPolicy
 
     /// <summary>
     /// Whether a web page may have caused the request. Over plain HTTP, a page can suppress all of these headers except
-    /// the user agent. PowerShell's user agent begins like a browser's, and Go's client sends a Referer after a
-    /// redirect.
+    /// the user agent. Many programs begin theirs with "Mozilla/", but name no engine.
     /// </summary>
     internal static bool IsFromBrowser(HttpRequest request)
     {
         var headers = request.Headers;
         var agent = headers.UserAgent.ToString();
-        return (
-                agent.StartsWith("Mozilla/", StringComparison.Ordinal)
-                && !agent.Contains("PowerShell/", StringComparison.Ordinal)
-            )
-            || headers.Origin.Count > 0
-            || headers.ContainsKey("Sec-Fetch-Site");
+        var namesEngine =
+            agent.Contains("Gecko", StringComparison.Ordinal) || agent.Contains("Trident/", StringComparison.Ordinal);
+
+        // WebSocket libraries send an origin too. A page cannot hide the browser's language in a handshake.
+        var isLibrarySocket = headers.SecWebSocketKey.Count > 0 && headers.AcceptLanguage.Count == 0;
+        return namesEngine || headers.ContainsKey("Sec-Fetch-Site") || (headers.Origin.Count > 0 && !isLibrarySocket);
     }
 
     /// <summary>

@@ -27,6 +27,9 @@ public sealed record AgentOptions(string NodeName, IPAddress Address, IReadOnlyL
     /// <summary>The agent's ACL token. It needs write access to the node.</summary>
     public string Token { get; init; } = "";
 
+    /// <summary>The ACL token for DNS and for requests without credentials, or an empty string.</summary>
+    public string DefaultToken { get; init; } = "";
+
     /// <summary>The TLS settings for servers with an HTTPS URL.</summary>
     public SslClientAuthenticationOptions Tls { get; init; } = new();
 }

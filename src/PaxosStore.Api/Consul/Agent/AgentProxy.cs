@@ -28,6 +28,9 @@ internal sealed class AgentProxy(IHttpForwarder forwarder, ServerClient client, 
     )
     {
         await base.TransformRequestAsync(httpContext, proxyRequest, destinationPrefix, cancellationToken);
+
+        // The agent has applied the browser policy. The server would take the agent's origin for another site.
+        proxyRequest.Headers.Remove("Origin");
         var target = httpContext.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
         if (target.StartsWith('/'))
         {
@@ -61,6 +64,11 @@ internal sealed class AgentProxy(IHttpForwarder forwarder, ServerClient client, 
 
     internal async Task ServeAsync(HttpContext http)
     {
+        if (BufferedRequest.IsRestore(http.Request.Method, http.Request.Path.Value))
+        {
+            http.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
+        }
+
         await forwarder.SendAsync(http, AnyServer, _invoker, Config, this);
         if (http.GetForwarderErrorFeature()?.Exception is { } failure && !http.Response.HasStarted)
         {

@@ -12,9 +12,6 @@ namespace PaxosStore.Api.Consul.Agent;
 /// </summary>
 public static class ConsulAgent
 {
-    // The agent buffers a body so that it can retry. The servers enforce their own limit.
-    private const int MaxBodyBytes = Kv.CommandCodec.MaxRequestBytes;
-
     /// <summary>Builds the agent's application.</summary>
     /// <exception cref="IOException">A definition file is unreadable or invalid.</exception>
     public static WebApplication Build(WebApplicationBuilder builder, AgentOptions options)
@@ -22,15 +19,8 @@ public static class ConsulAgent
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(options);
         var files = DefinitionFiles.Read(options.ConfigDirectory, options.EnableLocalScriptChecks);
-        builder
-            .WebHost.UseKestrelCore()
-            .ConfigureKestrel(kestrel =>
-            {
-                kestrel.AddServerHeader = false;
-                kestrel.Limits.MaxRequestBodySize = MaxBodyBytes;
-                kestrel.Limits.MaxRequestLineSize = ServerLimits.MaxRequestLineBytes;
-                kestrel.Listen(options.HttpEndPoint, SharedPort.UseHttp1);
-            });
+        builder.AddHttpServer();
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(options.HttpEndPoint, SharedPort.UseHttp1));
 
         // YARP warns of each abandoned blocking query. The agent reports failed servers itself.
         builder.Logging.AddFilter("Yarp", LogLevel.Error);
@@ -57,7 +47,7 @@ public static class ConsulAgent
         }
 
         var app = builder.Build();
-        app.UseBrowserPolicy(hosts: []);
+        app.UseBrowserPolicy(hosts: [options.NodeName]);
         app.Run(app.Services.GetRequiredService<AgentProxy>().ServeAsync);
         return app;
     }

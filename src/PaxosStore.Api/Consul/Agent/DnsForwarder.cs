@@ -1,6 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
 using ARSoft.Tools.Net.Dns;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Dns;
 
 namespace PaxosStore.Api.Consul.Agent;
@@ -11,6 +13,9 @@ internal sealed class DnsForwarder(AgentOptions options, ServerSelector servers)
     // A server needs two seconds to give up on its first recursor.
     private const int TimeoutMs = 2500;
     private const int MaxConcurrentQueries = 512;
+
+    // The buffer of a client without EDNS.
+    private const ushort ClassicUdpBytes = 512;
 
     private int _activeQueries;
 
@@ -25,12 +30,14 @@ internal sealed class DnsForwarder(AgentOptions options, ServerSelector servers)
                 return failure;
             }
 
+            var forwarded = options.DefaultToken.Length > 0 ? WithToken(query) : query;
             foreach (var server in options.Servers.Prepend(servers.Current.Url).Distinct())
             {
-                if (await AskAsync(server, query, protocol) is { ReturnCode: not ReturnCode.ServerFailure } response)
+                if (await AskAsync(server, forwarded, protocol) is { ReturnCode: not ReturnCode.ServerFailure } response)
                 {
                     // The library replaces an ID of 0.
                     response.TransactionID = failure.TransactionID;
+                    response.IsEDnsEnabled &= query.IsEDnsEnabled;
                     return response;
                 }
             }
@@ -42,6 +49,18 @@ internal sealed class DnsForwarder(AgentOptions options, ServerSelector servers)
             Interlocked.Decrement(ref _activeQueries);
         }
     }
+
+    private DnsMessage WithToken(DnsMessage query) =>
+        new()
+        {
+            OperationCode = query.OperationCode,
+            IsRecursionDesired = query.IsRecursionDesired,
+            Questions = [.. query.Questions],
+            EDnsOptions = new OptRecord(
+                query.EDnsOptions?.UdpPayloadSize ?? ClassicUdpBytes,
+                new UnknownOption(AgentProtocol.DnsTokenOption, Encoding.ASCII.GetBytes(Tokens.Id(options.DefaultToken)))
+            ),
+        };
 
     private async Task<DnsMessage?> AskAsync(Uri server, DnsMessage query, TransportProtocol protocol)
     {

@@ -14,11 +14,9 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
     private const int MaxMissedUpdateBytes = 16 * 1024;
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan RetryWindow = TimeSpan.FromSeconds(7);
-    private static readonly string[] UnavailableMessages =
-    [
-        ConsulException.From(new KvException(KvErrorCode.NoLeader)).Message,
-        ConsulException.From(new KvException(KvErrorCode.Stopped)).Message,
-    ];
+    private static readonly TimeSpan MinServedTime = TimeSpan.FromSeconds(1);
+    private static readonly string NoLeader = ConsulException.From(new KvException(KvErrorCode.NoLeader)).Message;
+    private static readonly string Stopped = ConsulException.From(new KvException(KvErrorCode.Stopped)).Message;
 
     private readonly HttpMessageInvoker _invoker = new(ServerSelector.CreateHandler(options));
 
@@ -29,7 +27,16 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         e is HttpRequestException or IOException or OperationCanceledException;
 
     internal static string Explain(Exception failure) =>
-        failure is OperationCanceledException ? "no answer in time" : failure.GetBaseException().Message;
+        failure switch
+        {
+            OperationCanceledException => "no answer in time",
+            HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } =>
+                "the server closed the connection without an answer",
+            _ => failure.GetBaseException().Message,
+        };
+
+    /// <inheritdoc cref="ServerSelector.GetAdvice"/>
+    internal string GetAdvice() => servers.GetAdvice(servers.Current.Url);
 
     /// <summary>Sends one of the agent's own requests and returns the response body.</summary>
     /// <exception cref="HttpRequestException">The request failed. It has a status if the server refused it.</exception>
@@ -38,6 +45,17 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         var headers = new Dictionary<string, string> { ["X-Consul-Token"] = token.IfEmpty(options.Token) };
         using var response = await RetryAsync(new BufferedRequest(HttpMethod.Put, path, headers, body), cancellation);
         var text = await response.Content.ReadAsStringAsync(cancellation);
+
+        // Consul registers a definition without a token with the default token, so the agent's may lack the right.
+        if (
+            response.StatusCode == HttpStatusCode.Forbidden
+            && string.IsNullOrEmpty(token)
+            && options is { Token.Length: > 0, DefaultToken.Length: > 0 }
+        )
+        {
+            return await PutAsync(path, body, options.DefaultToken, cancellation);
+        }
+
         return response.IsSuccessStatusCode
             ? text
             : throw new HttpRequestException($"{text} (status {(int)response.StatusCode})", null, response.StatusCode);
@@ -101,32 +119,41 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         while (true)
         {
             var server = servers.Current;
+            var start = time.GetTimestamp();
             try
             {
                 return await SendOnceAsync(request, server, cancellation);
             }
             catch (Exception e) when (IsFailure(e) && !cancellation.IsCancellationRequested)
             {
-                // A blocking query can outlive several servers, so each switch opens a new window.
+                // A blocking query can outlive several servers, so each new outage opens a new window.
                 var isAbandoned = server.Abandoned.IsCancellationRequested;
                 var hasSwitched = servers.Current.Url != server.Url;
-                if (firstFailure is null || hasSwitched)
+                var wasServed = IsInterruption(e) && time.GetElapsedTime(start) >= MinServedTime;
+                if (firstFailure is null || hasSwitched || wasServed)
                 {
                     firstFailure = time.GetTimestamp();
                 }
 
                 var isCutOff = isAbandoned && !hasSwitched;
                 var isSafe = request.IsRepeatable || IsUnsent(e);
-                if (!isSafe || isCutOff || time.GetElapsedTime(firstFailure.Value) >= RetryWindow)
+                var isLate = time.GetElapsedTime(firstFailure.Value) >= RetryWindow;
+                if (!isSafe || isCutOff || isLate || request.Upload is not null)
                 {
                     var outcome = isSafe ? "" : "; the write may have been applied";
-                    throw new HttpRequestException($"{Explain(e)} (server {server.Url.Authority}){outcome}");
+                    throw new HttpRequestException(
+                        $"{Explain(e)} (server {server.Url.Authority}){outcome}{servers.GetAdvice(server.Url)}"
+                    );
                 }
             }
 
             await Task.Delay(RetryDelay, time, cancellation);
         }
     }
+
+    /// <summary>Whether a server took the request, and then went away.</summary>
+    private static bool IsInterruption(Exception failure) =>
+        failure is not OperationCanceledException && !IsUnsent(failure) && failure.Message != NoLeader;
 
     private static bool IsUnsent(Exception failure) =>
         (failure as HttpRequestException)?.HttpRequestError
@@ -144,12 +171,13 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         using var message = request.ToMessage(server.Url);
         Overwrite(AgentProtocol.NodeHeader, options.NodeName);
         Overwrite(AgentProtocol.AddressHeader, options.Address.ToString());
-        Overwrite(AgentProtocol.TokenHeader, options.Token);
+        Overwrite(AgentProtocol.TokenHeader, options.Token.IfEmpty(options.DefaultToken));
+        Overwrite(AgentProtocol.DefaultTokenHeader, options.DefaultToken);
         var response = await _invoker.SendAsync(message, attempt.Token);
         if (response.StatusCode == HttpStatusCode.InternalServerError)
         {
             var error = await response.Content.ReadAsStringAsync(attempt.Token);
-            if (UnavailableMessages.Contains(error))
+            if (error == NoLeader || error == Stopped)
             {
                 response.Dispose();
                 throw new HttpRequestException(error);

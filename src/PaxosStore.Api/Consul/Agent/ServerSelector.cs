@@ -1,4 +1,7 @@
+using System.Collections.Concurrent;
 using System.Net;
+using System.Security.Authentication;
+using System.Text;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.AgentSupport;
@@ -15,6 +18,8 @@ internal sealed class ServerSelector : BackgroundService
     private static readonly TimeSpan PingTimeout = TimeSpan.FromSeconds(2);
 
     private readonly Uri[] _servers;
+    private readonly bool _hasCertificate;
+    private readonly ConcurrentDictionary<Uri, string> _advice = new();
     private readonly HttpClient _client;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
@@ -26,6 +31,7 @@ internal sealed class ServerSelector : BackgroundService
     {
         // A random order spreads the agents over the servers.
         _servers = [.. options.Servers.Shuffle()];
+        _hasCertificate = options.Tls.ClientCertificateContext is not null;
         _client = new HttpClient(CreateHandler(options)) { Timeout = PingTimeout };
         _time = time;
         _logger = logger;
@@ -60,7 +66,11 @@ internal sealed class ServerSelector : BackgroundService
             ConnectTimeout = 2 * PingTimeout,
             ConnectCallback = Dialer.OpenStreamAsync,
             SslOptions = options.Tls,
+            RequestHeaderEncodingSelector = static (_, _) => Encoding.UTF8,
         };
+
+    /// <summary>Returns what the last ping of a server suggests, as the end of a message; or an empty text.</summary>
+    internal string GetAdvice(Uri server) => _advice.GetValueOrDefault(server, "");
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -131,17 +141,53 @@ internal sealed class ServerSelector : BackgroundService
         try
         {
             var leader = await _client.GetStringAsync(new Uri(server, "/v1/status/leader"), stopping);
+            _advice.TryRemove(server, out _);
             return leader == "\"\"" ? ServerState.NoLeader : ServerState.Healthy;
         }
         catch (Exception e) when (ServerClient.IsFailure(e))
         {
             stopping.ThrowIfCancellationRequested();
+            _advice[server] = Advise(server, e) is { } advice ? "; " + advice : "";
             if (_logThrottle.ShouldLog(server.Authority))
             {
-                _logger.ServerDown(server, ServerClient.Explain(e));
+                _logger.ServerDown(server, ServerClient.Explain(e) + GetAdvice(server));
             }
 
             return ServerState.Down;
         }
+    }
+
+    /// <summary>A server that dislikes the agent's TLS settings only closes the connection.</summary>
+    private string? Advise(Uri server, Exception failure)
+    {
+        var error = (failure as HttpRequestException)?.HttpRequestError;
+        var isHandshake = error == HttpRequestError.SecureConnectionError;
+        var isRefusal =
+            error is HttpRequestError.ResponseEnded or HttpRequestError.InvalidResponse
+            || failure.InnerException is IOException
+            || failure is HttpRequestException { StatusCode: HttpStatusCode.BadRequest };
+        if (server.Scheme == Uri.UriSchemeHttp)
+        {
+            return isRefusal ? "if the server uses TLS, write https:// in --servers and set --ca-file" : null;
+        }
+
+        // The runtime has no code for these failures.
+        var cause = isHandshake && failure.InnerException is AuthenticationException tls ? tls.Message : "";
+        if (cause.Contains("remote certificate", StringComparison.Ordinal))
+        {
+            return "--ca-file must hold the authority of the server's certificate, which must name the host in --servers";
+        }
+
+        if (cause.Contains("frame", StringComparison.Ordinal))
+        {
+            return "if the server does not use TLS, write http:// in --servers";
+        }
+
+        return (isRefusal || isHandshake, _hasCertificate) switch
+        {
+            (false, _) => null,
+            (true, false) => "if the server requires a client certificate, set --cert-file and --key-file",
+            (true, true) => "the server may have refused the certificate in --cert-file: see the server's log",
+        };
     }
 }

@@ -52,7 +52,7 @@ internal sealed class SyncLoop(
         {
             stopping.ThrowIfCancellationRequested();
             _isInSync = false;
-            var reason = ServerClient.Explain(e);
+            var reason = ServerClient.Explain(e) + (e is OperationCanceledException ? client.GetAdvice() : "");
             if (_logThrottle.ShouldLog(reason))
             {
                 logger.SyncFailed(reason);

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using ARSoft.Tools.Net.Dns;
 using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.AgentSupport;
@@ -9,10 +10,17 @@ internal static class AgentProtocol
     internal const string NodeHeader = "X-PaxosStore-Node";
     internal const string AddressHeader = "X-PaxosStore-Node-Address";
     internal const string TokenHeader = "X-PaxosStore-Agent-Token";
+    internal const string DefaultTokenHeader = "X-PaxosStore-Default-Token";
     internal const string SyncPath = "/v1/internal/agent/sync";
     internal const string ManifestPath = "/v1/internal/agent/manifest";
     internal const string ReloadPath = "/v1/agent/reload";
     internal const int MaxOutputLength = 8192;
+
+    /// <summary>
+    /// The option of a DNS query that holds the digest of the agent's default token, from the range for local use. DNS
+    /// is not encrypted, so it must not carry the secret. No other API accepts a digest.
+    /// </summary>
+    internal const EDnsOptionType DnsTokenOption = (EDnsOptionType)65_001;
 }
 
 /// <summary>The node of the agent that forwarded a request.</summary>

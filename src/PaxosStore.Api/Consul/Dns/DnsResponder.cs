@@ -1,6 +1,9 @@
 using System.Net;
+using System.Text;
 using ARSoft.Tools.Net;
 using ARSoft.Tools.Net.Dns;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Queries;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
@@ -17,7 +20,8 @@ internal sealed class DnsResponder(
     QueryExecutor queries,
     ClientAccounts accounts,
     ConsulOptions options,
-    TimeProvider time
+    TimeProvider time,
+    ILogger<DnsResponder> logger
 ) : IDnsResponder
 {
     private const int MaxAliasDepth = 3;
@@ -29,6 +33,9 @@ internal sealed class DnsResponder(
 
     // Limits the lookups for one response. The client can resolve the remaining targets itself.
     private const int MaxResolvedTargets = 16;
+
+    private readonly string? _defaultDigest = options.DefaultToken.Length > 0 ? Tokens.Id(options.DefaultToken) : null;
+    private readonly LogThrottle _logThrottle = new(time);
 
     public async Task<DnsMessage> RespondAsync(DnsMessage query, TransportProtocol protocol, IPAddress client)
     {
@@ -45,12 +52,23 @@ internal sealed class DnsResponder(
         }
         catch (Exception e) when (e is KvException or OperationCanceledException)
         {
+            if (e is KvException { Code: KvErrorCode.AuthFailed } && _logThrottle.ShouldLog("token"))
+            {
+                logger.DnsTokenUnknown(client);
+            }
+
             // Resolvers try another server after SERVFAIL, and do not cache it as a missing name.
             var failure = CreateResponse(query);
             failure.ReturnCode = ReturnCode.ServerFailure;
             return failure;
         }
     }
+
+    /// <summary>Returns the digest of the default token: that of the agent that asks, or else this member's.</summary>
+    private string? FindTokenDigest(DnsMessage query) =>
+        query.EDnsOptions?.Options.Find(option => option.Type == AgentProtocol.DnsTokenOption) is UnknownOption token
+            ? Encoding.ASCII.GetString(token.Data ?? [])
+            : _defaultDigest;
 
     private DnsMessage CreateResponse(DnsMessage query)
     {
@@ -73,6 +91,11 @@ internal sealed class DnsResponder(
             ? new CallerView(view, Caller.Guest(ClientApi.Consul))
             : CallerView.Anonymous(view);
         var catalog = new ConsulCatalog(anonymous, store.Status.Members, options.Datacenter);
+        if (FindTokenDigest(query) is { } digest)
+        {
+            catalog = catalog.ForToken(digest, time.GetUtcNow());
+        }
+
         var zone = new DnsZone(catalog, options, prepared => queries.Execute(catalog, prepared, client));
         if (zone.Contains(question.Name))
         {

@@ -7,7 +7,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Consul.Endpoints;
 
 /// <summary><c>/v1/session/</c>: the sessions that hold locks.</summary>
-internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes) : IConsulEndpoint
+internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes, ConsulOptions options) : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
         [
@@ -22,7 +22,7 @@ internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes) : IC
     private async Task CreateAsync(ConsulCall call)
     {
         var body = await call.ReadOptionalJsonAsync<SessionInfo>() ?? new SessionInfo();
-        var session = body.ToRecord() with { Node = await EnsureNodeAsync(call, body.Node) };
+        var session = body.ToRecord(options.MinSessionTtl) with { Node = await EnsureNodeAsync(call, body.Node) };
         try
         {
             var result = (SessionResult)await store.ExecuteAsync(call, new SessionCreateCommand(session));

@@ -19,15 +19,15 @@ internal sealed partial class ConsulCall
     private const string DecodeError = "Request decode failed: ";
 
     private readonly HttpContext _http;
-    private readonly int _maxBodyBytes;
+    private readonly ConsulOptions _options;
     private readonly ILookup<string, string> _parameters;
     private byte[]? _body;
 
     /// <exception cref="ConsulException">The target has an invalid percent escape.</exception>
-    internal ConsulCall(HttpContext http, int maxBodyBytes)
+    internal ConsulCall(HttpContext http, ConsulOptions options)
     {
         _http = http;
-        _maxBodyBytes = maxBodyBytes;
+        _options = options;
         var target = http.Features.Get<IHttpRequestFeature>()!.RawTarget.Split('?', 2);
         Path = RequestTarget.Unescape(target[0]);
         RawQuery = target.Length > 1 ? target[1] : "";
@@ -84,9 +84,13 @@ internal sealed partial class ConsulCall
     /// <summary>Closes the connection, which also ends a write to a client that does not read.</summary>
     internal void Abort() => _http.Abort();
 
-    /// <summary>The client's token, or an empty string.</summary>
+    /// <summary>The client's token, or else the default token of its agent or this member, or an empty string.</summary>
     internal string Token =>
-        Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer "));
+        Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer ")) switch
+        {
+            "" when BasicLogin() is null => Headers[AgentProtocol.DefaultTokenHeader].ToString().IfEmpty(_options.DefaultToken),
+            var token => token,
+        };
 
     /// <summary>An ACL token (a UUID), a user's token, a user's password, or else the anonymous token.</summary>
     internal Credentials Credentials =>
@@ -147,7 +151,7 @@ internal sealed partial class ConsulCall
         return _http.Request.Body;
     }
 
-    internal ValueTask<byte[]> ReadBodyAsync() => ReadBodyAsync(_maxBodyBytes);
+    internal ValueTask<byte[]> ReadBodyAsync() => ReadBodyAsync(_options.MaxRequestBytes);
 
     internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes)
     {

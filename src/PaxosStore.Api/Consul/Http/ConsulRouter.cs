@@ -42,7 +42,7 @@ internal sealed class ConsulRouter(
         ConsulCall? call = null;
         try
         {
-            call = new ConsulCall(http, options.MaxRequestBytes);
+            call = new ConsulCall(http, options);
             call.Agent = await agents.AuthenticateAsync(call);
             await (call.Account?.RunAsync(() => DispatchOnceAsync(call), call.Aborted) ?? DispatchAsync(call));
         }

@@ -19,7 +19,7 @@ internal sealed record AgentConfig(string Datacenter, string NodeName, string No
     public string Version { get; } = ConsulApi.Version;
 
     /// <summary>Patroni reads this value, although Consul no longer reports it.</summary>
-    public long SessionTTLMin { get; } = (long)SessionInfo.MinTtl.TotalNanoseconds;
+    public long SessionTTLMin { get; init; }
 }
 
 /// <summary>The runtime settings that Nomad reads.</summary>

@@ -8,7 +8,6 @@ namespace PaxosStore.Api.Consul.Model;
 [IgnoredFields(IgnoredFieldsAttribute.Any)]
 internal sealed record SessionInfo : Indexed
 {
-    internal static readonly TimeSpan MinTtl = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan MaxTtl = TimeSpan.FromHours(24);
     private static readonly TimeSpan MaxLockDelay = TimeSpan.FromSeconds(60);
 
@@ -48,7 +47,7 @@ internal sealed record SessionInfo : Indexed
         };
     }
 
-    internal CatalogSession ToRecord()
+    internal CatalogSession ToRecord(TimeSpan minTtl)
     {
         if (Behavior is not ("release" or "delete"))
         {
@@ -56,7 +55,7 @@ internal sealed record SessionInfo : Indexed
         }
 
         // As in Consul, a session lasts twice its TTL. Some clients halve their value to compensate.
-        var lifetime = 2 * ParseTtl();
+        var lifetime = 2 * ParseTtl(minTtl);
         var usesDefaultChecks = NodeChecks is null && Checks is null;
         return new CatalogSession(
             Id: 0,
@@ -71,14 +70,15 @@ internal sealed record SessionInfo : Indexed
         );
     }
 
-    private TimeSpan ParseTtl()
+    private TimeSpan ParseTtl(TimeSpan minTtl)
     {
         var ttl = GoSyntax.ParseDuration(TTL.IfEmpty("0"))
             ?? throw ConsulException.ServerError($"Session TTL '{TTL}' invalid: time: invalid duration \"{TTL}\"");
-        if (ttl != TimeSpan.Zero && (ttl < MinTtl || ttl > MaxTtl))
+        if (ttl != TimeSpan.Zero && (ttl < minTtl || ttl > MaxTtl))
         {
             var nanoseconds = ttl.Ticks * TimeSpan.NanosecondsPerTick;
-            throw ConsulException.ServerError($"Invalid Session TTL '{nanoseconds}', must be between [10s=24h0m0s]");
+            var range = $"[{GoSyntax.FormatDuration(minTtl)}={GoSyntax.FormatDuration(MaxTtl)}]";
+            throw ConsulException.ServerError($"Invalid Session TTL '{nanoseconds}', must be between {range}");
         }
 
         return ttl;

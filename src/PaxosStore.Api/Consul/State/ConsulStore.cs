@@ -20,8 +20,8 @@ internal readonly record struct BlockingResult(long Index, KeyRange WatchedKeys,
     internal bool IndexIsId { get; init; }
 
     /// <summary>
-    /// Gets the index for a read that does not block, if it differs. Libraries such as libkv pass the index of a single
-    /// key to a check-and-set, so it must be the key's own.
+    /// Gets the index of a single key. Libraries such as libkv pass the index of a plain read to a check-and-set, and
+    /// others wait on the key's own index, so both must get this one.
     /// </summary>
     internal long? ModifyIndex { get; init; }
 }
@@ -111,8 +111,8 @@ internal sealed class ConsulStore(
         }
 
         var modeAfterWait = ExceedsMaxStale(call) ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
-        var result = Run(query, await ReadAsync(call, call.HasWaited ? modeAfterWait : consistency));
-        SetQueryHeaders(call, index == 0 ? result.ModifyIndex ?? result.Index : result.Index, consistency);
+        var result = Run(query, await ReadAsync(call, call.HasWaited ? modeAfterWait : consistency), index);
+        SetQueryHeaders(call, result.Index, consistency);
         await result.WriteAsync();
     }
 
@@ -150,16 +150,23 @@ internal sealed class ConsulStore(
         }
 
         // An unchanged result is watched from the current revision, because the index may have been compacted.
-        var result = Run(query, state);
+        var result = Run(query, state, index);
         var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
         call.Account?.EndRead();
         return (result.WiderTopic is { } wider ? [result.WatchedKeys, wider.Range] : [result.WatchedKeys], lastSeen);
     }
 
     /// <summary>A restored record keeps its old revision, so only the floor shows its client a change.</summary>
-    private static BlockingResult Run(Func<CallerView, BlockingResult> query, CallerView state)
+    private static BlockingResult Run(Func<CallerView, BlockingResult> query, CallerView state, ulong index)
     {
         var result = query(state);
+
+        // Revisions never repeat, so a client that names the key's own has its present version.
+        if (result.ModifyIndex is { } own && (index == 0 || index == (ulong)own))
+        {
+            return result with { Index = own };
+        }
+
         var floor = result.IndexIsId ? 0 : state.View.Cluster.IndexFloor;
         var widerChange = result.WiderTopic is { } wider ? new CatalogView(state.View).LastChange(wider) : 0;
         return result with { Index = Math.Max(result.Index, Math.Max(floor, widerChange)) };

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
+using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Api.Consul.AgentSupport;
@@ -81,10 +82,48 @@ public sealed class AgentAccessTests : AgentTestBase
     }
 
     [Fact]
+    public async Task The_default_token_of_an_agent_serves_its_files_its_dns_and_requests_without_credentials()
+    {
+        await EnableAclsAsync();
+        WriteFile("web.hcl", """service { name = "web" }""");
+        var nodeToken = await CreateTokenAsync("node", "app");
+        var token = await Root.OkAsync(
+            """PUT acl/token {"ServiceIdentities":[{"ServiceName":"web"}]}"""
+        );
+        var agent = await StartAgentAsync(nodeToken, defaultToken: (string)token.Json["SecretID"]!);
+
+        await UntilAsync(agent, "catalog/services", "web");
+        Assert.Equal("{}", (await agent.WithToken("anonymous").OkAsync("GET catalog/services")).Body);
+        Assert.Equal("{}", (await Server.OkAsync("GET catalog/services")).Body);
+        await agent.WithHeader("Authorization", "Basic YTpi").FailsAsync("GET catalog/services", 403, "");
+        Assert.Equal(ReturnCode.NoError, await ResolveAsync(Options.DnsEndPoint!, "web.service.consul"));
+        Assert.Equal(ReturnCode.NxDomain, await ResolveAsync(Host.DnsEndPoint, "web.service.consul"));
+
+        await Root.OkAsync($"DELETE acl/token/{token.Json["AccessorID"]}");
+        await agent.FailsAsync("GET catalog/services", 403, "ACL not found");
+        Assert.Equal(ReturnCode.ServerFailure, await ResolveAsync(Options.DnsEndPoint!, "web.service.consul"));
+        Assert.Contains(Host.Warnings, line => line.Contains("--default-token-file", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task The_default_token_of_a_member_serves_its_dns_and_requests_without_credentials()
+    {
+        await ConfigureAsync(options => options with { DefaultToken = RealConsul.ManagementToken });
+        await EnableAclsAsync();
+
+        await Server.OkAsync(DnsProbe.Instance("web", "a", "127.0.1.9"));
+        await Server.WithToken("anonymous").FailsAsync("PUT kv/a 1", 403, "Permission denied");
+        Assert.Equal(ReturnCode.NoError, await ResolveAsync(Host.DnsEndPoint, "web.service.consul"));
+    }
+
+    [Fact]
     public Task Checks_do_not_reach_cloud_metadata() =>
         Assert.ThrowsAsync<IOException>(() =>
             new LocalTargetResolver().ResolveAsync(new("169.254.169.254", 80), "", default)
         );
+
+    private static async Task<ReturnCode> ResolveAsync(IPEndPoint server, string name) =>
+        (await DnsProbe.AskAsync(server, name, RecordType.A, DnsProbe.ClassicUdp)).ReturnCode;
 
     private async Task<string> CreateTokenAsync(string resource, string name)
     {

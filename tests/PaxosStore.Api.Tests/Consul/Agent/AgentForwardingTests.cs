@@ -1,5 +1,8 @@
+using System.Net;
 using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Kv;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Consul.Agent;
@@ -33,11 +36,12 @@ public sealed class AgentForwardingTests : AgentTestBase
     [Fact]
     public async Task The_agent_refuses_other_sites()
     {
-        var browser = (await StartAgentAsync()).WithHeader("User-Agent", "Mozilla/5.0");
+        var browser = (await StartAgentAsync()).WithHeader("User-Agent", "Mozilla/5.0 Gecko/20100101");
 
         await browser.OkAsync("GET agent/self");
         await browser.WithHeader("Origin", "http://other.example").FailsAsync("PUT kv/a b", 403, "other sites");
         await browser.WithHeader("Host", "rebound.example").FailsAsync("GET agent/self", 421, "DNS rebinding");
+        await browser.WithHeader("Origin", $"http://{Options.HttpEndPoint}").OkAsync("PUT kv/a b");
     }
 
     [Fact]
@@ -55,9 +59,29 @@ public sealed class AgentForwardingTests : AgentTestBase
     }
 
     [Fact]
-    public async Task Dns_answers_have_the_size_of_the_servers()
+    public async Task A_snapshot_of_any_size_reaches_the_server()
     {
-        await StartAgentAsync();
+        var agent = await StartAgentAsync();
+        var url = new Uri($"http://{Options.HttpEndPoint}/v1/snapshot");
+        using var client = new HttpClient();
+        await agent.OkAsync("PUT kv/k saved");
+        var archive = await client.GetByteArrayAsync(url);
+        await agent.OkAsync("PUT kv/k later");
+
+        // The server reads only the archive, and discards the rest.
+        using var body = new ByteArrayContent([.. archive, .. new byte[CommandCodec.MaxCommandBytes]]);
+        using var response = await client.PutAsync(url, body);
+
+        Assert.Equal((HttpStatusCode.OK, ""), (response.StatusCode, await response.Content.ReadAsStringAsync()));
+        Assert.Equal("saved", (await agent.OkAsync("GET kv/k?raw")).Body);
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData(RealConsul.ManagementToken)]
+    public async Task Dns_answers_have_the_size_of_the_servers(string defaultToken)
+    {
+        await StartAgentAsync(defaultToken: defaultToken);
         for (var i = 10; i < 50; i++)
         {
             await Server.OkAsync(DnsProbe.Instance("web", $"n{i}", $"127.0.2.{i}"));

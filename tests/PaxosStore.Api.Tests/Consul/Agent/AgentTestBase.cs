@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
+using PaxosStore.Api.Consul;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
@@ -36,7 +37,8 @@ public abstract class AgentTestBase : IAsyncLifetime
     internal async Task<ConsulClient> StartAgentAsync(
         string token = "",
         Uri[]? servers = null,
-        bool runsScripts = false
+        bool runsScripts = false,
+        string defaultToken = ""
     )
     {
         var options = new AgentOptions("app", IPAddress.Parse("127.0.1.1"), servers ?? [Host.Address])
@@ -47,11 +49,19 @@ public abstract class AgentTestBase : IAsyncLifetime
             ConfigDirectory = Files,
             EnableLocalScriptChecks = runsScripts,
             Token = token,
+            DefaultToken = defaultToken,
         };
         _agent = ConsulAgent.Build(WebApplication.CreateEmptyBuilder(new WebApplicationOptions()), options);
         await _agent.StartAsync();
         await UntilAsync(Server.WithToken(token), "agent/members", "\"app\"");
         return new ConsulClient(new Uri($"http://{options.HttpEndPoint}"));
+    }
+
+    /// <summary>Replaces the server with an empty one that has other options.</summary>
+    internal async Task ConfigureAsync(Func<ConsulOptions, ConsulOptions> configure)
+    {
+        await Host.DisposeAsync();
+        Host = await ConsulHost.StartAsync(configure);
     }
 
     internal async Task StopAgentAsync()

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.RegularExpressions;
 
-namespace PaxosStore.Api.Etcd;
+namespace PaxosStore.Api.Common;
 
 /// <summary>
 /// Decodes the <c>:authority</c> and <c>Host</c> headers. Go clients send the configured endpoint verbatim, such as
@@ -16,8 +16,8 @@ internal sealed partial class AuthorityEncoding : Encoding
 
     private static readonly AuthorityEncoding Instance = new();
 
-    /// <summary>Returns the encoding for a header, or null to use Kestrel's default.</summary>
-    internal static Encoding? Select(string header) => header is ":authority" or "Host" ? Instance : null;
+    /// <summary>Returns the encoding for a header. Kestrel's own refuses the Latin-1 that Python sends.</summary>
+    internal static Encoding Select(string header) => header is ":authority" or "Host" ? Instance : UTF8;
 
     /// <inheritdoc/>
     public override int GetCharCount(byte[] bytes, int index, int count) =>

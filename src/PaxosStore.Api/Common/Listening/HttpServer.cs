@@ -1,0 +1,111 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// Sets up the web server of a member and of an agent, so that both take the requests that Go's server takes. Kestrel
+/// has no settings for a single port, so these apply to all APIs.
+/// </summary>
+internal static class HttpServer
+{
+    // Consul's keys and filters are part of the request line.
+    private const int MaxRequestLineBytes = 64 << 10;
+
+    // Some clients send their whole list of endpoints, or long tokens. A connection keeps buffers of this size.
+    private const int MaxHeaderBytes = 256 << 10;
+
+    /// <summary>Registers the web server. Add its ports afterwards.</summary>
+    public static void AddHttpServer(this WebApplicationBuilder builder)
+    {
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(Configure);
+        builder.Services.AddSingleton<IStartupFilter, TargetFilter>();
+    }
+
+    /// <summary>Makes the ports of a member charge their connections, and close them after a restore.</summary>
+    public static void TrackConnections(this KestrelServerOptions kestrel)
+    {
+        // These services need the store, which must not be created while the web server is configured.
+        kestrel.ConfigureEndpointDefaults(port =>
+        {
+            var services = port.ApplicationServices;
+            port.Use(next =>
+                connection =>
+                {
+                    connection.RemoteEndPoint = DualStack.Unmap(connection.RemoteEndPoint);
+                    connection.LocalEndPoint = DualStack.Unmap(connection.LocalEndPoint);
+                    return next(connection);
+                }
+            );
+            port.Use(next => connection => services.GetRequiredService<RestoreMonitor>().ServeAsync(connection, next));
+            port.Use(next =>
+                connection =>
+                    services
+                        .GetRequiredService<ClientAccounts>()
+                        .ServeAsync(connection, next, isHttp2: port.Protocols == HttpProtocols.Http2)
+            );
+        });
+    }
+
+    private static void Configure(KestrelServerOptions kestrel)
+    {
+        kestrel.AddServerHeader = false;
+
+        // An idle connection would keep the headers of its last requests, which no request is charged for.
+        kestrel.DisableStringReuse = true;
+
+        // Response headers are few and short, so HPACK compression costs more than it saves.
+        kestrel.AllowResponseHeaderCompression = false;
+
+        // Clients put anything into the scheme and the host.
+        kestrel.AllowAlternateSchemes = true;
+        kestrel.AllowHostHeaderOverride = true;
+        kestrel.RequestHeaderEncodingSelector = AuthorityEncoding.Select;
+
+        // Responses may last for days. Slow readers cause backpressure and are not disconnected.
+        kestrel.Limits.KeepAliveTimeout = TimeSpan.FromMinutes(10);
+        kestrel.Limits.MinResponseDataRate = null;
+        kestrel.Limits.MinRequestBodyDataRate = null;
+        kestrel.Limits.MaxRequestLineSize = MaxRequestLineBytes;
+        kestrel.Limits.MaxRequestHeadersTotalSize = MaxHeaderBytes;
+        kestrel.Limits.Http2.MaxRequestHeaderFieldSize = MaxHeaderBytes;
+
+        // Each API enforces the request limit with its own error. Kestrel's default lies below the highest limit.
+        kestrel.Limits.MaxRequestBodySize = Kv.CommandCodec.MaxCommandBytes;
+    }
+
+    /// <summary>Handles the request targets that are no path, so that no API or proxy has to.</summary>
+    private sealed class TargetFilter : IStartupFilter
+    {
+        public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
+            app => next(app.Use(FilterAsync));
+
+        private static Task FilterAsync(HttpContext http, RequestDelegate next)
+        {
+            var request = http.Features.GetRequiredFeature<IHttpRequestFeature>();
+            if (request.RawTarget.StartsWith('/'))
+            {
+                return next(http);
+            }
+
+            // Load balancers send OPTIONS * as a health check.
+            if (request.RawTarget == "*")
+            {
+                return Task.CompletedTask;
+            }
+
+            // A client that takes the server for a proxy sends the whole URL.
+            if (request.RawTarget.Split("://", 2) is [_, var rest])
+            {
+                var target = rest.IndexOfAny(['/', '?']) is >= 0 and var start ? rest[start..] : "";
+                request.RawTarget = target.StartsWith('/') ? target : "/" + target;
+            }
+
+            return next(http);
+        }
+    }
+}
