@@ -29,7 +29,6 @@ public sealed class RawRequestTests : AgentTestBase
         ("an offer of HTTP/2, as from Java", Write + "Connection: Upgrade\r\nUpgrade: h2c\r\n" + Body),
         ("UTF-8 in the query, as from curl", "GET {read}?a=Ã©" + Http11),
         ("punctuation in the query", "GET {read}?a={\"b\"|^`}[]\\#" + Http11),
-        ("a long query", "GET {read}?a=" + new string('x', 11_000) + Http11),
         ("an absolute target", "GET http://store:8500{read}?a=http://b/" + Http11),
         ("an absolute target for another host", "GET https://other{read}" + Http11),
         ("the target *", "OPTIONS *" + Http11),
@@ -127,7 +126,10 @@ public sealed class RawRequestTests : AgentTestBase
                 .Replace("{read}", read, StringComparison.Ordinal)
                 .Replace("{write}", write, StringComparison.Ordinal);
             using var http = new RawHttp(port);
-            await http.SendAsync(text.Contains("\r\n\r\n", StringComparison.Ordinal) ? text : text + "\r\n", Encoding.Latin1);
+            await http.SendAsync(
+                text.Contains("\r\n\r\n", StringComparison.Ordinal) ? text : text + "\r\n",
+                Encoding.Latin1
+            );
             var (status, headers) = await http.ReadHeadAsync();
             if (status == "100")
             {

@@ -46,13 +46,16 @@ public class ConsulCatalogTests
         using var client = new HttpClient { BaseAddress = host.Address };
         await PutAsync(client, "kv/k", "saved");
         var (_, saved) = await GetAsync(client, "kv/k");
-        using var archive = new ByteArrayContent(await client.GetByteArrayAsync(new Uri("/v1/snapshot", UriKind.Relative)));
+        using var archive = new ByteArrayContent(
+            await client.GetByteArrayAsync(new Uri("/v1/snapshot", UriKind.Relative))
+        );
         await PutAsync(client, "kv/k", "discarded");
         var (_, discarded) = await GetAsync(client, "kv/k");
         using var restored = await client.PutAsync(new Uri("/v1/snapshot", UriKind.Relative), archive);
         restored.EnsureSuccessStatusCode();
 
-        var (pairs, next) = await GetAsync(client, $"kv/k?index={discarded}&wait=1m").WaitAsync(TimeSpan.FromSeconds(30));
+        var (pairs, next) = await GetAsync(client, $"kv/k?index={discarded}&wait=1m")
+            .WaitAsync(TimeSpan.FromSeconds(30));
         Assert.Equal(saved, (long)pairs[0]!["ModifyIndex"]!);
         Assert.InRange(next, discarded + 1, discarded + 4);
         foreach (var index in (long[])[saved, next])

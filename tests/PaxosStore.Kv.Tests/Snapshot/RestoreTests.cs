@@ -68,6 +68,7 @@ public class RestoreTests
     [Fact]
     public void A_restore_of_its_own_backup_continues_from_the_revision_of_the_cluster()
     {
+        _store.ClockOffsetMs = 1_800_000_000_000;
         _store.Run(new LeaseGrantCommand(5, 10));
         _store.Put("lock", "holder", lease: 5);
         for (var id = 1UL; id < 10; id++)
@@ -76,7 +77,7 @@ public class RestoreTests
             var before = id % 2 == 0 ? _store.Put("later", "1").Revision : _store.View.Revision;
 
             Upload(image);
-            Commit(id, unixMs: 1_800_000_000_000);
+            Accept(new RestoreCommitCommand(id));
 
             Assert.InRange(_store.View.CompactRevision, before + 2, before + 4);
         }
@@ -86,7 +87,8 @@ public class RestoreTests
     public void A_backup_that_is_ahead_of_the_cluster_takes_it_to_the_clock()
     {
         Upload(ImageOf(_source));
-        Commit(Id, unixMs: 1_800_000_000_000);
+        _store.ClockOffsetMs = 1_800_000_000_000 - _store.NextSlot;
+        Accept(new RestoreCommitCommand(Id));
 
         Assert.Equal(643_104_000_000, _store.View.Revision);
         Assert.Equal(_store.View.Revision, _store.View.Cluster.IndexFloor);
@@ -561,17 +563,6 @@ public class RestoreTests
             new UserRoleCommand("root", "root", Grant: true),
             new AuthSwitchCommand(Enable: true),
         ]);
-
-    private void Commit(ulong id, long unixMs)
-    {
-        ReadOnlyMemory<byte>[] commands =
-        [
-            CommandCodec.Encode(100 + id, 0, 0, new OpenClientSessionCommand()),
-            CommandCodec.Encode(100 + id, 1, 0, new RestoreCommitCommand(id)),
-        ];
-        _store.State.Apply(new LogBatch(_store.View.AppliedSlot + 1, 1, _store.View.LogTime, unixMs, commands));
-        Assert.Equal(id, _store.View.Cluster.RestoreId);
-    }
 
     private void Move(ulong id = Id)
     {

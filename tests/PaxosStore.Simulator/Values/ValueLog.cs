@@ -100,7 +100,11 @@ internal sealed class ValueLog
 
         using var reader = new KvSnapshotReader();
         reader.Add(backup);
-        var image = new RestoreImage(reader.Complete(RestoreOptions.ForRunningCluster).View, _random.Next() | 1, isMove: false);
+        var image = new RestoreImage(
+            reader.Complete(RestoreOptions.ForRunningCluster).View,
+            _random.Next() | 1,
+            isMove: false
+        );
         foreach (var piece in image.Pieces(1 + (int)(image.Offer.Length / 8)))
         {
             _restore.Enqueue(piece);

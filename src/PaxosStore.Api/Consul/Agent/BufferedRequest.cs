@@ -53,14 +53,12 @@ internal sealed record BufferedRequest(
 
     internal HttpRequestMessage ToMessage(Uri server)
     {
-        var message = new HttpRequestMessage(Method, CreateUrl(server.GetLeftPart(UriPartial.Authority), Target));
-
-        // The HTTP client would repeat a write without content when its connection breaks.
-        if (Method != HttpMethod.Get || Body.Length > 0)
+        // Without content, the HTTP client would repeat the request when its connection breaks. It could then apply a
+        // write twice, or report a long query as unsent.
+        var message = new HttpRequestMessage(Method, CreateUrl(server.GetLeftPart(UriPartial.Authority), Target))
         {
-            message.Content = Upload ?? new ByteArrayContent(Body);
-        }
-
+            Content = Upload ?? new ByteArrayContent(Body),
+        };
         foreach (var (name, value) in Headers)
         {
             message.Headers.TryAddWithoutValidation(name, value);

@@ -33,7 +33,9 @@ internal sealed class DnsForwarder(AgentOptions options, ServerSelector servers)
             var forwarded = options.DefaultToken.Length > 0 ? WithToken(query) : query;
             foreach (var server in options.Servers.Prepend(servers.Current.Url).Distinct())
             {
-                if (await AskAsync(server, forwarded, protocol) is { ReturnCode: not ReturnCode.ServerFailure } response)
+                if (
+                    await AskAsync(server, forwarded, protocol) is { ReturnCode: not ReturnCode.ServerFailure } response
+                )
                 {
                     // The library replaces an ID of 0.
                     response.TransactionID = failure.TransactionID;
@@ -58,7 +60,10 @@ internal sealed class DnsForwarder(AgentOptions options, ServerSelector servers)
             Questions = [.. query.Questions],
             EDnsOptions = new OptRecord(
                 query.EDnsOptions?.UdpPayloadSize ?? ClassicUdpBytes,
-                new UnknownOption(AgentProtocol.DnsTokenOption, Encoding.ASCII.GetBytes(Tokens.Id(options.DefaultToken)))
+                new UnknownOption(
+                    AgentProtocol.DnsTokenOption,
+                    Encoding.ASCII.GetBytes(Tokens.Id(options.DefaultToken))
+                )
             ),
         };
 

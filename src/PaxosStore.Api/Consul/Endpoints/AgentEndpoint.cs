@@ -32,7 +32,10 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
         var node = nodes.Find(catalog, call);
         catalog.Demand(AclResource.Agent, node.Name);
         var self = new AgentSelf(
-            Config: new AgentConfig(options.Datacenter, node.Name, node.Id) { SessionTTLMin = (long)options.MinSessionTtl.TotalNanoseconds },
+            Config: new AgentConfig(options.Datacenter, node.Name, node.Id)
+            {
+                SessionTTLMin = (long)options.MinSessionTtl.TotalNanoseconds,
+            },
             DebugConfig: new AgentDebugConfig(options),
             Coord: Coordinate.Origin,
             Member: Describe(node, GossipStatus.Alive),

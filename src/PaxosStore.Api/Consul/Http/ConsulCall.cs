@@ -88,7 +88,9 @@ internal sealed partial class ConsulCall
     internal string Token =>
         Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer ")) switch
         {
-            "" when BasicLogin() is null => Headers[AgentProtocol.DefaultTokenHeader].ToString().IfEmpty(_options.DefaultToken),
+            "" when BasicLogin() is null => Headers[AgentProtocol.DefaultTokenHeader]
+                .ToString()
+                .IfEmpty(_options.DefaultToken),
             var token => token,
         };
 

@@ -87,9 +87,7 @@ public sealed class AgentAccessTests : AgentTestBase
         await EnableAclsAsync();
         WriteFile("web.hcl", """service { name = "web" }""");
         var nodeToken = await CreateTokenAsync("node", "app");
-        var token = await Root.OkAsync(
-            """PUT acl/token {"ServiceIdentities":[{"ServiceName":"web"}]}"""
-        );
+        var token = await Root.OkAsync("""PUT acl/token {"ServiceIdentities":[{"ServiceName":"web"}]}""");
         var agent = await StartAgentAsync(nodeToken, defaultToken: (string)token.Json["SecretID"]!);
 
         await UntilAsync(agent, "catalog/services", "web");

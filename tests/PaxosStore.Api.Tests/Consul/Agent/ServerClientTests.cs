@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -19,35 +20,67 @@ public sealed class ServerClientTests
     private readonly int _port = FreePorts.One();
     private readonly FakeLogger<ServerSelector> _log = new();
 
-    [Theory]
-    [InlineData(false, 4)]
-    [InlineData(true, 2)]
-    public async Task Each_interruption_of_a_long_query_is_retried_but_a_lasting_outage_is_not(
-        bool lacksLeader,
-        int expectedAttempts
-    )
+    [Fact]
+    public async Task A_long_query_outlives_each_death_of_its_server()
     {
-        var time = new SkippingTime();
-        var attempts = 0;
-        await using var server = await StartAsync(_ => { }, http =>
+        using var time = new SkippingTime();
+        using var servers = new ServerSelector(CreateOptions("http"), time, _log);
+        using var client = new HttpClient(new ServerClient(CreateOptions("http"), servers, time));
+        using var listener = new TcpListener(IPAddress.Loopback, _port);
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(30));
+        listener.Start();
+
+        var query = client.GetStringAsync(new Uri("http://server/v1/kv/k?index=1"), timeout.Token);
+        for (var death = 0; death < 2; death++)
         {
-            time.Skip(TimeSpan.FromSeconds(10));
-            if (Interlocked.Increment(ref attempts) < 4 && !lacksLeader)
+            using (await AcceptAsync())
             {
-                http.Abort();
-                return Task.CompletedTask;
+                while (await time.Timers.WaitAsync(TimeSpan.Zero))
+                {
+                    // These timers belong to the previous outage.
+                }
+
+                time.Skip(TimeSpan.FromMinutes(1));
+                listener.Stop();
             }
 
-            http.Response.StatusCode = lacksLeader ? 500 : 200;
-            return http.Response.WriteAsync("No cluster leader");
-        });
-        var options = CreateOptions("http");
-        using var servers = new ServerSelector(options, time, _log);
-        using var client = new ServerClient(options, servers, time);
+            // The agent sets a timer when it is about to retry.
+            await time.Timers.WaitAsync(timeout.Token);
+            listener.Start();
+        }
 
-        var failure = await Record.ExceptionAsync(() => client.PutAsync("/v1/agent/x", [1], null, default));
+        using var last = await AcceptAsync();
+        await last.SendAsync("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"u8.ToArray(), timeout.Token);
+        Assert.Equal("ok", await query);
 
-        Assert.Equal((lacksLeader, expectedAttempts), (failure is HttpRequestException, attempts));
+        async Task<Socket> AcceptAsync()
+        {
+            var socket = await listener.AcceptSocketAsync(timeout.Token);
+            await socket.ReceiveAsync(new byte[4096], timeout.Token);
+            return socket;
+        }
+    }
+
+    [Fact]
+    public async Task Slow_refusals_of_a_server_without_a_leader_are_one_outage()
+    {
+        using var time = new SkippingTime();
+        var attempts = 0;
+        await using var server = await StartAsync(
+            _ => { },
+            http =>
+            {
+                time.Skip(TimeSpan.FromSeconds(10));
+                http.Response.StatusCode = Interlocked.Increment(ref attempts) < 4 ? 500 : 200;
+                return http.Response.WriteAsync("No cluster leader");
+            }
+        );
+        using var servers = new ServerSelector(CreateOptions("http"), time, _log);
+        using var client = new ServerClient(CreateOptions("http"), servers, time);
+
+        await Assert.ThrowsAsync<HttpRequestException>(() => client.PutAsync("/v1/agent/x", [1], null, default));
+
+        Assert.Equal(2, attempts);
     }
 
     [Theory]
@@ -80,7 +113,8 @@ public sealed class ServerClientTests
         using var servers = new ServerSelector(options, TimeProvider.System, _log);
         await servers.StartAsync(default);
         await Poll.UntilAsync("a ping gives advice", () => servers.GetAdvice(servers.Current.Url).Length > 0);
-        using var client = new ServerClient(options, servers, new SkippingTime { Step = TimeSpan.FromSeconds(0.9) });
+        using var time = new SkippingTime { Step = TimeSpan.FromSeconds(0.9) };
+        using var client = new ServerClient(options, servers, time);
         var failure = await Assert.ThrowsAsync<HttpRequestException>(() =>
             client.PutAsync("/v1/kv/k", [1], null, default)
         );
@@ -115,15 +149,25 @@ public sealed class ServerClientTests
     }
 
     /// <summary>A stopwatch that moves on request, and by a step whenever it is read. Its timers are real.</summary>
-    private sealed class SkippingTime : TimeProvider
+    private sealed class SkippingTime : TimeProvider, IDisposable
     {
         private long _ticks;
 
         public TimeSpan Step { get; init; }
 
+        public SemaphoreSlim Timers { get; } = new(0);
+
         public override long TimestampFrequency => TimeSpan.TicksPerSecond;
 
         public override long GetTimestamp() => Interlocked.Add(ref _ticks, Step.Ticks);
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            Timers.Release();
+            return base.CreateTimer(callback, state, dueTime, period);
+        }
+
+        public void Dispose() => Timers.Dispose();
 
         public void Skip(TimeSpan time) => Interlocked.Add(ref _ticks, time.Ticks);
     }
