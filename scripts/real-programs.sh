@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs real programs against three members, and kills the member that a client uses. See --help.
+# Runs real programs against three members, kills the member that a client uses, and restores a backup. See --help.
 set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -7,7 +7,7 @@ scenarios=$repo/scripts/real-programs
 
 usage() {
   cat <<TEXT
-Runs real programs against three members, and kills the member that a client uses.
+Runs real programs against three members, kills the member that a client uses, and restores a backup.
 
   scripts/real-programs.sh [program...]      the default is all programs, one after the other
 
@@ -76,7 +76,14 @@ done
 PAXOSTEST_SERVER=$("$repo/scripts/publish.sh") || die "the build failed"
 [ -f "$PAXOSTEST_SERVER" ] || die "there is no server at $PAXOSTEST_SERVER; check PAXOSTEST_SERVER"
 PAXOSTEST_SERVER=$(realpath "$PAXOSTEST_SERVER")
-export PAXOSTEST_SERVER
+if [ -z "${PAXOSTEST_CTL:-}" ]; then
+  dotnet build "$repo/src/PaxosStore.Cli" -c Release -o "$repo/artifacts/tools/paxosctl" --nologo -v q \
+    -nodeReuse:false </dev/null >&2 || die "the build of paxosctl failed"
+  PAXOSTEST_CTL=$repo/artifacts/tools/paxosctl/paxosctl.dll
+fi
+[ -f "$PAXOSTEST_CTL" ] || die "there is no paxosctl at $PAXOSTEST_CTL; check PAXOSTEST_CTL"
+PAXOSTEST_CTL=$(realpath "$PAXOSTEST_CTL")
+export PAXOSTEST_SERVER PAXOSTEST_CTL
 
 trap 'exit 130' INT
 failed=()

@@ -28,8 +28,8 @@ internal static class LeaseEndings
     }
 
     /// <summary>
-    /// Ends the leases and sessions of all clients, as if they had expired. The timers of checks, lock delays,
-    /// containers and TTL nodes keep running.
+    /// Ends the leases, sessions and timed logins of all clients, as if they had expired. The timers of checks, lock
+    /// delays, containers and TTL nodes keep running.
     /// </summary>
     public static void EndClientLeases(KvState state)
     {
@@ -54,7 +54,8 @@ internal static class LeaseEndings
         lease.Ending switch
         {
             LeaseEnding.Znodes => lease.Keys.Contains(ZnodeKeys.Session(lease.Id)),
-            LeaseEnding.Catalog => lease.Keys.Contains(CatalogKeys.Session(lease.Id)),
+            LeaseEnding.Catalog => lease.Keys.Contains(CatalogKeys.Session(lease.Id))
+                || lease.Keys.Min is [(byte)KeySpace.Catalog, CatalogKeys.Tokens, ..],
             _ => true,
         };
 }

@@ -1,5 +1,10 @@
+using System.Buffers.Text;
 using System.Globalization;
 using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Testing;
@@ -78,6 +83,40 @@ public sealed class ConsulMigrationTests
         Assert.Equal("""{"Interval":"1h0m0s","HTTP":"http://127.0.0.1:1/up","Header":{"X":["y"]}}""", probe.Definition);
     }
 
+    [SkippableFact]
+    public async Task ACLs_move_with_their_IDs_and_secrets()
+    {
+        RealConsul.Require();
+        await using var consul = await RealConsul.StartAsync(withAcls: true);
+        await using var host = await ConsulHost.StartAsync();
+        await using var api = await ApiHost.StartAsync(store: host.Store);
+        await api.Client.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
+        await api.Client.Auth.UserGrantRoleAsync(new() { User = "root", Role = "root" });
+        await api.Client.Auth.AuthEnableAsync(new());
+        using var theirs = Connect(consul.Address, RealConsul.ManagementToken);
+        using var ours = Connect(host.Address, RealConsul.ManagementToken);
+        string[] options = ["--source-token", RealConsul.ManagementToken, "--user=root:secret"];
+
+        // Consul has no policy of its own yet.
+        (await MigrateAsync(consul.Address, host, options)).AssertSuccess();
+        var paths = await FillAclsAsync(theirs);
+        var run = (await MigrateAsync(consul.Address, host, options)).AssertSuccess();
+
+        Assert.Contains("the auth method pods with its binding rules and tokens", run.Error, StringComparison.Ordinal);
+        foreach (var path in paths)
+        {
+            var (before, after) = (await ReadAsync(theirs, path), await ReadAsync(ours, path));
+            Assert.True(JsonNode.DeepEquals(before, after), $"{before}\n{after}");
+        }
+
+        static async Task<JsonObject> ReadAsync(HttpClient server, string path)
+        {
+            var record = JsonNode.Parse(await server.GetStringAsync(path))!.AsObject();
+            Array.ForEach(["Hash", "CreateTime", "CreateIndex", "ModifyIndex"], field => record.Remove(field));
+            return record;
+        }
+    }
+
     [Fact]
     public async Task A_record_that_differs_is_replaced_only_on_request()
     {
@@ -120,6 +159,39 @@ public sealed class ConsulMigrationTests
         };
 
         (await MigrateAsync(source.Address, target)).AssertFailure(Ctl.Failure, message);
+    }
+
+    /// <summary>Returns the paths of the records that must move.</summary>
+    private static async Task<string[]> FillAclsAsync(HttpClient consul)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var publicKey = JsonSerializer.Serialize(key.ExportSubjectPublicKeyInfoPem());
+        var policy = await PutAsync(consul, "acl/policy", """{"Name":"p","Datacenters":["dc2"]}""");
+        var role = await PutAsync(consul, "acl/role",
+            """{"Name":"r","Policies":[{"Name":"p"}],"ServiceIdentities":[{"ServiceName":"s","Datacenters":["dc1"]}]}""");
+        var token = await PutAsync(consul, "acl/token", """{"Local":true,"Roles":[{"Name":"r"}]}""");
+        await PutAsync(consul, "acl/auth-method", $$$"""{"Name":"m","Type":"jwt","Config":{"JWTValidationPubKeys":[{{{publicKey}}}]}}""");
+        var rule = await PutAsync(consul, "acl/binding-rule", """{"AuthMethod":"m","BindType":"role","BindName":"r"}""");
+        var input = $"{Encode("""{"alg":"ES256"}""")}.{Encode($$"""{"iat":{{DateTimeOffset.UtcNow.ToUnixTimeSeconds()}}}""")}";
+        var jwt = $"{input}.{Base64Url.EncodeToString(key.SignData(Encoding.ASCII.GetBytes(input), HashAlgorithmName.SHA256))}";
+        using var login = await consul.PostAsync("acl/login", new StringContent($$"""{"AuthMethod":"m","BearerToken":"{{jwt}}"}"""));
+        var workload = JsonNode.Parse(await login.Content.ReadAsStringAsync());
+
+        using var authority = new CertificateRequest("CN=ca", key, HashAlgorithmName.SHA256).CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
+        var cluster = new { Host = "https://127.0.0.1:1", CACert = authority.ExportCertificatePem(), ServiceAccountJWT = jwt };
+        await PutAsync(consul, "acl/auth-method", JsonSerializer.Serialize(new { Name = "pods", Type = "kubernetes", Config = cluster }));
+        await PutAsync(consul, "acl/binding-rule", """{"AuthMethod":"pods","BindType":"role","BindName":"r"}""");
+        return
+        [
+            $"acl/policy/{policy!["ID"]}",
+            $"acl/role/{role!["ID"]}",
+            $"acl/token/{token!["AccessorID"]}",
+            $"acl/token/{workload!["AccessorID"]}",
+            $"acl/binding-rule/{rule!["ID"]}",
+            "acl/auth-method/m",
+        ];
+
+        static string Encode(string json) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(json));
     }
 
     private static async Task<string> FillAsync(HttpClient consul)

@@ -190,25 +190,29 @@ public class GoldenBytesTests
             ])
         ),
         (
-            "210169016E0164017301010177010301",
+            "210169016E016401730101017701030001",
             new AclPolicyCommand(new("i", "n", "d", "s", [new(AclResource.Service, "w", true, Access.ReadWrite)]), true)
         ),
         (
-            "220101017201610168016401017001060800",
+            "22010101720161016801640101700106080000",
             new AclTokenCommand(AclTokenMode.Update, ["r"], new("a", "h", "d", ["p"], true, 3, 4))
         ),
         (
-            "220100016101680164000006080101" + "0177",
+            "220100016101680164000006080101" + "0177016301016D",
             new AclTokenCommand(
                 AclTokenMode.Update,
                 [],
-                new("a", "h", "d", [], false, 3, 4) { Grants = [new(AclGrantKind.ServiceIdentity, "w")] }
+                new("a", "h", "d", [], false, 3, 4) { Grants = [new(AclGrantKind.ServiceIdentity, "w", "c", true)], AuthMethod = "m" }
             )
         ),
         (
-            "240169016E01640101700102017801",
+            "240169016E016401017001020178000001",
             new AclRoleCommand(new("i", "n", "d", ["p"], [new(AclGrantKind.NodeIdentity, "x")]), IsNew: true)
         ),
+        ("3C016D0164", new AclAuthMethodCommand(new("m", "d"))),
+        ("3D016D", new AclAuthMethodDeleteCommand("m")),
+        ("3E0169016D016401", new AclBindingRuleCommand(new("i", "m", "d"), IsNew: true)),
+        ("3F0169", new AclBindingRuleDeleteCommand("i")),
         ("250169", new AclRoleDeleteCommand("i")),
         ("260169016E010A01640000", new QueryPutCommand(new("i", "n", IsTemplate: true, 5, "d"), IsNew: false)),
         ("270169", new QueryDeleteCommand("i")),

@@ -2,6 +2,8 @@
 
 paxosstore=("${PAXOSTEST_SERVER:-}")
 [[ ${paxosstore[0]} != *.dll ]] || paxosstore=(dotnet "${paxosstore[0]}")
+paxosctl=("${PAXOSTEST_CTL:-}")
+[[ ${paxosctl[0]} != *.dll ]] || paxosctl=(dotnet "${paxosctl[0]}")
 
 members=(m1 m2 m3)
 killed_member=
@@ -25,6 +27,20 @@ start_store() {
       --initial-cluster "$cluster" --consul --auto-compaction-retention 0 "${member_flags[@]}"
   done
   check "three members are ready" eventually http a --fail-early 'm[1-3]:2379/readyz'
+}
+
+ctl() {
+  on c "${paxosctl[@]}" "$@"
+}
+
+# save_backup [FLAG...]
+save_backup() {
+  ctl --endpoints "$(member_urls 2379)" snapshot save backup.snapshot "$@"
+}
+
+# restore_backup [FLAG...]
+restore_backup() {
+  ctl --endpoints "$(member_urls 2379)" restore backup.snapshot --yes --no-save "$@"
 }
 
 # start_agents HOST...

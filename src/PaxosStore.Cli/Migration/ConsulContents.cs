@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Cli.Migration;
 
@@ -8,6 +9,8 @@ internal enum ConsulKind
 {
     Policy,
     Role,
+    AuthMethod,
+    BindingRule,
     Token,
     Key,
     Node,
@@ -25,17 +28,20 @@ internal sealed record ConsulRecord(ConsulKind Kind, string Name, JsonObject Con
     /// <summary>The fields that are written but not compared, because they are secret or change all the time.</summary>
     public JsonObject Extra { get; init; } = [];
 
-    /// <summary>The ID of a policy or a role on this side, or the node of a service or a check.</summary>
+    /// <summary>The node of a service or a check.</summary>
     public string Owner { get; init; } = "";
 
     /// <summary>The record's <c>CreateIndex</c> on this side.</summary>
     public long CreateIndex { get; init; }
 
-    public override string ToString() => $"{Kind.ToString().ToLowerInvariant()} {Name}";
+    public static string Describe(ConsulKind kind) =>
+        JsonNamingPolicy.KebabCaseLower.ConvertName(kind.ToString()).Replace('-', ' ');
+
+    public override string ToString() => $"{Describe(Kind)} {Name}";
 }
 
 /// <summary>Reads all that can move from a server of the Consul API, and notes what cannot.</summary>
-internal sealed class ConsulContents(ConsulHttp server, string datacenter)
+internal sealed class ConsulContents(ConsulHttp server)
 {
     internal const string AnonymousAccessor = "00000000-0000-0000-0000-000000000002";
     internal const string ManagementPolicy = "00000000-0000-0000-0000-000000000001";
@@ -51,7 +57,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
         "Hash",
     ];
 
-    private readonly HashSet<string> _foreignPolicies = [];
+    private readonly HashSet<string> _authMethods = new(StringComparer.OrdinalIgnoreCase);
     private readonly HashSet<string> _serverNodes = new(StringComparer.OrdinalIgnoreCase);
 
     internal Dictionary<(ConsulKind Kind, string Name), ConsulRecord> Records { get; } = [];
@@ -70,9 +76,9 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
     internal static IEnumerable<JsonObject> Items(JsonNode? parent, string field) =>
         (parent?[field] as JsonArray ?? []).OfType<JsonObject>();
 
-    internal static async Task<ConsulContents> ReadAsync(ConsulHttp server, string datacenter, bool withAcls)
+    internal static async Task<ConsulContents> ReadAsync(ConsulHttp server, bool withAcls)
     {
-        var contents = new ConsulContents(server, datacenter);
+        var contents = new ConsulContents(server);
         if (withAcls)
         {
             await contents.ReadAclsAsync();
@@ -109,12 +115,6 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
             _ => value.GetValueKind() != JsonValueKind.False && value.ToJsonString() is not ("0" or "\"\"" or "\"0s\""),
         };
 
-    private static JsonArray Named(string field, IEnumerable<string> names) =>
-        [.. names.Distinct().Order(StringComparer.Ordinal).Select(name => (JsonNode)new JsonObject { [field] = name })];
-
-    // Only the built-in policies of newer versions have a slash, which no request may put into a name.
-    private static string PolicyName(JsonObject policy) => Text(policy, "Name").Replace('/', '-');
-
     /// <summary>Adds a record, and notes what else the server has said about it, so that no loss is silent.</summary>
     private void Add(JsonObject source, ConsulRecord record)
     {
@@ -127,9 +127,6 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
         static bool HasValue(JsonNode? value) =>
             value is JsonObject fields ? fields.Any(field => HasValue(field.Value)) : IsSet(value);
     }
-
-    private bool AppliesHere(JsonObject record) =>
-        record["Datacenters"] is not JsonArray { Count: > 0 } names || names.Any(name => (string?)name == datacenter);
 
     private async Task ReadKeysAsync()
     {
@@ -182,7 +179,7 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
             }
         }
 
-        var content = Pick(node, "ID", "Node", "Address", "TaggedAddresses");
+        var content = Pick(node, "ID", "Node", "Address", "TaggedAddresses", "Locality");
         content["NodeMeta"] = PickAll(node["Meta"]);
         Add(node, new ConsulRecord(ConsulKind.Node, name, content));
         foreach (var service in own)
@@ -204,7 +201,8 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
                 "Meta",
                 "Port",
                 "Weights",
-                "EnableTagOverride"
+                "EnableTagOverride",
+                "Locality"
             );
             Add(service, new ConsulRecord(ConsulKind.Service, id, fields) { Owner = name });
         }
@@ -271,26 +269,28 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
     {
         foreach (var listed in await server.ListAsync("acl/policies"))
         {
-            var id = Text(listed, "ID");
-            if (!AppliesHere(listed))
+            var (id, name) = (Text(listed, "ID"), Text(listed, "Name"));
+            if (AclPolicy.BuiltIn.FirstOrDefault(policy => policy.Id == id) is { } builtIn)
             {
-                _foreignPolicies.Add(id);
-                Omissions.Add($"the policy {PolicyName(listed)}, because it applies only to other datacenters");
+                if (name != builtIn.Name)
+                {
+                    Omissions.Add($"the name {name} of the built-in policy {builtIn.Name}");
+                }
             }
-            else if (id != ManagementPolicy && await server.FindAsync($"acl/policy/{id}") is JsonObject policy)
+            else if (await server.FindAsync($"acl/policy/{id}") is JsonObject policy)
             {
-                var content = Pick(policy, "Description", "Rules");
-                content["Name"] = PolicyName(policy);
-                Add(policy, new ConsulRecord(ConsulKind.Policy, PolicyName(policy), content) { Owner = id });
+                var content = Pick(policy, "ID", "Name", "Description", "Rules", "Datacenters");
+                Add(policy, new ConsulRecord(ConsulKind.Policy, name, content));
             }
         }
 
         foreach (var role in await server.ListAsync("acl/roles"))
         {
-            var content = WithGrants(role, Pick(role, "Name", "Description"));
-            Add(role, new ConsulRecord(ConsulKind.Role, Text(role, "Name"), content) { Owner = Text(role, "ID") });
+            var content = WithGrants(role, Pick(role, "ID", "Name", "Description"));
+            Add(role, new ConsulRecord(ConsulKind.Role, Text(role, "Name"), content));
         }
 
+        await ReadAuthMethodsAsync();
         foreach (var listed in await server.ListAsync("acl/tokens"))
         {
             // Before Consul 1.10, the list has no secrets.
@@ -301,33 +301,66 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
         }
     }
 
-    private void AddToken(JsonObject token)
+    private async Task ReadAuthMethodsAsync()
     {
-        var accessor = Text(token, "AccessorID");
-        if (Pick(token, "Rules", "AuthMethod").Count > 0)
+        foreach (var name in (await server.ListAsync("acl/auth-methods")).Select(listed => Text(listed, "Name")))
         {
-            Omissions.Add($"the token {accessor}, because it has legacy rules or comes from an auth method");
-            return;
+            if (await server.FindAsync($"acl/auth-method/{name}") is not JsonObject method)
+            {
+                continue;
+            }
+
+            var discovers = PickAll(method["Config"]).Any(field => field.Key.Equals("OIDCDiscoveryURL", StringComparison.OrdinalIgnoreCase));
+            if (Text(method, "Type") != "jwt" || discovers)
+            {
+                var reason = Text(method, "Type") == "jwt" ? "it has an OIDCDiscoveryURL instead of a JWKSURL" : $"its type is {Text(method, "Type")}, not jwt";
+                Omissions.Add($"the auth method {name} with its binding rules and tokens, because {reason}");
+                continue;
+            }
+
+            var content = Pick(method, "Name", "Type", "DisplayName", "Description", "MaxTokenTTL", "TokenLocality", "Config");
+            Add(method, new ConsulRecord(ConsulKind.AuthMethod, name, content));
+            _authMethods.Add(name);
         }
 
-        if (accessor != AnonymousAccessor)
+        var rules = await server.ListAsync("acl/binding-rules");
+        foreach (var rule in rules.Where(rule => _authMethods.Contains(Text(rule, "AuthMethod"))))
         {
-            var content = WithGrants(token, Pick(token, "AccessorID", "Description"));
-            Add(
-                token,
-                new ConsulRecord(ConsulKind.Token, accessor, content)
-                {
-                    Extra = Pick(token, "SecretID", "ExpirationTime"),
-                }
-            );
-        }
-        else if (WithGrants(token, []) is { Count: > 0 } grants)
-        {
-            Add(token, new ConsulRecord(ConsulKind.Token, accessor, grants) { Extra = Pick(token, "Description") });
+            if (Text(rule, "BindType") == "templated-policy")
+            {
+                Omissions.Add($"the binding rule {Text(rule, "ID")}, because it binds a templated policy");
+                continue;
+            }
+
+            var content = Pick(rule, "ID", "Description", "AuthMethod", "Selector", "BindType", "BindName");
+            Add(rule, new ConsulRecord(ConsulKind.BindingRule, Text(rule, "ID"), content));
         }
     }
 
-    /// <summary>Adds the links of a token or role by name, because policies and roles get new IDs.</summary>
+    private void AddToken(JsonObject token)
+    {
+        var accessor = Text(token, "AccessorID");
+        if (IsSet(token["Rules"]))
+        {
+            Omissions.Add($"the token {accessor}, because it has legacy rules");
+        }
+        else if (accessor == AnonymousAccessor)
+        {
+            // Every store has this token, so it differs only if it grants something.
+            if (WithGrants(token, []) is { Count: > 0 } grants)
+            {
+                var extra = Pick(token, "AccessorID", "SecretID", "Description");
+                Add(token, new ConsulRecord(ConsulKind.Token, accessor, grants) { Extra = extra });
+            }
+        }
+        else if (!IsSet(token["AuthMethod"]) || _authMethods.Contains(Text(token, "AuthMethod")))
+        {
+            // A running workload keeps the token of its login.
+            var content = WithGrants(token, Pick(token, "AccessorID", "SecretID", "Description", "Local", "AuthMethod"));
+            Add(token, new ConsulRecord(ConsulKind.Token, accessor, content) { Extra = Pick(token, "ExpirationTime") });
+        }
+    }
+
     private JsonObject WithGrants(JsonObject grantee, JsonObject content)
     {
         if (IsSet(grantee["TemplatedPolicies"]))
@@ -335,18 +368,13 @@ internal sealed class ConsulContents(ConsulHttp server, string datacenter)
             Omissions.Add($"the templated policies of {Text(grantee, "Name")}{Text(grantee, "AccessorID")}");
         }
 
-        var policies = Items(grantee, "Policies").Where(policy => !_foreignPolicies.Contains(Text(policy, "ID")));
-        var services = Items(grantee, "ServiceIdentities").Where(AppliesHere);
-        var nodes = Items(grantee, "NodeIdentities").Where(node => Text(node, "Datacenter") == datacenter);
-        content["Policies"] = Named("Name", policies.Select(PolicyName));
-        content["Roles"] = Named("Name", Items(grantee, "Roles").Select(role => Text(role, "Name")));
-        content["ServiceIdentities"] = Named("ServiceName", services.Select(service => Text(service, "ServiceName")));
-        content["NodeIdentities"] = Named("NodeName", nodes.Select(node => Text(node, "NodeName")));
-        foreach (var node in Items(content, "NodeIdentities"))
-        {
-            node["Datacenter"] = datacenter;
-        }
-
+        content["Policies"] = PickEach("Policies", "ID");
+        content["Roles"] = PickEach("Roles", "ID");
+        content["ServiceIdentities"] = PickEach("ServiceIdentities", "ServiceName", "Datacenters");
+        content["NodeIdentities"] = PickEach("NodeIdentities", "NodeName", "Datacenter");
         return PickAll(content);
+
+        JsonArray PickEach(string list, params string[] fields) =>
+            [.. Items(grantee, list).Select(item => (JsonNode)Pick(item, fields))];
     }
 }

@@ -37,7 +37,6 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
     );
 
     private readonly CheckFiles _definitions = CheckFiles.Read(context);
-    private string _datacenter = "";
     private bool _withAcls;
 
     internal static CtlCommand Create() =>
@@ -86,7 +85,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         {
             ConsulKind.Policy => "policies",
             ConsulKind.Query => "prepared queries",
-            _ => $"{kind.ToString().ToLowerInvariant()}s",
+            _ => $"{ConsulRecord.Describe(kind)}s",
         };
 
     private static bool IsBatched(ConsulRecord record) =>
@@ -114,8 +113,8 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
     {
         await CheckServersAsync();
         var reading = Stopwatch.StartNew();
-        var theirs = await ReadAsync(consul, _datacenter, _withAcls);
-        var ours = await ReadAsync(cluster, _datacenter, _withAcls);
+        var theirs = await ReadAsync(consul, _withAcls);
+        var ours = await ReadAsync(cluster, _withAcls);
         var missing = FindMissing(theirs, ours);
         var conflicts = Array.FindAll(missing, record => ours.Records.ContainsKey((record.Kind, record.Name)));
         if (conflicts.Length > 0 && !context.Get(Overwrite))
@@ -148,10 +147,10 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
 
     private async Task CheckServersAsync()
     {
-        _datacenter = await ReadDatacenterAsync(consul);
-        if (await ReadDatacenterAsync(cluster) != _datacenter)
+        var datacenter = await ReadDatacenterAsync(consul);
+        if (await ReadDatacenterAsync(cluster) != datacenter)
         {
-            throw new CtlException($"the datacenters differ: start the members with --consul-datacenter {_datacenter}");
+            throw new CtlException($"the datacenters differ: start the members with --consul-datacenter {datacenter}");
         }
 
         // Consul silently leaves out of its lists what a token may not read.
@@ -232,11 +231,10 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         );
         plan.Stays.Add(
             _withAcls
-                ? "the IDs of policies and roles, and default_policy; ACLs apply after "
-                    + "'paxosctl auth enable --api consul'"
+                ? "default_policy; ACLs apply after 'paxosctl auth enable --api consul'"
                 : "ACLs"
         );
-        plan.Stays.Add("events, intentions, configuration entries and auth methods");
+        plan.Stays.Add("events, intentions and configuration entries");
         return plan;
     }
 
@@ -325,14 +323,15 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
                 .Select(field => KeyValuePair.Create(field.Key, field.Value?.DeepClone()))
         );
         var existing = ours.Records.GetValueOrDefault((record.Kind, record.Name));
-        var id = existing is null ? "" : $"/{existing.Owner}";
         return record.Kind switch
         {
-            ConsulKind.Policy => cluster.WriteAsync(HttpMethod.Put, $"acl/policy{id}", body),
-            ConsulKind.Role => cluster.WriteAsync(HttpMethod.Put, $"acl/role{id}", body),
+            ConsulKind.Policy => cluster.WriteAsync(HttpMethod.Put, "acl/policy?keep-id", body),
+            ConsulKind.Role => cluster.WriteAsync(HttpMethod.Put, "acl/role?keep-id", body),
+            ConsulKind.AuthMethod => cluster.WriteAsync(HttpMethod.Put, "acl/auth-method?keep-id", body),
+            ConsulKind.BindingRule => cluster.WriteAsync(HttpMethod.Put, "acl/binding-rule?keep-id", body),
             ConsulKind.Token when existing is null && record.Name != AnonymousAccessor => cluster.WriteAsync(
                 HttpMethod.Put,
-                "acl/token",
+                "acl/token?keep-id",
                 body
             ),
             ConsulKind.Token => cluster.WriteAsync(HttpMethod.Put, $"acl/token/{record.Name}", body),
@@ -353,7 +352,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
 
     private async Task CompareAsync(ConsulContents copied, ConsulContents before)
     {
-        var theirs = await ReadAsync(consul, _datacenter, _withAcls);
+        var theirs = await ReadAsync(consul, _withAcls);
         if ((ConsulRecord[])[.. FindMissing(theirs, copied), .. FindMissing(copied, theirs)] is [_, ..] changed)
         {
             throw new CtlException(
@@ -363,7 +362,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         }
 
         // A key that was there before keeps its own place in the order.
-        var ours = await ReadAsync(cluster, _datacenter, _withAcls);
+        var ours = await ReadAsync(cluster, _withAcls);
         var created = theirs
             .Records.Where(record => record.Key.Kind == ConsulKind.Key && !before.Records.ContainsKey(record.Key))
             .Select(record => (Theirs: record.Value, Ours: ours.Records.GetValueOrDefault(record.Key)?.CreateIndex))

@@ -161,13 +161,13 @@ internal sealed class UserForms(Visitor visitor, Passwords passwords, TimeProvid
         var policies = Require(policyNames)
             .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
             .Select(name =>
-                (name == AclPolicy.Management.Name ? AclPolicy.Management : catalog.PolicyNamed(name)?.Record)?.Id
+                catalog.PolicyNamed(name)?.Record.Id
                 ?? throw new FormatException($"There is no policy named {name}.")
             );
         var secret = $"{Guid.NewGuid()}";
         var token = new AclToken(
             Accessor: $"{Guid.NewGuid()}",
-            Tokens.Id(secret),
+            secret,
             description,
             [.. policies.Distinct()],
             IsLocal: false,

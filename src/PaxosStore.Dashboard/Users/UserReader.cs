@@ -117,7 +117,8 @@ internal sealed class UserReader(KvView view)
             .ToList();
         var identities = token
             .Grants.Union(roles.SelectMany(role => role.Identities))
-            .Where(grant => grant.Kind != AclGrantKind.Role)
+            .Where(grant => grant.Kind != AclGrantKind.Role && !grant.IsElsewhere)
+            .DistinctBy(grant => (grant.Kind, grant.Name))
             .ToList();
         var user = _auth.Users.GetValueOrDefault(token.User);
         var sources = string.Join(

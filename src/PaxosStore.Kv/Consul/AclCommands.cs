@@ -6,7 +6,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Consul;
 
 /// <summary>
-/// A command that atomically changes ACL tokens or policies and the users and roles derived from them.
+/// A command that atomically changes ACL records and the users and roles derived from them.
 /// </summary>
 public abstract record AclCommand : CatalogCommand
 {
@@ -19,7 +19,7 @@ public abstract record AclCommand : CatalogCommand
             return new RefusedResult(KvErrorCode.AuthNotEnabled);
         }
 
-        var acl = new AclEdit(edit);
+        var acl = AclEdit.Begin(edit);
         var error = Change(acl);
         if (error == KvErrorCode.None)
         {
@@ -52,7 +52,7 @@ public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
 
     internal override KvErrorCode Change(AclEdit acl)
     {
-        if (Policy.Id == AclPolicy.Management.Id)
+        if (AclPolicy.FindBuiltIn(Policy.Id) is not null)
         {
             return KvErrorCode.InvalidAuthManagement;
         }
@@ -62,7 +62,7 @@ public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
             return KvErrorCode.RoleNotFound;
         }
 
-        if (acl.IsNameTaken(CatalogKeys.Policies, Policy.Name, Policy.Id))
+        if (AclPolicy.FindBuiltInNamed(Policy.Name) is not null || acl.IsNameTaken(CatalogKeys.Policies, Policy.Name, Policy.Id))
         {
             return KvErrorCode.RoleExists;
         }
@@ -78,7 +78,7 @@ public enum AclTokenMode : byte
     /// <summary>Creates a token. The accessor ID and the secret must be unused.</summary>
     Create = 0,
 
-    /// <summary>Updates an existing token, and keeps its secret and timestamps.</summary>
+    /// <summary>Updates an existing token, and keeps its secret, its auth method and its times.</summary>
     Update = 1,
 
     /// <summary>Like <see cref="Create"/>, but succeeds only once per store.</summary>
@@ -121,6 +121,11 @@ public sealed record AclTokenCommand(AclTokenMode Mode, ImmutableArray<string> R
             return KvErrorCode.UserExists;
         }
 
+        if (existing is null && Token.AuthMethod.Length > 0 && acl.AuthMethod(Token.AuthMethod) is null)
+        {
+            return KvErrorCode.AuthMethodNotFound;
+        }
+
         if (!Roles.All(acl.HasRole))
         {
             return KvErrorCode.RoleNotFound;
@@ -155,7 +160,7 @@ public sealed record AclDeleteCommand(bool IsToken, string Id) : AclCommand
 
     internal override KvErrorCode Change(AclEdit acl)
     {
-        if (Id == (IsToken ? AclToken.Anonymous.Accessor : AclPolicy.Management.Id))
+        if (IsToken ? Id == AclToken.Anonymous.Accessor : AclPolicy.FindBuiltIn(Id) is not null)
         {
             return KvErrorCode.InvalidAuthManagement;
         }

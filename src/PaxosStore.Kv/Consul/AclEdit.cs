@@ -7,7 +7,7 @@ using static PaxosStore.Kv.Consul.CatalogKeys;
 namespace PaxosStore.Kv.Consul;
 
 /// <summary>
-/// Stages one command's changes to ACL tokens and policies, and to the users and roles derived from them. It finds the
+/// Stages one command's changes to ACL records, and to the users and roles derived from them. It finds the
 /// affected records through indexes, so its cost does not depend on the number of the others.
 /// </summary>
 internal sealed class AclEdit
@@ -21,23 +21,11 @@ internal sealed class AclEdit
     private AuthState _auth;
     private string _root;
 
-    /// <summary>
-    /// Creates the built-in records if they are missing, and removes some expired tokens. The APIs reject expired
-    /// tokens even before they are removed.
-    /// </summary>
-    public AclEdit(CatalogEdit edit)
+    private AclEdit(CatalogEdit edit)
     {
         _edit = edit;
         _auth = edit.State.Auth;
         _root = _auth.Apis.ConsulRoot;
-        RemoveExpired();
-        if (IsInUse(edit))
-        {
-            return;
-        }
-
-        SetPolicy(AclPolicy.Management.Id, AclPolicy.Management);
-        Put(AclToken.Anonymous with { CreatedUnixMs = NowUnixMs }, []);
     }
 
     private long NowUnixMs => _edit.State.Store.WallClockUnixMs;
@@ -50,10 +38,48 @@ internal sealed class AclEdit
             ?.Rules
         ?? [];
 
-    /// <summary>Returns whether an ACL command has ever run.</summary>
-    public static bool IsInUse(CatalogEdit edit) => edit.Keys.Find(Of(Policies, AclPolicy.Management.Id)) is not null;
+    /// <summary>
+    /// Starts a command: stores the anonymous token if it is missing, and removes some expired tokens. The APIs reject
+    /// expired tokens even before they are removed.
+    /// </summary>
+    public static AclEdit Begin(CatalogEdit edit)
+    {
+        var acl = new AclEdit(edit);
+        acl.RemoveExpired();
+        if (!IsInUse(edit))
+        {
+            acl.Put(AclToken.Anonymous with { CreatedUnixMs = acl.NowUnixMs }, []);
+        }
 
-    public AclPolicy? Policy(string id) => _edit.Find(Of(Policies, id), AclPolicy.Read);
+        return acl;
+    }
+
+    /// <summary>Removes a token whose lease has ended.</summary>
+    public static void Expire(CatalogEdit edit, AclToken token)
+    {
+        var acl = new AclEdit(edit);
+        acl.Remove(token);
+        acl.Commit();
+    }
+
+    /// <summary>Returns whether an ACL command has ever run.</summary>
+    public static bool IsInUse(CatalogEdit edit) => edit.Keys.Find(Of(Tokens, AclToken.Anonymous.Accessor)) is not null;
+
+    public AclPolicy? Policy(string id) => AclPolicy.FindBuiltIn(id) ?? _edit.Find(Of(Policies, id), AclPolicy.Read);
+
+    public AclAuthMethod? AuthMethod(string name) => _edit.Find(Of(AuthMethods, name), AclAuthMethod.Read);
+
+    public AclBindingRule? BindingRule(string id) => _edit.Find(Of(BindingRules, id), AclBindingRule.Read);
+
+    /// <summary>Returns some of the records of a table that referred to an auth method before this command.</summary>
+    public List<T> FindLinked<T>(string method, byte table, ByteReader.Item<T> read, int limit)
+        where T : class
+    {
+        var prefix = Link(method, table);
+        var links = new KeyRange(prefix, KeyRange.After(prefix));
+        var entries = _edit.State.Store.Reader.LiveAt(links, MvccReader.LatestRevision, limit);
+        return [.. entries.Select(entry => _edit.Find(FromIndexKey(entry.Key, prefix, table), read)!)];
+    }
 
     public AclRole? Role(string id) => _edit.Find(Of(Roles, id), AclRole.Read);
 
@@ -74,7 +100,7 @@ internal sealed class AclEdit
 
     /// <summary>Returns whether a new token's secret or user name is already in use.</summary>
     public bool IsTaken(AclToken token) =>
-        _auth.Users.ContainsKey(token.User) || AclToken.FindBySecret(_auth, token.Digest, Token) is not null;
+        _auth.Users.ContainsKey(token.User) || AclToken.FindBySecret(_auth, token.Secret, Token) is not null;
 
     /// <summary>Returns whether another record of a table has the name.</summary>
     public bool IsNameTaken(byte table, string name, string id)
@@ -135,7 +161,8 @@ internal sealed class AclEdit
     {
         var before = Token(token.Accessor);
         var profiles = AclProfile.Of(token);
-        Replace(before, token);
+        var lease = before is null && token.Lifetime is { } lifetime ? _edit.StartTimer(lifetime) : LeaseOf(before);
+        Replace(before, token, lease);
         foreach (var profile in profiles.Where(added => _edit.Keys.Find(added.Key) is null || !HasRole(added.Name)))
         {
             Replace(null, profile);
@@ -144,7 +171,7 @@ internal sealed class AclEdit
 
         var user = _auth.Users.GetValueOrDefault(token.User) ?? _auth.CreateUser(token.User, null);
         var own = profiles.Select(profile => profile.Name).Concat(IsManagement(profiles[0]) ? [AuthState.Root] : []);
-        var secretHash = AuthHash.ComputeSecret(token.Digest);
+        var secretHash = AuthHash.ComputeSecret(token.Secret);
         Change(_auth.With(user with { Roles = AuthUser.Sort(roles.Concat(own)), SecretHash = secretHash }));
         if (before is not null)
         {
@@ -155,9 +182,33 @@ internal sealed class AclEdit
     /// <summary>Removes a token with its user.</summary>
     public void Remove(AclToken token)
     {
+        _edit.StopTimer(LeaseOf(token));
         Replace(token, null);
         Change(_auth.WithoutUser(token.User));
         RemoveIfUnused(AclProfile.Of(token));
+    }
+
+    /// <summary>Writes a record with its index keys, or deletes it if <paramref name="after"/> is null.</summary>
+    public void Replace(IAclRecord? before, IAclRecord? after, long lease = 0)
+    {
+        foreach (var key in before?.IndexKeys ?? [])
+        {
+            _edit.Keys.Delete(key);
+        }
+
+        foreach (var key in after?.IndexKeys ?? [])
+        {
+            _edit.Keys.Put(key, default);
+        }
+
+        if (after is not null)
+        {
+            _edit.Write(after.Key, after.Write, lease);
+        }
+        else if (before is not null)
+        {
+            _edit.Keys.Delete(before.Key);
+        }
     }
 
     /// <summary>Writes users and roles. The <see cref="CatalogEdit"/> writes the records.</summary>
@@ -190,27 +241,7 @@ internal sealed class AclEdit
         _auth = next with { Work = _auth.Work };
     }
 
-    private void Replace(IAclRecord? before, IAclRecord? after)
-    {
-        foreach (var key in before?.IndexKeys ?? [])
-        {
-            _edit.Keys.Delete(key);
-        }
-
-        foreach (var key in after?.IndexKeys ?? [])
-        {
-            _edit.Keys.Put(key, default);
-        }
-
-        if (after is not null)
-        {
-            _edit.Write(after.Key, after.Write);
-        }
-        else if (before is not null)
-        {
-            _edit.Keys.Delete(before.Key);
-        }
-    }
+    private long LeaseOf(IAclRecord? record) => record is null ? 0 : _edit.Keys.Find(record.Key)!.Value.Lease;
 
     private void RemoveExpired()
     {

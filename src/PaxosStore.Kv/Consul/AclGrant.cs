@@ -19,10 +19,12 @@ public enum AclGrantKind : byte
 /// <summary>A source of permissions other than a policy.</summary>
 /// <param name="Kind">The kind of source.</param>
 /// <param name="Name">The ID of the role, or the name of the service or node.</param>
-public readonly record struct AclGrant(AclGrantKind Kind, string Name)
+/// <param name="Datacenter">The datacenter that an identity names, or nothing for all.</param>
+/// <param name="IsElsewhere">Whether that is another datacenter, so that the identity grants nothing.</param>
+public readonly record struct AclGrant(AclGrantKind Kind, string Name, string Datacenter = "", bool IsElsewhere = false)
 {
     /// <summary>The rules that Consul derives from an identity.</summary>
-    public IEnumerable<AclRule> Rules => WriteRules.Concat(ReadRules);
+    public IEnumerable<AclRule> Rules => IsElsewhere ? [] : WriteRules.Concat(ReadRules);
 
     /// <summary>The exact rules that depend on the identity's name.</summary>
     internal AclRule[] WriteRules =>
@@ -46,9 +48,9 @@ public readonly record struct AclGrant(AclGrantKind Kind, string Name)
             _ => [],
         };
 
-    internal static AclGrant Read(ref ByteReader reader) => new(reader.Enum<AclGrantKind>(), reader.Text());
+    internal static AclGrant Read(ref ByteReader reader) => new(reader.Enum<AclGrantKind>(), reader.Text(), reader.Text(), reader.Flag());
 
-    internal static void Write(ByteWriter writer, AclGrant grant) => writer.Byte((byte)grant.Kind).Text(grant.Name);
+    internal static void Write(ByteWriter writer, AclGrant grant) => writer.Byte((byte)grant.Kind).Text(grant.Name).Text(grant.Datacenter).Flag(grant.IsElsewhere);
 
     private static AclRule WriteOne(AclResource resource, string name) =>
         new(resource, name, IsPrefix: false, Access.ReadWrite);

@@ -40,8 +40,9 @@ internal sealed record AclProfile(ImmutableArray<string> Policies, ImmutableArra
     /// <summary>Returns the shared profile of a token, and then its named one if it has identities.</summary>
     public static AclProfile[] Of(AclToken token)
     {
-        var named = Create(token.Policies, token.Grants);
-        var unnamed = token.Grants.Select(grant => grant.Kind == AclGrantKind.Role ? grant : grant with { Name = "" });
+        var grants = token.Grants.Where(grant => !grant.IsElsewhere).Select(grant => grant with { Datacenter = "" });
+        var named = Create(token.Policies, grants);
+        var unnamed = named.Grants.Select(grant => grant.Kind == AclGrantKind.Role ? grant : grant with { Name = "" });
         return named.WriteRules.Any() ? [Create(token.Policies, unnamed), named] : [named];
     }
 

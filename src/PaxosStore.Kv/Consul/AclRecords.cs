@@ -4,7 +4,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Consul;
 
-/// <summary>A policy, a role, a token or a profile.</summary>
+/// <summary>A policy, a role, a token, a profile, an auth method or a binding rule.</summary>
 internal interface IAclRecord
 {
     byte[] Key { get; }
@@ -27,15 +27,34 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
     /// <summary>The name of the policy that applies when none of a token's own rules matches.</summary>
     public const string DefaultName = "default-policy";
 
-    /// <summary>Gets the built-in policy that maps to the <c>root</c> role.</summary>
+    /// <summary>Gets the built-in policy that maps to the <c>root</c> role, which needs no rules.</summary>
     public static AclPolicy Management { get; } =
         new(
             "00000000-0000-0000-0000-000000000001",
             "global-management",
             "Builtin Policy that grants unlimited access",
-            "",
+            DescribeAll("write"),
             []
         );
+
+    /// <summary>Gets the built-in policy that allows reading all data of the Consul API, except secrets.</summary>
+    public static AclPolicy ReadOnly { get; } =
+        new(
+            "00000000-0000-0000-0000-000000000002",
+            "builtin/global-read-only",
+            "Builtin Policy that grants unlimited read-only access to all components",
+            DescribeAll("read"),
+            [.. Enum.GetValues<AclResource>().Select(resource => new AclRule(resource, "", true, Access.Read))]
+        );
+
+    /// <summary>Gets the policies that every store has. They never change, so they are not stored.</summary>
+    public static ImmutableArray<AclPolicy> BuiltIn { get; } = [Management, ReadOnly];
+
+    /// <summary>
+    /// Gets the datacenters in which the policy applies, or none for all. A policy for others has no
+    /// <see cref="Rules"/>.
+    /// </summary>
+    public ImmutableArray<string> Datacenters { get; init; } = [];
 
     byte[] IAclRecord.Key => CatalogKeys.Of(CatalogKeys.Policies, Id);
 
@@ -44,6 +63,11 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
 
     void IAclRecord.Write(ByteWriter writer) => Write(writer);
 
+    internal static AclPolicy? FindBuiltIn(string id) => BuiltIn.FirstOrDefault(policy => policy.Id == id);
+
+    internal static AclPolicy? FindBuiltInNamed(string name) =>
+        BuiltIn.FirstOrDefault(policy => policy.Name == CatalogKeys.Fold(name));
+
     internal static AclPolicy Read(ref ByteReader reader) =>
         new(
             Id: reader.Text(),
@@ -51,27 +75,41 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
             Description: reader.Text(),
             Source: reader.Text(),
             Rules: reader.List(AclRule.Read)
-        );
+        )
+        {
+            Datacenters = reader.Texts(),
+        };
 
-    internal void Write(ByteWriter writer) =>
-        writer.Text(Id).Text(Name).Text(Description).Text(Source).List(Rules, static (w, rule) => rule.Write(w));
+    internal void Write(ByteWriter writer)
+    {
+        writer.Text(Id).Text(Name).Text(Description).Text(Source);
+        writer.List(Rules, static (w, rule) => rule.Write(w)).Texts(Datacenters);
+    }
+
+    private static string DescribeAll(string level)
+    {
+        string[] named = ["agent", "event", "key", "node", "query", "service", "session"];
+        return $"acl = \"{level}\"\noperator = \"{level}\"\n"
+            + string.Concat(named.Select(kind => $"{kind}_prefix \"\" {{\n\tpolicy = \"{level}\"\n}}\n"));
+    }
 }
 
 /// <summary>
 /// A Consul ACL token. Each token maps to a store user, who has the roles of the token's <see cref="AclProfile"/>s.
 /// </summary>
 /// <param name="Accessor">The public ID: a UUID in lower case.</param>
-/// <param name="Digest">The hash of the secret. The secret itself is not stored.</param>
+/// <param name="Secret">What clients send. It is empty in the anonymous token.</param>
 /// <param name="Description">A human-readable description.</param>
 /// <param name="Policies">The policy IDs. Deleted policies are ignored.</param>
-/// <param name="IsLocal">Stored for compatibility. It has no effect, because there is only one datacenter.</param>
+/// <param name="IsLocal">Whether the token is for this datacenter alone, which is the only one.</param>
 /// <param name="CreatedUnixMs">The creation time.</param>
 /// <param name="ExpiresUnixMs">
-/// The expiry time, or 0 for none. It uses the wall clock because clients specify a date.
+/// The expiry time, or 0 for none. It uses the wall clock because clients specify a date. A token from a login
+/// has a lease of the same length instead.
 /// </param>
 public sealed record AclToken(
     string Accessor,
-    string Digest,
+    string Secret,
     string Description,
     ImmutableArray<string> Policies,
     bool IsLocal,
@@ -85,7 +123,7 @@ public sealed record AclToken(
     public static AclToken Anonymous { get; } =
         new(
             Accessor: "00000000-0000-0000-0000-000000000002",
-            Digest: "",
+            Secret: "",
             Description: "Anonymous Token",
             Policies: [],
             IsLocal: false,
@@ -99,10 +137,21 @@ public sealed record AclToken(
     /// <summary>Gets the token's ACL roles and identities.</summary>
     public ImmutableArray<AclGrant> Grants { get; init; } = [];
 
+    /// <summary>Gets the name of the <see cref="AclAuthMethod"/> of a token from a login, or else nothing.</summary>
+    public string AuthMethod { get; init; } = "";
+
+    /// <summary>Gets how long a token from a login lasts on the log's time, or null if it has no lease.</summary>
+    internal TimeSpan? Lifetime =>
+        AuthMethod.Length > 0 && ExpiresUnixMs != 0
+            ? new TimeSpan(long.CreateSaturating(((Int128)ExpiresUnixMs - CreatedUnixMs) * TimeSpan.TicksPerMillisecond))
+            : null;
+
     byte[] IAclRecord.Key => CatalogKeys.Of(CatalogKeys.Tokens, Accessor);
 
     IEnumerable<byte[]> IAclRecord.IndexKeys =>
-        ExpiresUnixMs == 0 ? [] : [CatalogKeys.Append(CatalogKeys.Expiry(ExpiresUnixMs), Accessor)];
+        AuthMethod.Length > 0 ? [CatalogKeys.Append(CatalogKeys.Link(AuthMethod, CatalogKeys.Tokens), Accessor)]
+        : ExpiresUnixMs != 0 ? [CatalogKeys.Append(CatalogKeys.Expiry(ExpiresUnixMs), Accessor)]
+        : [];
 
     /// <summary>Returns the store roles that hold the permissions of the token's policies and identities.</summary>
     public string[] GetRoleNames() => Array.ConvertAll(AclProfile.Of(this), profile => profile.Name);
@@ -111,18 +160,18 @@ public sealed record AclToken(
     public IEnumerable<string> RoleIds() =>
         Grants.Where(grant => grant.Kind == AclGrantKind.Role).Select(grant => grant.Name).Distinct();
 
-    /// <summary>Returns whether the token has expired at the given time.</summary>
-    public bool HasExpired(long unixMs) => ExpiresUnixMs != 0 && ExpiresUnixMs <= unixMs;
+    /// <summary>Returns whether the token has expired by the wall clock.</summary>
+    public bool HasExpired(long unixMs) => AuthMethod.Length == 0 && ExpiresUnixMs != 0 && ExpiresUnixMs <= unixMs;
 
     void IAclRecord.Write(ByteWriter writer) => Write(writer);
 
-    /// <summary>Returns the token whose secret has a digest, unless an operator has deleted its user.</summary>
+    /// <summary>Returns the token that has a secret, unless an operator has deleted its user.</summary>
     /// <param name="find">Returns the token with an accessor ID, or null.</param>
-    internal static AclToken? FindBySecret(AuthState auth, string digest, Func<string, AclToken?> find) =>
-        auth.UsersOfSecret(digest)
+    internal static AclToken? FindBySecret(AuthState auth, string secret, Func<string, AclToken?> find) =>
+        auth.UsersOfSecret(secret)
             .Where(user => user.StartsWith(UserPrefix, StringComparison.Ordinal))
             .Select(user => find(user[UserPrefix.Length..]))
-            .FirstOrDefault(token => token?.Digest == digest);
+            .FirstOrDefault(token => token?.Secret == secret);
 
     internal static AclToken Read(ref ByteReader reader) =>
         new(
@@ -136,11 +185,12 @@ public sealed record AclToken(
         )
         {
             Grants = reader.List(AclGrant.Read),
+            AuthMethod = reader.Text(),
         };
 
     internal void Write(ByteWriter writer)
     {
-        writer.Text(Accessor).Text(Digest).Text(Description).Texts(Policies);
-        writer.Flag(IsLocal).Signed(CreatedUnixMs).Signed(ExpiresUnixMs).List(Grants, AclGrant.Write);
+        writer.Text(Accessor).Text(Secret).Text(Description).Texts(Policies);
+        writer.Flag(IsLocal).Signed(CreatedUnixMs).Signed(ExpiresUnixMs).List(Grants, AclGrant.Write).Text(AuthMethod);
     }
 }

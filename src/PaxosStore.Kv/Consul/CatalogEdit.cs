@@ -15,6 +15,7 @@ internal sealed class CatalogEdit
 {
     private const int MaxEvents = 256;
     private const long MaxLifetimeTicks = 1_000 * 365 * TimeSpan.TicksPerDay;
+    private const long MaxLockDelayTicks = 60 * TimeSpan.TicksPerSecond;
     private const int MinCachedBytes = 256;
     private const int CacheBytes = 512 << 10;
 
@@ -267,11 +268,7 @@ internal sealed class CatalogEdit
         var staysCritical = check.Status == CheckStatus.Critical && before?.Status == CheckStatus.Critical;
         if (limit <= TimeSpan.Zero)
         {
-            if (lease != 0)
-            {
-                _leases[lease] = null;
-            }
-
+            StopTimer(lease);
             lease = 0;
         }
         else if (lease == 0 || !staysCritical || LimitOf(before!) != limit)
@@ -340,11 +337,7 @@ internal sealed class CatalogEdit
         }
 
         var key = CatalogKeys.Of(CatalogKeys.Checks, node, id);
-        if (Keys.Find(key) is { Lease: not 0 and var lease })
-        {
-            _leases[lease] = null;
-        }
-
+        StopTimer(Keys.Find(key)!.Value.Lease);
         SetSuspicion(check, runner: 0);
         Keys.Delete(key);
         Keys.Delete(CatalogKeys.Of(CatalogKeys.ServiceChecks, node, check.ServiceId, id));
@@ -408,12 +401,8 @@ internal sealed class CatalogEdit
         var held = attached
             .Where(key => key[0] == (byte)KeySpace.User && Keys.Find(key)?.Lease == session.Id)
             .ToArray();
-        var delay = held.Length > 0 && session.LockDelay > TimeSpan.Zero ? NewLease() : 0;
-        if (delay != 0)
-        {
-            _leases[delay] = DeadlineAfter(session.LockDelay);
-        }
-
+        var lockDelay = new TimeSpan(Math.Min(session.LockDelay.Ticks, MaxLockDelayTicks));
+        var delay = held.Length > 0 && lockDelay > TimeSpan.Zero ? StartTimer(lockDelay) : 0;
         foreach (var key in held)
         {
             if (session.DeletesKeys)
@@ -488,6 +477,9 @@ internal sealed class CatalogEdit
                 case CatalogKeys.Checks:
                     Expire(Read(key, content, CatalogCheck.Read));
                     break;
+                case CatalogKeys.Tokens:
+                    AclEdit.Expire(this, Read(key, content, AclToken.Read));
+                    break;
                 case CatalogKeys.Delays or CatalogKeys.Runners:
                     Keys.Delete(key);
                     break;
@@ -521,6 +513,23 @@ internal sealed class CatalogEdit
             {
                 return id;
             }
+        }
+    }
+
+    /// <summary>Creates a lease that ends after some time of the log, and returns its ID.</summary>
+    public long StartTimer(TimeSpan lifetime)
+    {
+        var lease = NewLease();
+        _leases[lease] = DeadlineAfter(lifetime);
+        return lease;
+    }
+
+    /// <summary>Removes a lease, unless the ID is 0.</summary>
+    public void StopTimer(long lease)
+    {
+        if (lease != 0)
+        {
+            _leases[lease] = null;
         }
     }
 

@@ -33,6 +33,7 @@ internal sealed class CatalogInvariants(MvccReader reader, IReadOnlyDictionary<l
             Sessions => Holds(record, Decode(record, CatalogSession.Read)),
             Queries => Holds(record, Decode(record, PreparedQuery.Read)),
             Checks => Holds(record, Decode(record, CatalogCheck.Read), lease),
+            Tokens => Holds(record, Decode(record, AclToken.Read), lease),
             Runners => record.Key.Length == NumberedKeyBytes && lease is { Keys.Count: 1 },
             Delays => lease is not null && !IsSession(lease.Id),
             _ => lease is null && HoldsWithoutLease(record),
@@ -58,6 +59,9 @@ internal sealed class CatalogInvariants(MvccReader reader, IReadOnlyDictionary<l
         && (check.ServiceId.Length == 0 || Exists(Of(Services, check.Node, check.ServiceId)))
         && IsAt(record, Of(Checks, check.Node, check.Id), Of(ServiceChecks, check.Node, check.ServiceId, check.Id));
 
+    private bool Holds(KeyVersion record, AclToken token, KeyLease? lease) =>
+        (token.Lifetime is null ? lease is null : lease is { Keys.Count: 1 }) && Holds(record, token);
+
     private bool Holds(KeyVersion record, IAclRecord acl) => IsAt(record, acl.Key, acl.IndexKeys);
 
     private bool HoldsWithoutLease(KeyVersion record)
@@ -71,8 +75,10 @@ internal sealed class CatalogInvariants(MvccReader reader, IReadOnlyDictionary<l
                 var service = Decode(record, CatalogService.Read);
                 var instance = Of(Instances, service.Name, service.Node, service.Id);
                 return IsAt(record, Of(Services, service.Node, service.Id), instance);
-            case Tokens:
-                return Holds(record, Decode(record, AclToken.Read));
+            case AuthMethods:
+                return Holds(record, Decode(record, AclAuthMethod.Read));
+            case BindingRules:
+                return Holds(record, Decode(record, AclBindingRule.Read));
             case Policies:
                 return Holds(record, Decode(record, AclPolicy.Read));
             case Roles:

@@ -50,18 +50,18 @@ internal static class CatalogKeys
     /// <summary>ACL policies, keyed by ID.</summary>
     public const byte Policies = (byte)'p';
 
-    /// <summary>ACL tokens, keyed by accessor ID.</summary>
+    /// <summary>ACL tokens, keyed by accessor ID. One from a login may have a lease of its own.</summary>
     public const byte Tokens = (byte)'t';
 
-    /// <summary>The index of the ACL tokens that expire, keyed by time and accessor ID.</summary>
+    /// <summary>The index of the ACL tokens that expire by the wall clock, keyed by time and accessor ID.</summary>
     public const byte Expiries = (byte)'f';
 
     /// <summary>The <see cref="AclProfile"/>s, keyed by name.</summary>
     public const byte Profiles = (byte)'g';
 
     /// <summary>
-    /// The index of the roles and profiles that refer to a policy, a role or an identity, keyed by its ID or name,
-    /// their table and their ID.
+    /// The index of the ACL records that refer to a policy, a role, an identity or an auth method, keyed by its ID or
+    /// name, their table and their ID.
     /// </summary>
     public const byte Links = (byte)'j';
 
@@ -73,6 +73,12 @@ internal static class CatalogKeys
 
     /// <summary>ACL roles by ID.</summary>
     public const byte Roles = (byte)'l';
+
+    /// <summary>Auth methods by name.</summary>
+    public const byte AuthMethods = (byte)'k';
+
+    /// <summary>Binding rules by ID.</summary>
+    public const byte BindingRules = (byte)'K';
 
     /// <summary>Prepared queries by ID. A query with a session is attached to the session's lease.</summary>
     public const byte Queries = (byte)'u';
@@ -128,7 +134,7 @@ internal static class CatalogKeys
     /// <summary>Returns the start of the <see cref="AclNames"/> of a name in a table.</summary>
     public static byte[] AclName(byte table, string name) => Of(AclNames, $"{(char)table}", name);
 
-    /// <summary>Returns the start of the <see cref="Links"/> from the records of a table to a policy or role.</summary>
+    /// <summary>Returns the start of the <see cref="Links"/> from the records of a table to another record.</summary>
     public static byte[] Link(string target, byte table) => Of(Links, target, $"{(char)table}");
 
     /// <summary>Appends the ID of a record to the start of an index key.</summary>

@@ -53,6 +53,9 @@ public sealed record CatalogNode(
     bool IsImplied
 ) : CatalogItem
 {
+    /// <summary>Gets the region and the zone, if the client has named them.</summary>
+    public Texts Locality { get; init; } = Texts.Empty;
+
     internal override string NodeName => Name;
 
     internal byte[][] IndexKeys =>
@@ -68,10 +71,10 @@ public sealed record CatalogNode(
             TaggedAddresses: reader.NamedTexts(),
             Meta: reader.NamedTexts(),
             IsImplied: reader.Flag()
-        );
+        ) { Locality = reader.NamedTexts() };
 
     internal override void Write(ByteWriter writer) =>
-        writer.Text(Name).Text(Id).Text(Address).Texts(TaggedAddresses).Texts(Meta).Flag(IsImplied);
+        writer.Text(Name).Text(Id).Text(Address).Texts(TaggedAddresses).Texts(Meta).Flag(IsImplied).Texts(Locality);
 }
 
 /// <summary>An instance of a service.</summary>
@@ -100,6 +103,9 @@ public sealed record CatalogService(
     bool EnableTagOverride
 ) : CatalogItem
 {
+    /// <summary>Gets the region and the zone, if the client has named them.</summary>
+    public Texts Locality { get; init; } = Texts.Empty;
+
     internal override string NodeName => Node;
 
     internal static CatalogService Read(ref ByteReader reader) =>
@@ -115,7 +121,7 @@ public sealed record CatalogService(
             PassingWeight: reader.Signed(),
             WarningWeight: reader.Signed(),
             EnableTagOverride: reader.Flag()
-        );
+        ) { Locality = reader.NamedTexts() };
 
     internal override void Write(ByteWriter writer) =>
         writer
@@ -129,7 +135,7 @@ public sealed record CatalogService(
             .Texts(Meta)
             .Signed(PassingWeight)
             .Signed(WarningWeight)
-            .Flag(EnableTagOverride);
+            .Flag(EnableTagOverride).Texts(Locality);
 }
 
 /// <summary>The status of a health check, ordered from best to worst.</summary>
@@ -219,7 +225,7 @@ public sealed record CatalogCheck(
 /// <param name="Id">ID of its lease.</param>
 /// <param name="Name">The name, or empty.</param>
 /// <param name="Node">The node of its client.</param>
-/// <param name="LockDelay">How long the session's locks stay unavailable after it is invalidated.</param>
+/// <param name="LockDelay">How long the session's locks stay unavailable after its end, up to a minute.</param>
 /// <param name="DeletesKeys">Whether invalidation deletes the locked keys instead of releasing them.</param>
 /// <param name="Ttl">The TTL as the client specified it, or empty.</param>
 /// <param name="Lifetime">The time without renewal after which the session expires, or zero for no expiry.</param>

@@ -31,14 +31,23 @@ public sealed class CatalogView(KvView view)
     /// <summary>The newest events, oldest first.</summary>
     public IEnumerable<Recorded<CatalogEvent>> Events => All(CatalogKeys.Of(CatalogKeys.Events), CatalogEvent.Read);
 
-    /// <summary>All ACL policies by ID.</summary>
-    public IEnumerable<Recorded<AclPolicy>> Policies => All(CatalogKeys.Of(CatalogKeys.Policies), AclPolicy.Read);
+    /// <summary>All ACL policies: the built-in ones, and then the others by ID.</summary>
+    public IEnumerable<Recorded<AclPolicy>> Policies =>
+        AclPolicy.BuiltIn.Select(FromStart).Concat(All(CatalogKeys.Of(CatalogKeys.Policies), AclPolicy.Read));
 
     /// <summary>All ACL tokens by accessor, expired ones included.</summary>
     public IEnumerable<Recorded<AclToken>> Tokens => All(CatalogKeys.Of(CatalogKeys.Tokens), AclToken.Read);
 
     /// <summary>Gets all ACL roles, ordered by ID.</summary>
     public IEnumerable<Recorded<AclRole>> Roles => All(CatalogKeys.Of(CatalogKeys.Roles), AclRole.Read);
+
+    /// <summary>Gets all auth methods, ordered by name.</summary>
+    public IEnumerable<Recorded<AclAuthMethod>> AuthMethods =>
+        All(CatalogKeys.Of(CatalogKeys.AuthMethods), AclAuthMethod.Read);
+
+    /// <summary>Gets all binding rules, ordered by ID.</summary>
+    public IEnumerable<Recorded<AclBindingRule>> BindingRules =>
+        All(CatalogKeys.Of(CatalogKeys.BindingRules), AclBindingRule.Read);
 
     /// <summary>Gets all prepared queries, ordered by ID.</summary>
     public IEnumerable<Recorded<PreparedQuery>> Queries => All(CatalogKeys.Of(CatalogKeys.Queries), PreparedQuery.Read);
@@ -87,16 +96,32 @@ public sealed class CatalogView(KvView view)
             : 0;
 
     /// <summary>An ACL policy, or null.</summary>
-    public Recorded<AclPolicy>? Policy(string id) => Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
+    public Recorded<AclPolicy>? Policy(string id) => AclPolicy.FindBuiltIn(id) is { } builtIn ? FromStart(builtIn) : Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
 
     /// <summary>Returns the ACL policy with the given name, or null.</summary>
-    public Recorded<AclPolicy>? PolicyNamed(string name) => FindNamed(CatalogKeys.Policies, name, AclPolicy.Read);
+    public Recorded<AclPolicy>? PolicyNamed(string name) => AclPolicy.FindBuiltInNamed(name) is { } builtIn ? FromStart(builtIn) : FindNamed(CatalogKeys.Policies, name, AclPolicy.Read);
 
     /// <summary>Returns an ACL role, or null.</summary>
     public Recorded<AclRole>? Role(string id) => Find(CatalogKeys.Of(CatalogKeys.Roles, id), AclRole.Read);
 
     /// <summary>Returns the ACL role with the given name, or null.</summary>
     public Recorded<AclRole>? RoleNamed(string name) => FindNamed(CatalogKeys.Roles, name, AclRole.Read);
+
+    /// <summary>Returns an auth method, or null.</summary>
+    public Recorded<AclAuthMethod>? AuthMethod(string name) =>
+        Find(CatalogKeys.Of(CatalogKeys.AuthMethods, name), AclAuthMethod.Read);
+
+    /// <summary>Returns a binding rule, or null.</summary>
+    public Recorded<AclBindingRule>? BindingRule(string id) =>
+        Find(CatalogKeys.Of(CatalogKeys.BindingRules, id), AclBindingRule.Read);
+
+    /// <summary>Returns the binding rules of an auth method, ordered by ID.</summary>
+    public IEnumerable<Recorded<AclBindingRule>> BindingRulesOf(string method)
+    {
+        var prefix = CatalogKeys.Link(method, CatalogKeys.BindingRules);
+        return view.Under(prefix)
+            .Select(link => Find(CatalogKeys.FromIndexKey(link.Key, prefix, CatalogKeys.BindingRules), AclBindingRule.Read)!);
+    }
 
     /// <summary>Returns a prepared query, or null.</summary>
     public Recorded<PreparedQuery>? Query(string id) =>
@@ -124,11 +149,11 @@ public sealed class CatalogView(KvView view)
     public Recorded<AclToken>? Token(string accessor) =>
         Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor), AclToken.Read);
 
-    /// <summary>The ACL token whose secret has that digest, or null.</summary>
-    public Recorded<AclToken>? TokenOf(string digest)
+    /// <summary>The ACL token that has a secret, or null.</summary>
+    public Recorded<AclToken>? TokenOf(string secret)
     {
         Recorded<AclToken>? last = null;
-        return AclToken.FindBySecret(view.Auth, digest, accessor => (last = Token(accessor))?.Record) is null
+        return AclToken.FindBySecret(view.Auth, secret, accessor => (last = Token(accessor))?.Record) is null
             ? null
             : last;
     }
@@ -219,6 +244,8 @@ public sealed class CatalogView(KvView view)
         return topic.Subject is null ? 0 : view.LastChange(topic.Range);
     }
 
+    private static Recorded<AclPolicy> FromStart(AclPolicy policy) => new(policy, CreateRevision: 1, ModRevision: 1);
+
     private Recorded<T>? FindNamed<T>(byte table, string name, ByteReader.Item<T> read)
         where T : class
     {
@@ -288,7 +315,7 @@ public readonly struct CatalogTopic
     /// <summary>New user events.</summary>
     public static CatalogTopic Events { get; } = new("events");
 
-    /// <summary>Changes to ACL tokens and policies.</summary>
+    /// <summary>Changes to any ACL record.</summary>
     public static CatalogTopic Acl { get; } = new("acl");
 
     /// <summary>Prepared queries.</summary>

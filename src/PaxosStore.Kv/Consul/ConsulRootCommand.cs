@@ -38,7 +38,7 @@ public sealed record ConsulRootCommand(string Root) : CatalogCommand
             return new RefusedResult(KvErrorCode.LocksHeld);
         }
 
-        var acl = AclEdit.IsInUse(edit) ? new AclEdit(edit) : null;
+        var acl = AclEdit.IsInUse(edit) ? AclEdit.Begin(edit) : null;
         acl?.MoveRules(Root);
         var error = edit.Validate();
         if (error != KvErrorCode.None)

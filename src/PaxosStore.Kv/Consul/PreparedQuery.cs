@@ -11,8 +11,8 @@ namespace PaxosStore.Kv.Consul;
 /// <param name="Definition">The lookup as JSON. It is opaque to the state machine.</param>
 public sealed record PreparedQuery(string Id, string Name, bool IsTemplate, long Session, string Definition)
 {
-    /// <summary>Gets the digest of the token whose permissions the query lends to its callers, or nothing.</summary>
-    public string TokenDigest { get; init; } = "";
+    /// <summary>Gets the secret of the token whose permissions the query lends to its callers, or nothing.</summary>
+    public string Token { get; init; } = "";
 
     internal byte[] Key => CatalogKeys.Of(CatalogKeys.Queries, Id);
 
@@ -28,11 +28,11 @@ public sealed record PreparedQuery(string Id, string Name, bool IsTemplate, long
             Definition: reader.Text()
         )
         {
-            TokenDigest = reader.Text(),
+            Token = reader.Text(),
         };
 
     internal void Write(ByteWriter writer) =>
-        writer.Text(Id).Text(Name).Flag(IsTemplate).Signed(Session).Text(Definition).Text(TokenDigest);
+        writer.Text(Id).Text(Name).Flag(IsTemplate).Signed(Session).Text(Definition).Text(Token);
 }
 
 /// <summary>Creates or replaces a prepared query.</summary>

@@ -9,7 +9,7 @@ internal enum LeaseEnding : byte
     /// <summary>A client lease, which the client can renew and revoke. Expiry deletes its keys.</summary>
     Delete = 0,
 
-    /// <summary>The lease of a Consul session, check or lock delay. The owning record determines the effect.</summary>
+    /// <summary>The lease of a Consul session, check, lock delay or login. Its record determines the effect.</summary>
     Catalog = 1,
 
     /// <summary>The lease of a ZooKeeper session, container or TTL node. Expiry deletes znodes.</summary>

@@ -177,6 +177,9 @@ public enum KvErrorCode
     /// <summary>A live node with another ID has the name.</summary>
     NodeNameReserved = 87,
 
+    /// <summary>There is no such auth method.</summary>
+    AuthMethodNotFound = 88,
+
     // Errors of restores and moves. The data is unchanged.
     /// <summary>The restore was cancelled, has expired, or was replaced by another one.</summary>
     RestoreNotFound = 110,

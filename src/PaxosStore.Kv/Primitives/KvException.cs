@@ -83,6 +83,7 @@ public sealed class KvException : Exception
             KvErrorCode.NodeNameReserved => "A live node with another ID has this name.",
             KvErrorCode.ServiceNotFound => "The service does not exist on the node.",
             KvErrorCode.CheckNotFound => "The check does not exist on the node.",
+            KvErrorCode.AuthMethodNotFound => "The auth method does not exist.",
             KvErrorCode.QueryNotFound => "The prepared query does not exist.",
             KvErrorCode.QueryExists => "Another prepared query has the same name.",
             KvErrorCode.CheckCritical => "The check is critical.",

@@ -37,10 +37,10 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
     private bool IncludesQueries(AnonymousAccess next)
     {
         var queries = next.Scan(CatalogKeys.Of(CatalogKeys.Queries))
-            .Select(record => (Record: record, Digest: Decode(record, PreparedQuery.Read).TokenDigest))
-            .Where(query => query.Digest.Length > 0);
+            .Select(record => (Record: record, Decode(record, PreparedQuery.Read).Token))
+            .Where(query => query.Token.Length > 0);
         return queries
-            .GroupBy(query => query.Digest, query => query.Record)
+            .GroupBy(query => query.Token, query => query.Record)
             .All(ofToken =>
                 next.FindPermissions(ofToken.Key) is not { } lent
                 || (FindPermissions(ofToken.Key)?.Includes(lent) == true && ofToken.All(IsUnchanged))
@@ -90,9 +90,9 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
             );
     }
 
-    private PermissionSet? FindPermissions(string digest)
+    private PermissionSet? FindPermissions(string secret)
     {
-        var token = AclToken.FindBySecret(auth, digest, accessor =>
+        var token = AclToken.FindBySecret(auth, secret, accessor =>
             Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor)) is { } record ? Decode(record, AclToken.Read) : null
         );
         var permissions = token is null ? null : PermissionSet.Of(auth, token.User);

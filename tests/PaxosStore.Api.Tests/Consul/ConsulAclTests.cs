@@ -1,7 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ARSoft.Tools.Net.Dns;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Consul.Acl;
 using PaxosStore.Kv.Auth;
@@ -180,7 +179,7 @@ public class ConsulAclTests
         await AskAsync(host.Address, Root, $"DELETE acl/token/{Accessor}");
         Assert.Equal((403, "ACL not found"), await AskAsync(host.Address, Secret, "PUT kv/a 1"));
 
-        var expired = new AclToken(Accessor, Tokens.Id(Secret), "", [], false, 1, ExpiresUnixMs: 2);
+        var expired = new AclToken(Accessor, Secret, "", [], false, 1, ExpiresUnixMs: 2);
         await host.Store.ExecuteAsync(
             new AclTokenCommand(AclTokenMode.Create, ["r"], expired) { Caller = Caller.Member },
             default
@@ -244,7 +243,7 @@ public class ConsulAclTests
         var token = AclToken.Anonymous with
         {
             Accessor = Guid.Empty.ToString(),
-            Digest = Tokens.Id(Root),
+            Secret = Root,
             Policies = [AclPolicy.Management.Id],
         };
         KvCommand[] commands =

@@ -154,6 +154,7 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("internal/ui/nodes", "serfHealth")]
     [InlineData("internal/ui/node/n1", "serfHealth")]
     [InlineData("operator/autopilot/health", "\"LastContact\":\"0s\"")]
+    [InlineData("operator/autopilot/state", "\"Status\":\"leader\"")]
     [InlineData("operator/raft/configuration", "\"Leader\":true")]
     [InlineData("status/peers", "[\"127.0.0.1:2380\"]")]
     public async Task Status_endpoints_return_the_fields_that_clients_read(string path, string text) =>

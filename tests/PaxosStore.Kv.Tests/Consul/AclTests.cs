@@ -11,7 +11,7 @@ public class AclTests
 {
     private static readonly AclToken Token = new(
         Accessor: "a",
-        Digest: "digest",
+        Secret: "secret",
         Description: "",
         Policies: ["p0", "p1"],
         IsLocal: false,
@@ -196,7 +196,7 @@ public class AclTests
     [Fact]
     public void Tokens_with_the_same_policies_share_a_role_that_ends_with_the_last_one()
     {
-        var twin = Token with { Accessor = "b", Digest = "other", Policies = ["p1", "p0"] };
+        var twin = Token with { Accessor = "b", Secret = "other", Policies = ["p1", "p0"] };
         Run(new AclTokenCommand(AclTokenMode.Create, [], twin));
         var role = Assert.Single(_machine.View.Auth.Users[Token.User].Roles);
         Assert.Equal(role, Assert.Single(_machine.View.Auth.Users[twin.User].Roles));
@@ -232,7 +232,7 @@ public class AclTests
                 Token with
                 {
                     Accessor = $"t{i}",
-                    Digest = $"d{i}",
+                    Secret = $"d{i}",
                     Grants = [new(AclGrantKind.NodeIdentity, $"n{i}")],
                 }
             );
@@ -248,8 +248,39 @@ public class AclTests
             BackupTests.Read(BackupTests.Write(_machine.State)).View,
         ];
 
-        Assert.All(views, view => Assert.Equal("a", new CatalogView(view).TokenOf("digest")?.Record.Accessor));
+        Assert.All(views, view => Assert.Equal("a", new CatalogView(view).TokenOf("secret")?.Record.Accessor));
         Assert.All(views, view => Assert.Null(new CatalogView(view).TokenOf("other")));
+    }
+
+    [Fact]
+    public void A_token_from_a_login_ends_with_its_lease_whatever_the_wall_clock_says()
+    {
+        var login = Token with { Accessor = "b", Secret = "b", AuthMethod = "m", ExpiresUnixMs = 60_000 };
+        Run(new AclAuthMethodCommand(new("m", "")), new AclTokenCommand(AclTokenMode.Create, [], login));
+        _machine.ClockOffsetMs += 3_600_000;
+        _machine.Tick(59);
+        Run(new AclTokenCommand(AclTokenMode.Update, [], login with { Description = "changed" }));
+        var restarted = _machine.On(Bytes.Restore(Bytes.Snapshot(_machine.View)));
+        Assert.NotNull(new CatalogView(restarted.View).TokenOf("b"));
+
+        restarted.Tick(1);
+
+        Assert.Null(new CatalogView(restarted.View).Token("b"));
+        Assert.DoesNotContain(login.User, restarted.View.Auth.Users.Keys);
+        Assert.Equal(0, restarted.View.LeaseCount);
+    }
+
+    [Fact]
+    public void A_restore_ends_the_logins_that_would_have_expired()
+    {
+        var endless = Token with { Accessor = "b", Secret = "b", AuthMethod = "m" };
+        var timed = endless with { Accessor = "c", Secret = "c", ExpiresUnixMs = 60_000 };
+        Run(new AclAuthMethodCommand(new("m", "")), new AclTokenCommand(AclTokenMode.Create, [], endless), new AclTokenCommand(AclTokenMode.Create, [], timed));
+
+        _machine.State.Rebuild(LeaseEndings.EndClientLeases);
+
+        Assert.NotNull(new CatalogView(_machine.View).TokenOf("b"));
+        Assert.Null(new CatalogView(_machine.View).TokenOf("c"));
     }
 
     [Fact]

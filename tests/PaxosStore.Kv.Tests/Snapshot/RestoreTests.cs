@@ -244,8 +244,8 @@ public class RestoreTests
     public void A_restore_that_gives_anonymous_callers_more_through_its_data_needs_permission(string way)
     {
         var policy = new AclPolicy("p", "p", "", "", [new AclRule(AclResource.Service, "", true, Access.Read)]);
-        var token = new AclToken("a", "digest", "", ["p"], false, 0, 0);
-        var query = new PreparedQuery("q", "q", false, 0, "{}") { TokenDigest = token.Digest };
+        var token = new AclToken("a", "secret", "", ["p"], false, 0, 0);
+        var query = new PreparedQuery("q", "q", false, 0, "{}") { Token = token.Secret };
         foreach (var store in (StateMachineHarness[])[_source, _store])
         {
             var isOpener = store == _source;

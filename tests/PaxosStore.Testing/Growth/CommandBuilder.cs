@@ -212,7 +212,7 @@ internal sealed class CommandBuilder(GrowthPlan plan, Func<KvView> getView)
     private string NextText(string path, string name)
     {
         // A token needs both of these to be new.
-        var form = (Choose(path, TextForms) + (name is "Accessor" or "Digest" ? 2 : 0)) % TextForms;
+        var form = (Choose(path, TextForms) + (name is "Accessor" or "Secret" ? 2 : 0)) % TextForms;
         return form switch
         {
             0 => Shared,

@@ -40,6 +40,8 @@ internal sealed record GrowthPlan(Type Command, Type? Operation)
             [
                 typeof(AclPolicyCommand),
                 typeof(AclRoleCommand),
+                typeof(AclAuthMethodCommand),
+                typeof(AclBindingRuleCommand),
                 typeof(AclTokenCommand),
             ],
             _ when Is<AuthCommand>() => [typeof(UserAddCommand), typeof(RoleGrantCommand), typeof(AuthenticateCommand)],

@@ -164,6 +164,12 @@ internal sealed class Authenticator(
             );
         }
 
+        // The secret of a token that has moved from Consul's configuration can be any text.
+        if (credentials.Api == ClientApi.Consul && token.Length > 0 && BySecret(view, token) is { } moved)
+        {
+            return new CallerView(view, moved);
+        }
+
         if (_jwt is not null)
         {
             // Another member may have applied the store's first command a moment ago.
@@ -259,6 +265,12 @@ internal sealed class Authenticator(
         return store.View.Cluster.Incarnation;
     }
 
+    private Caller? BySecret(KvView view, string secret) =>
+        new CatalogView(view).TokenOf(secret)?.Record is { } token
+        && !token.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
+            ? new Caller(token.User, view.Auth.Revision)
+            : null;
+
     private async ValueTask<CallerView> IdentifyBySecretAsync(
         KvView view,
         string secret,
@@ -271,12 +283,9 @@ internal sealed class Authenticator(
             return CallerView.Anonymous(view);
         }
 
-        if (
-            new CatalogView(view).TokenOf(Tokens.Id(secret))?.Record is { } token
-            && !token.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
-        )
+        if (BySecret(view, secret) is { } caller)
         {
-            return new CallerView(view, new Caller(token.User, view.Auth.Revision));
+            return new CallerView(view, caller);
         }
 
         if (isFresh)

@@ -164,6 +164,24 @@ internal sealed class CallerStore(
     internal ValueTask<KvResult> UndoAsync(KvCommand command) =>
         store.ExecuteAsync(command with { Caller = Caller.Member, Origin = Client }, CancellationToken.None);
 
+    /// <summary>Executes a command with the member's identity, for a client whose proof the API has checked.</summary>
+    /// <exception cref="KvException"><see cref="IKvStore.ExecuteAsync"/> failed.</exception>
+    internal async ValueTask ExecuteVerifiedAsync(KvCommand command, CancellationToken cancellation)
+    {
+        var before = store.View.Revision;
+        RequestAccount.Current?.Scheduler.OnWrite();
+        try
+        {
+            var result = await store.ExecuteAsync(command with { Caller = Caller.Member, Origin = Client }, cancellation);
+            Monitor.Audit.RecordCommand(this, command, before, result);
+        }
+        catch (Exception e) when (e is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })
+        {
+            Monitor.Audit.RecordCommand(this, command, before, result: null);
+            throw;
+        }
+    }
+
     /// <summary>Returns a view and the caller, authenticated against that view.</summary>
     /// <exception cref="KvException">
     /// <see cref="IKvStore.ReadAsync"/> failed, or the credentials are invalid.

@@ -42,10 +42,9 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
             return CertifiedUser;
         }
 
-        var id = Tokens.Id(secret);
-        return new CatalogView(view).TokenOf(id)?.Record.User
+        return new CatalogView(view).TokenOf(secret)?.Record.User
             ?? CertifiedUser
-            ?? (Guid.TryParse(secret, out _) ? $"token:{id[..HashDigits]}" : null);
+            ?? (Guid.TryParse(secret, out _) ? $"token:{Tokens.Id(secret)[..HashDigits]}" : null);
     }
 
     /// <summary>

@@ -16,6 +16,8 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
     // A list of tokens names the same policies many times, and a policy can have many rules to decode.
     private readonly Dictionary<string, AclLink?> _policies = [];
 
+    internal static bool IsIdentityName(string name) => IdentityName().IsMatch(name);
+
     internal ImmutableArray<string> ResolvePolicies(AclLink[] links) =>
         [.. links.Select(link => FindPolicy(link)?.Record.Id ?? throw Missing("policy", link)).Distinct()];
 
@@ -44,37 +46,83 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
         return ([.. grants.Distinct()], [.. storeRoles]);
     }
 
+    /// <summary>Returns one grant for each datacenter of each identity.</summary>
     internal ImmutableArray<AclGrant> ResolveIdentities(AclGrantee body)
     {
-        var services = body.ServiceIdentities.Select(identity =>
-            ToGrant(AclGrantKind.ServiceIdentity, identity.ServiceName, identity.Datacenters)
-        );
+        // An identity without datacenters applies in all, whatever its namesakes say.
+        var services = body
+            .ServiceIdentities.GroupBy(identity => identity.ServiceName, identity => identity.Datacenters)
+            .SelectMany(same => same.Any(names => names.Length == 0)
+                ? [ToGrant(AclGrantKind.ServiceIdentity, same.Key, place: null)]
+                : same.SelectMany(names => names).Select(name => ToGrant(AclGrantKind.ServiceIdentity, same.Key, name))
+            );
         var nodes = body.NodeIdentities.Select(identity =>
-            ToGrant(AclGrantKind.NodeIdentity, identity.NodeName, [identity.Datacenter])
+            ToGrant(AclGrantKind.NodeIdentity, identity.NodeName, identity.Datacenter)
         );
         return [.. services.Union(nodes)];
+    }
+
+    /// <summary>Returns the grant of an identity in one datacenter, or in all if the place is null.</summary>
+    private AclGrant ToGrant(AclGrantKind kind, string name, string? place)
+    {
+        var identity = $"{(kind == AclGrantKind.ServiceIdentity ? "Service" : "Node")} identity \"{name}\"";
+        if (!IsIdentityName(name))
+        {
+            throw ConsulException.ServerError(
+                $"{identity} has an invalid name. Only lowercase alphanumeric characters, '-' and '_' are allowed"
+            );
+        }
+
+        return place is ""
+            ? throw ConsulException.ServerError($"{identity} is missing the datacenter, such as {datacenter}")
+            : new AclGrant(kind, name, place ?? "", IsElsewhere: place is not null && place != datacenter);
+    }
+
+    internal TokenInfo Describe(Recorded<AclToken> recorded, bool showsSecret)
+    {
+        var token = recorded.Record;
+        var info = new TokenInfo
+        {
+            AccessorID = token.Accessor,
+            Description = token.Description,
+            Roles = DescribeRoles(token),
+            Local = token.IsLocal,
+            AuthMethod = token.AuthMethod,
+            ExpirationTime = token.ExpiresUnixMs == 0 ? null : ToDate(token.ExpiresUnixMs),
+            CreateTime = ToDate(token.CreatedUnixMs),
+        };
+        return Describe(info, token.Policies, token.Grants) with
+        {
+            SecretID = showsSecret ? token.Secret.IfEmpty(TokenInfo.AnonymousSecret) : TokenInfo.HiddenSecret,
+            CreateIndex = recorded.CreateRevision,
+            ModifyIndex = recorded.ModRevision,
+        };
+
+        static DateTime ToDate(long unixMs) => DateTimeOffset.FromUnixTimeMilliseconds(unixMs).UtcDateTime;
     }
 
     /// <summary>Adds the policies that still exist, the identities and the hash to a reply.</summary>
     internal T Describe<T>(T reply, ImmutableArray<string> policyIds, ImmutableArray<AclGrant> grants)
         where T : AclGrantee
     {
-        var names = grants.ToLookup(grant => grant.Kind, grant => grant.Name);
+        var byKind = grants.ToLookup(grant => grant.Kind);
         reply.Policies = [.. policyIds.Select(DescribePolicy).OfType<AclLink>()];
         reply.ServiceIdentities =
         [
-            .. names[AclGrantKind.ServiceIdentity].Select(name => new ServiceIdentity { ServiceName = name }),
+            .. byKind[AclGrantKind.ServiceIdentity]
+                .GroupBy(grant => grant.Name, grant => grant.Datacenter)
+                .Select(places => new ServiceIdentity { ServiceName = places.Key, Datacenters = [.. places.Except([""])] }),
         ];
         reply.NodeIdentities =
         [
-            .. names[AclGrantKind.NodeIdentity]
-                .Select(name => new NodeIdentity { NodeName = name, Datacenter = datacenter }),
+            .. byKind[AclGrantKind.NodeIdentity]
+                .Select(grant => new NodeIdentity { NodeName = grant.Name, Datacenter = grant.Datacenter }),
         ];
         reply.Hash = SHA256.HashData(ConsulJson.Serialize(reply));
         return reply;
     }
 
-    internal AclLink[] DescribeRoles(AclToken token) =>
+    private AclLink[] DescribeRoles(AclToken token) =>
         [
             .. RolesOf(token).Select(role => new AclLink { ID = role.Id, Name = role.Name }),
             .. StoreRolesOf(token).Select(name => new AclLink { ID = name, Name = name }),
@@ -109,24 +157,6 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
 
     private Recorded<AclRole>? FindRole(AclLink link) =>
         link.ID.Length > 0 ? _records.Role(link.ID) : _records.RoleNamed(link.Name);
-
-    private AclGrant ToGrant(AclGrantKind kind, string name, string[] datacenters)
-    {
-        var identity = $"{(kind == AclGrantKind.ServiceIdentity ? "Service" : "Node")} identity \"{name}\"";
-        if (!IdentityName().IsMatch(name))
-        {
-            throw ConsulException.ServerError(
-                $"{identity} has an invalid name. Only lowercase alphanumeric characters, '-' and '_' are allowed"
-            );
-        }
-
-        if (datacenters.Length > 0 && !datacenters.Contains(datacenter))
-        {
-            throw ConsulException.ServerError($"{identity} must name the only datacenter, {datacenter}");
-        }
-
-        return new AclGrant(kind, name);
-    }
 
     private static ConsulException Missing(string kind, AclLink link)
     {

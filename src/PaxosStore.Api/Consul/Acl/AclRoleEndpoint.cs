@@ -14,12 +14,12 @@ internal sealed class AclRoleEndpoint(AclStore acl, ConsulOptions options) : ICo
 
     public IEnumerable<ConsulRoute> Routes =>
         [
-            new("PUT", "/v1/acl/role", call => PutAsync(call, ConsulIds.NewUuid(), isNew: true)),
+            new("PUT", "/v1/acl/role", call => PutAsync(call, isNew: true)),
             new("GET", "/v1/acl/role/", call => GetAsync(call, records => records.Role(call.Argument))),
-            new("PUT", "/v1/acl/role/", call => PutAsync(call, call.Argument.ToLowerInvariant(), isNew: false)),
+            new("PUT", "/v1/acl/role/", call => PutAsync(call, isNew: false)),
             new("DELETE", "/v1/acl/role/", DeleteAsync),
             new("GET", "/v1/acl/role/name/", call => GetAsync(call, records => records.RoleNamed(call.Argument))),
-            new("GET", "/v1/acl/roles", call => acl.QueryAsync(call, Access.Read, view => List(call, view))),
+            new("GET", "/v1/acl/roles", call => acl.QueryAsync(call, Access.Read, state => List(call, state.View))),
         ];
 
     private RoleInfo[] List(ConsulCall call, KvView view)
@@ -29,18 +29,14 @@ internal sealed class AclRoleEndpoint(AclStore acl, ConsulOptions options) : ICo
     }
 
     private Task GetAsync(ConsulCall call, Func<CatalogView, Recorded<AclRole>?> find) =>
-        acl.QueryAsync(call, Access.Read, view => Describe(view, find(new CatalogView(view))));
+        acl.QueryAsync(call, Access.Read, state => Describe(state.View, find(new CatalogView(state.View))));
 
-    private async Task PutAsync(ConsulCall call, string id, bool isNew)
+    private async Task PutAsync(ConsulCall call, bool isNew)
     {
         var (view, _) = await acl.ReadAsync(call, Access.Write);
         var body = await call.ReadJsonAsync<RoleInfo>();
         AclStore.ValidateName("Role", body.Name, MaxNameLength);
-        if (!ConsulNames.AreEqual(body.ID.IfEmpty(id), id))
-        {
-            throw ConsulException.BadRequest("Bad request: Role ID in URL and payload do not match");
-        }
-
+        var id = AclStore.ChooseId(call, "Role", body.ID, isNew);
         var links = new AclLinks(view, options.Datacenter);
         var role = new AclRole(
             Id: id,

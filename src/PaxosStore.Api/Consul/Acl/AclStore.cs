@@ -1,4 +1,5 @@
 using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -24,14 +25,31 @@ internal sealed class AclStore(ConsulStore store)
         return state;
     }
 
+    /// <summary>Whether the caller may see the secrets of tokens. A guest of an open API may not.</summary>
+    internal static bool CanReadSecrets(CallerView state) =>
+        state.View.Auth.Check(state.Caller, Access.Write, AclRule.KeyOf(AclResource.Acl, "")) == KvErrorCode.None;
+
+    /// <summary>Whether <c>paxosctl migrate</c> sends a record with the IDs that it had in Consul.</summary>
+    internal static bool IsMove(ConsulCall call) => call.Has("keep-id");
+
+    /// <summary>Returns the ID under which a request writes a policy, a role or a binding rule.</summary>
+    internal static string ChooseId(ConsulCall call, string kind, string idInBody, bool isNew)
+    {
+        var newId = IsMove(call) && ConsulIds.IsUuid(idInBody) ? idInBody : ConsulIds.NewUuid();
+        var id = isNew ? newId : call.Argument;
+        return ConsulNames.AreEqual(idInBody.IfEmpty(id), id)
+            ? id.ToLowerInvariant()
+            : throw ConsulException.BadRequest($"Bad request: {kind} ID in URL and payload do not match");
+    }
+
     /// <summary>Answers a query that blocks until any ACL record changes.</summary>
-    internal Task QueryAsync<T>(ConsulCall call, Access access, Func<KvView, T> query)
+    internal Task QueryAsync<T>(ConsulCall call, Access access, Func<CallerView, T> query)
     {
         return store.QueryAsync(call, state =>
         {
             Demand(state, access);
             var index = new CatalogView(state.View).LastChange(CatalogTopic.Acl);
-            return new BlockingResult(index, CatalogTopic.Acl.Range, () => call.WriteJsonAsync(query(state.View)));
+            return new BlockingResult(index, CatalogTopic.Acl.Range, () => call.WriteJsonAsync(query(state)));
         });
     }
 
@@ -58,7 +76,7 @@ internal sealed class AclStore(ConsulStore store)
 
     internal async Task DeleteAsync(ConsulCall call, bool isToken)
     {
-        var builtIn = isToken ? "anonymous token" : "builtin global-management policy";
+        var builtIn = isToken ? "anonymous token" : "builtin policy";
         var command = new AclDeleteCommand(isToken, call.Argument.ToLowerInvariant());
         await ExecuteAsync(
             call,
@@ -68,7 +86,7 @@ internal sealed class AclStore(ConsulStore store)
         await call.WriteJsonAsync(true);
     }
 
-    /// <summary>Validates the name of a policy or a role.</summary>
+    /// <summary>Validates the name of a policy, a role or an auth method.</summary>
     internal static void ValidateName(string kind, string name, int maxLength)
     {
         if (name.Length == 0)

@@ -9,56 +9,58 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Acl;
 
-/// <summary>
-/// <c>/v1/acl/token</c>: long-lived tokens. The store keeps only the digest of a secret, so it can return the secret
-/// only when it creates the token.
-/// </summary>
+/// <summary><c>/v1/acl/token</c>: tokens. As in Consul, only a caller with <c>acl = "write"</c> sees secrets.</summary>
 internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOptions options, TimeProvider time)
     : IConsulEndpoint
 {
+    // The first ACL command stores the anonymous token.
+    private static readonly Recorded<AclToken> UnusedAnonymous = new(AclToken.Anonymous, CreateRevision: 1, ModRevision: 1);
+
     public IEnumerable<ConsulRoute> Routes =>
         [
             new("PUT", "/v1/acl/bootstrap", BootstrapAsync),
             new("PUT", "/v1/acl/token", CreateAsync),
-            new("GET", "/v1/acl/token/", call => acl.QueryAsync(call, Access.Read, view => Get(call, view))),
+            new("GET", "/v1/acl/token/", call => acl.QueryAsync(call, Access.Read, state => Get(call, state))),
             new("PUT", "/v1/acl/token/", call =>
                 call.Argument.Split('/') is [var accessor, "clone"] ? CloneAsync(call, accessor) : UpdateAsync(call)
             ),
             new("DELETE", "/v1/acl/token/", call => acl.DeleteAsync(call, isToken: true)),
-            new("GET", "/v1/acl/token/self", call => acl.QueryAsync(call, Access.None, view => GetSelf(call, view))),
-            new("GET", "/v1/acl/tokens", call => acl.QueryAsync(call, Access.Read, view => List(call, view))),
+            new("GET", "/v1/acl/token/self", call => acl.QueryAsync(call, Access.None, state => GetSelf(call, state.View))),
+            new("GET", "/v1/acl/tokens", call => acl.QueryAsync(call, Access.Read, state => List(call, state))),
         ];
 
     private long NowUnixMs => time.GetUtcNow().ToUnixTimeMilliseconds();
 
-    private TokenInfo Get(ConsulCall call, KvView view)
+    private TokenInfo Get(ConsulCall call, CallerView state)
     {
         if (call.Boolean("expanded"))
         {
             throw ConsulException.BadRequest("?expanded is not supported by PaxosStore: read the policies one by one");
         }
 
-        return Describe(view, Find(view, call.Argument), TokenInfo.HiddenSecret);
+        return Describe(state.View, Find(state.View, call.Argument), AclStore.CanReadSecrets(state));
     }
 
     private TokenInfo GetSelf(ConsulCall call, KvView view)
     {
-        var token = new CatalogView(view).TokenOf(Tokens.Id(call.Token)) ?? throw AclStore.NotFound();
-        return Describe(view, token, call.Token);
+        var token = call.Token.Length > 0 ? new CatalogView(view).TokenOf(call.Token) : null;
+        return Describe(view, token ?? throw AclStore.NotFound(), showsSecret: true);
     }
 
-    private TokenInfo[] List(ConsulCall call, KvView view)
+    private TokenInfo[] List(ConsulCall call, CallerView state)
     {
-        var links = new AclLinks(view, options.Datacenter);
+        var links = new AclLinks(state.View, options.Datacenter);
+        var records = new CatalogView(state.View);
+        var showsSecrets = AclStore.CanReadSecrets(state);
+        var tokens = records.Token(AclToken.Anonymous.Accessor) is null ? [UnusedAnonymous] : records.Tokens;
         return
         [
-            .. new CatalogView(view)
-                .Tokens.Where(token => !token.Record.HasExpired(NowUnixMs))
-                .Select(token => Describe(links, token, secret: ""))
+            .. tokens.Where(token => !token.Record.HasExpired(NowUnixMs))
+                .Select(token => links.Describe(token, showsSecrets))
                 .Where(token => call.Selects("policy", token.Policies.Select(policy => policy.ID)))
                 .Where(token => call.Selects("role", token.Roles.Select(role => role.ID)))
                 .Where(token => call.Selects("servicename", token.ServiceIdentities.Select(id => id.ServiceName)))
-                .Where(_ => call.Selects("authmethod", [])),
+                .Where(token => call.Selects("authmethod", [token.AuthMethod])),
         ];
     }
 
@@ -90,32 +92,48 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
         {
             Policies = [AclPolicy.Management.Id],
         };
-        await SaveAsync(call, new AclTokenCommand(AclTokenMode.Bootstrap, [], token), secret);
+        await SaveAsync(call, new AclTokenCommand(AclTokenMode.Bootstrap, [], token));
     }
 
     private async Task CreateAsync(ConsulCall call)
     {
         var (view, _) = await acl.ReadAsync(call, Access.Write);
         var body = await call.ReadJsonAsync<TokenInfo>();
-        var secret = UuidOrNew(body.SecretID, "SecretID");
-        await SaveAsync(call, ToCommand(view, AclTokenMode.Create, NewToken(body, secret), body), secret);
+        var isMove = AclStore.IsMove(call);
+        if (body.AuthMethod.Length > 0 && !isMove)
+        {
+            throw ConsulException.ServerError("AuthMethod field is disallowed outside of Login");
+        }
+
+        // Consul takes any text as the secret of the first token in its configuration.
+        var secret = isMove && IsSecret(body.SecretID) ? body.SecretID : UuidOrNew(body.SecretID, "SecretID");
+        await SaveAsync(call, ToCommand(view, AclTokenMode.Create, NewToken(body, secret), body));
     }
 
     private async Task UpdateAsync(ConsulCall call)
     {
         var (view, _) = await acl.ReadAsync(call, Access.Write);
         var body = await call.ReadJsonAsync<TokenInfo>();
-        var token = new CatalogView(view).Token(call.Argument)?.Record
+        var token = FindAny(view, call.Argument)?.Record
             ?? throw ConsulException.ServerError($"Cannot find token \"{call.Argument}\"");
         if (!ConsulNames.AreEqual(body.AccessorID.IfEmpty(token.Accessor), token.Accessor))
         {
             throw ConsulException.BadRequest("Bad request: Token Accessor ID in URL and payload do not match");
         }
 
-        var hasSecret = body.SecretID is not ("" or TokenInfo.HiddenSecret or "anonymous");
-        if (hasSecret && Tokens.Id(body.SecretID) != token.Digest)
+        if (IsSecret(body.SecretID) && body.SecretID != token.Secret)
         {
             throw ConsulException.ServerError("Changing a tokens SecretID is not permitted");
+        }
+
+        if (body.Local != token.IsLocal)
+        {
+            throw ConsulException.ServerError($"cannot toggle local mode of {token.Accessor}");
+        }
+
+        if (body.AuthMethod.IfEmpty(token.AuthMethod) != token.AuthMethod)
+        {
+            throw ConsulException.ServerError($"Cannot change AuthMethod of {token.Accessor}");
         }
 
         var expiry = GetExpiry(body);
@@ -124,38 +142,43 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
             throw ConsulException.ServerError($"Cannot change expiration time of {token.Accessor}");
         }
 
-        await SaveAsync(call, ToCommand(view, AclTokenMode.Update, token, body), TokenInfo.HiddenSecret);
+        await SaveAsync(call, ToCommand(view, AclTokenMode.Update, token, body));
     }
 
     private async Task CloneAsync(ConsulCall call, string accessor)
     {
         var (view, _) = await acl.ReadAsync(call, Access.Write);
         var original = Find(view, accessor).Record;
+        if (original.AuthMethod.Length > 0)
+        {
+            throw ConsulException.ServerError("Cannot clone a token created from an auth method");
+        }
+
         var body = await call.ReadOptionalJsonAsync<TokenInfo>() ?? new TokenInfo();
-        var secret = ConsulIds.NewUuid();
         var clone = original with
         {
             Accessor = ConsulIds.NewUuid(),
-            Digest = Tokens.Id(secret),
+            Secret = ConsulIds.NewUuid(),
             Description = body.Description.IfEmpty(original.Description),
             CreatedUnixMs = NowUnixMs,
         };
         var roles = new AclLinks(view, options.Datacenter).StoreRolesOf(original);
-        await SaveAsync(call, new AclTokenCommand(AclTokenMode.Create, roles, clone), secret);
+        await SaveAsync(call, new AclTokenCommand(AclTokenMode.Create, roles, clone));
     }
 
-    private async Task SaveAsync(ConsulCall call, AclTokenCommand command, string secret)
+    private async Task SaveAsync(ConsulCall call, AclTokenCommand command)
     {
         var errors = new Dictionary<KvErrorCode, string>
         {
             [KvErrorCode.UserExists] = "Invalid Token: AccessorID or SecretID is already in use",
             [KvErrorCode.UserNotFound] = $"Cannot find token \"{command.Token.Accessor}\"",
             [KvErrorCode.RoleNotFound] = $"No such ACL role with name \"{string.Join("\" or \"", command.Roles)}\"",
+            [KvErrorCode.AuthMethodNotFound] = AclAuthMethodEndpoint.DescribeMissing(command.Token.AuthMethod),
             [KvErrorCode.InvalidAuthManagement] = "ACL bootstrap no longer allowed",
         };
         var view = await acl.ExecuteAsync(call, command, errors);
-        var reply = Describe(view, Find(view, command.Token.Accessor), secret);
-        await call.WriteJsonAsync(command.Mode == AclTokenMode.Bootstrap ? reply with { ID = secret } : reply);
+        var reply = Describe(view, Find(view, command.Token.Accessor), showsSecret: true);
+        await call.WriteJsonAsync(command.Mode == AclTokenMode.Bootstrap ? reply with { ID = reply.SecretID } : reply);
     }
 
     private AclTokenCommand ToCommand(KvView view, AclTokenMode mode, AclToken token, TokenInfo body)
@@ -174,16 +197,21 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
     private AclToken NewToken(TokenInfo body, string secret) =>
         new(
             Accessor: UuidOrNew(body.AccessorID, "AccessorID").ToLowerInvariant(),
-            Digest: Tokens.Id(secret),
+            Secret: secret,
             Description: body.Description,
             Policies: [],
             IsLocal: body.Local,
             CreatedUnixMs: NowUnixMs,
             ExpiresUnixMs: GetExpiry(body)
-        );
+        ) { AuthMethod = body.AuthMethod };
+
+    private static bool IsSecret(string text) => text is not ("" or TokenInfo.HiddenSecret or TokenInfo.AnonymousSecret);
+
+    private static Recorded<AclToken>? FindAny(KvView view, string accessor) =>
+        new CatalogView(view).Token(accessor) ?? (accessor == AclToken.Anonymous.Accessor ? UnusedAnonymous : null);
 
     private Recorded<AclToken> Find(KvView view, string accessor) =>
-        new CatalogView(view).Token(accessor) is { } token && !token.Record.HasExpired(NowUnixMs)
+        FindAny(view, accessor) is { } token && !token.Record.HasExpired(NowUnixMs)
             ? token
             : throw AclStore.NotFound();
 
@@ -222,28 +250,6 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
             : throw ConsulException.ServerError($"Invalid Token: {field} is not a valid UUID");
     }
 
-    private TokenInfo Describe(KvView view, Recorded<AclToken> recorded, string secret) =>
-        Describe(new AclLinks(view, options.Datacenter), recorded, secret);
-
-    private static TokenInfo Describe(AclLinks links, Recorded<AclToken> recorded, string secret)
-    {
-        var token = recorded.Record;
-        var info = new TokenInfo
-        {
-            AccessorID = token.Accessor,
-            Description = token.Description,
-            Roles = links.DescribeRoles(token),
-            Local = token.IsLocal,
-            ExpirationTime = token.ExpiresUnixMs == 0 ? null : ToDate(token.ExpiresUnixMs),
-            CreateTime = ToDate(token.CreatedUnixMs),
-        };
-        return links.Describe(info, token.Policies, token.Grants) with
-        {
-            SecretID = secret,
-            CreateIndex = recorded.CreateRevision,
-            ModifyIndex = recorded.ModRevision,
-        };
-
-        static DateTime ToDate(long unixMs) => DateTimeOffset.FromUnixTimeMilliseconds(unixMs).UtcDateTime;
-    }
+    private TokenInfo Describe(KvView view, Recorded<AclToken> token, bool showsSecret) =>
+        new AclLinks(view, options.Datacenter).Describe(token, showsSecret);
 }

@@ -68,7 +68,7 @@ internal sealed class AgentHealthEndpoint(ClientNodes nodes) : IConsulEndpoint
             .ToArray();
 
         // The checks of the node count even if the client may not read them.
-        var status = checks.Any(check => check.Type == CheckKind.Maintenance)
+        var status = checks.Any(check => check.Type == EnumNames.Format(CheckKind.Maintenance))
             ? AggregatedStatus.Maintenance
             : (AggregatedStatus)node.Catalog.Records.StatusOf(service);
         return new AgentServiceHealth(

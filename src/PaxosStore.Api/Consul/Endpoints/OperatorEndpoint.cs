@@ -22,6 +22,7 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options,
             new("GET", "/v1/status/peers", ListPeersAsync),
             new("GET", "/v1/operator/raft/configuration", GetConfigurationAsync),
             new("GET", "/v1/operator/autopilot/health", GetHealthAsync),
+            new("GET", "/v1/operator/autopilot/state", GetStateAsync),
             new("PUT", "/v1/operator/index", RaiseIndexAsync),
             new("PUT", "/v1/operator/keys", ImportKeysAsync),
             new("PUT", "/v1/operator/check", ImportCheckAsync),
@@ -43,25 +44,33 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options,
         await call.WriteJsonAsync(new RaftConfiguration([.. servers]));
     }
 
+    private async Task GetHealthAsync(ConsulCall call)
+    {
+        var health = await ExamineAsync(call);
+        await call.WriteJsonAsync(
+            health,
+            health.Healthy ? StatusCodes.Status200OK : StatusCodes.Status429TooManyRequests
+        );
+    }
+
+    private async Task GetStateAsync(ConsulCall call) =>
+        await call.WriteJsonAsync(new AutopilotState(await ExamineAsync(call)));
+
     /// <summary>
     /// A healthy cluster has a quorum and no alarm, and all members are reachable and have disk space. Read
     /// replicas do not count, because rolling restarts wait for this result.
     /// </summary>
-    private async Task GetHealthAsync(ConsulCall call)
+    private async Task<ClusterHealth> ExamineAsync(ConsulCall call)
     {
         var catalog = await store.ReadLocalCatalogAsync(call);
         catalog.Demand(AclResource.Operator);
         var hasQuorum = await HasQuorumAsync(call);
         var acceptsWrites = hasQuorum && store.View.Alarms.Count == 0;
         var status = store.Status;
-        var health = new ClusterHealth(
+        return new ClusterHealth(
             Healthy: acceptsWrites && status.Members.All(member => member.IsHealthy || member.IsReplica),
             FailureTolerance: hasQuorum ? monitor.Diagnose(withNames: false).Tolerance : 0,
             Servers: [.. status.Members.Select(member => new ServerHealth(member, status, acceptsWrites))]
-        );
-        await call.WriteJsonAsync(
-            health,
-            health.Healthy ? StatusCodes.Status200OK : StatusCodes.Status429TooManyRequests
         );
     }
 

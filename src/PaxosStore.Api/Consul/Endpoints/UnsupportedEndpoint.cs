@@ -66,8 +66,8 @@ internal sealed class UnsupportedEndpoint(ConsulStore store, AclStore acl) : ICo
     {
         await acl.ReadAsync(call, Access.None);
         throw ConsulException.ServerError(
-            "Auth methods, binding rules, templated policies, replication and legacy ACLs are not supported "
-                + "by PaxosStore: use tokens, policies and roles"
+            "Templated policies, OIDC, replication and legacy ACLs are not supported by PaxosStore: use tokens, "
+                + "policies, roles and auth methods of the type jwt"
         );
     }
 }

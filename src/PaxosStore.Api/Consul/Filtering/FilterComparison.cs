@@ -22,6 +22,9 @@ internal sealed record FilterComparison(string[] Selector, FilterOperator Operat
 {
     internal const string ErrorPrefix = "Failed to create boolean expression evaluator: ";
 
+    /// <summary>Whether a missing key is empty and matches no pattern, because a match grants access.</summary>
+    internal bool IsStrict { get; init; }
+
     private string Name => string.Join('.', Selector);
 
     /// <exception cref="ConsulException">The type has no such field, or the field has no such operator.</exception>
@@ -43,7 +46,9 @@ internal sealed record FilterComparison(string[] Selector, FilterOperator Operat
         if (type.Kind == JsonTypeInfoKind.Dictionary)
         {
             // In Consul, a missing key equals nothing and contains nothing, but it matches every pattern.
-            var resultIfMissing = IsNegated || Operator == FilterOperator.Matches;
+            var resultIfMissing = IsStrict
+                ? IsNegated != (Operator == FilterOperator.Empty)
+                : IsNegated || Operator == FilterOperator.Matches;
             var testEntry = Compile(type.Options.GetTypeInfo(type.ElementType!), depth + 1);
             return field => field is IDictionary map && map.Contains(key) ? testEntry(map[key]) : resultIfMissing;
         }

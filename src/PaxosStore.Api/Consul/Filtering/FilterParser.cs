@@ -5,7 +5,7 @@ namespace PaxosStore.Api.Consul.Filtering;
 /// <summary>
 /// Compiles a filter expression: comparisons joined by <c>not</c>, <c>and</c> and <c>or</c>, in order of precedence.
 /// </summary>
-internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type)
+internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type, bool isStrict)
 {
     private const int MaxDepth = 100;
     private const int MaxPatterns = 16;
@@ -13,8 +13,11 @@ internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type)
     private int _patterns;
 
     /// <summary>Returns a predicate over items of the type. A blank expression selects all items.</summary>
+    /// <param name="text">The expression.</param>
+    /// <param name="type">The contract of the items.</param>
+    /// <param name="isStrict">See <see cref="FilterComparison.IsStrict"/>.</param>
     /// <exception cref="ConsulException">The expression is invalid.</exception>
-    internal static Func<T, bool> Parse<T>(string text, JsonTypeInfo<T> type)
+    internal static Func<T, bool> Parse<T>(string text, JsonTypeInfo<T> type, bool isStrict = false)
     {
         if (string.IsNullOrWhiteSpace(text))
         {
@@ -22,7 +25,7 @@ internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type)
         }
 
         var scanner = new FilterScanner(text);
-        var expression = new FilterParser(scanner, type).ParseOr(depth: 0);
+        var expression = new FilterParser(scanner, type, isStrict).ParseOr(depth: 0);
         scanner.ExpectEnd();
         return item => expression(item);
     }
@@ -68,7 +71,7 @@ internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type)
             return scanner.TrySymbol(")") ? group : throw scanner.Error("\")\" is expected");
         }
 
-        return ParseComparison().Compile(type);
+        return (ParseComparison() with { IsStrict = isStrict }).Compile(type);
     }
 
     private FilterComparison ParseComparison()

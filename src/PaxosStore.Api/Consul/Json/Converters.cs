@@ -53,8 +53,15 @@ internal class DurationConverter : JsonConverter<TimeSpan>
         writer.WriteStringValue(GoSyntax.FormatDuration(value));
 }
 
-/// <summary>Converts a session's lock delay. Consul reads small numbers as seconds and writes nanoseconds.</summary>
-internal sealed class LockDelayConverter : DurationConverter
+/// <summary>Reads a duration in any form, and writes nanoseconds.</summary>
+internal class NanosecondsConverter : DurationConverter
+{
+    public override void Write(Utf8JsonWriter writer, TimeSpan value, JsonSerializerOptions options) =>
+        writer.WriteNumberValue(value.Ticks * TimeSpan.NanosecondsPerTick);
+}
+
+/// <summary>Converts a session's lock delay. Consul reads small numbers as seconds.</summary>
+internal sealed class LockDelayConverter : NanosecondsConverter
 {
     private const int ReadAsSecondsBelow = 1000;
 
@@ -68,11 +75,8 @@ internal sealed class LockDelayConverter : DurationConverter
         var number = Math.Max(reader.GetDouble(), 0);
         return number < ReadAsSecondsBelow
             ? TimeSpan.FromSeconds(number)
-            : new TimeSpan((long)(number / TimeSpan.NanosecondsPerTick));
+            : new TimeSpan((long)(Math.Min(number, long.MaxValue / 2) / TimeSpan.NanosecondsPerTick));
     }
-
-    public override void Write(Utf8JsonWriter writer, TimeSpan value, JsonSerializerOptions options) =>
-        writer.WriteNumberValue(value.Ticks * TimeSpan.NanosecondsPerTick);
 }
 
 /// <summary>Keeps a duration as the client wrote it. A JSON number is interpreted as nanoseconds.</summary>

@@ -22,6 +22,9 @@ internal sealed class AgentService(CatalogService service)
     public bool EnableTagOverride => service.EnableTagOverride;
 
     [OmitEmpty]
+    public Locality? Locality => Locality.From(service.Locality);
+
+    [OmitEmpty]
     public ServiceConnect? Connect { get; }
 
     [OmitEmpty, NotFilterable]
@@ -48,7 +51,7 @@ internal sealed record AgentServiceHealth(
 internal sealed record AgentHealthCheck : HealthCheck
 {
     public AgentHealthCheck(HealthCheck check)
-        : base(check with { Type = CheckKind.None }) { }
+        : base(check with { Type = "" }) { }
 
     [JsonPropertyOrder(1)]
     public new BlankCheckDefinition Definition { get; } = new();

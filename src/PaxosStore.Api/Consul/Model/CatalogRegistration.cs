@@ -4,7 +4,7 @@ using PaxosStore.Kv.Consul;
 namespace PaxosStore.Api.Consul.Model;
 
 /// <summary>The body of <c>/v1/catalog/register</c>.</summary>
-[IgnoredFields("Locality", "Token", "WriteRequest")]
+[IgnoredFields("Token", "WriteRequest")]
 [UnsupportedFields(Advice.NoPeering, "PeerName")]
 internal sealed record CatalogRegistration
 {
@@ -14,6 +14,7 @@ internal sealed record CatalogRegistration
     public string Datacenter { get; set; } = "";
     public IReadOnlyDictionary<string, string>? TaggedAddresses { get; set; }
     public IReadOnlyDictionary<string, string>? NodeMeta { get; set; }
+    public Locality? Locality { get; set; }
     public bool SkipNodeUpdate { get; set; }
     public NodeService? Service { get; set; }
     public HealthCheck? Check { get; set; }
@@ -28,6 +29,7 @@ internal sealed record CatalogRegistration
             Address = Address,
             TaggedAddresses = TaggedAddresses,
             Meta = NodeMeta,
+            Locality = Locality,
         }.ToRecord();
         if (Address.Length == 0 && !SkipNodeUpdate)
         {

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Kv.Consul;
 
@@ -8,7 +9,6 @@ namespace PaxosStore.Api.Consul.Model;
 /// Describes how to run a check. Equal definitions have equal JSON, so a repeated registration changes nothing.
 /// </summary>
 [OmitEmpty]
-[IgnoredFields("TTL", "ScriptArgs", "DockerContainerID", "Shell", "OSService")]
 [UnsupportedFields("bind the session to the check with NodeChecks or ServiceChecks", "SessionName")]
 internal record CheckDefinition
 {
@@ -67,6 +67,46 @@ internal record CheckDefinition
     internal string ToStored()
     {
         var json = JsonSerializer.Serialize(this, ConsulJson.Contract<CheckDefinition>());
+        return json == "{}" ? "" : json;
+    }
+}
+
+/// <summary>The definition of a check that a client has written to the catalog, for another program to run.</summary>
+[OmitEmpty]
+internal sealed record ExternalCheckDefinition : CheckDefinition
+{
+    internal static readonly ExternalCheckDefinition None = new();
+
+    public string[]? ScriptArgs { get; set; }
+    public string DockerContainerID { get; set; } = "";
+    public string Shell { get; set; } = "";
+    public string OSService { get; set; } = "";
+
+    [JsonConverter(typeof(NanosecondsConverter))]
+    public TimeSpan TTL { get; set; }
+
+    /// <summary>The <see cref="HealthCheck.Type"/> that the client has sent. Only the stored form has it.</summary>
+    public string Type { get; set; } = "";
+
+    /// <summary>The type that Consul derives if the client sends none.</summary>
+    internal string DefaultType =>
+        this switch
+        {
+            { Kind: CheckKind.Alias } or { Kind: not CheckKind.None, Interval.Ticks: not 0 } => EnumNames.Format(Kind),
+            { TTL.Ticks: > 0 } => "ttl",
+            { Interval.Ticks: 0 } => "",
+            { ScriptArgs.Length: > 0 } => DockerContainerID.Length > 0 ? "docker" : "script",
+            _ => OSService.Length > 0 ? "os_service" : "",
+        };
+
+    internal static ExternalCheckDefinition From(CatalogCheck check) =>
+        check is { Kind: CheckKind.None, Definition.Length: > 0 }
+            ? JsonSerializer.Deserialize(check.Definition, ConsulJson.Contract<ExternalCheckDefinition>())!
+            : None;
+
+    internal string ToStored(string type)
+    {
+        var json = JsonSerializer.Serialize(this with { Type = type }, ConsulJson.Contract<ExternalCheckDefinition>());
         return json == "{}" ? "" : json;
     }
 }

@@ -18,9 +18,13 @@ namespace PaxosStore.Api.Consul.Model;
 [JsonSerializable(typeof(AgentSelf))]
 [JsonSerializable(typeof(AgentServiceHealth[]))]
 [JsonSerializable(typeof(AgentVersion))]
+[JsonSerializable(typeof(AuthMethodInfo[]))]
+[JsonSerializable(typeof(AutopilotState))]
+[JsonSerializable(typeof(BindingRuleInfo[]))]
 [JsonSerializable(typeof(BootstrapRequest))]
 [JsonSerializable(typeof(CatalogDeregistration))]
 [JsonSerializable(typeof(CatalogRegistration))]
+[JsonSerializable(typeof(CheckDefinition))]
 [JsonSerializable(typeof(CheckUpdate))]
 [JsonSerializable(typeof(ClusterHealth))]
 [JsonSerializable(typeof(CreatedId))]
@@ -29,6 +33,8 @@ namespace PaxosStore.Api.Consul.Model;
 [JsonSerializable(typeof(Dictionary<string, HealthCheck>))]
 [JsonSerializable(typeof(Dictionary<string, string[]>))]
 [JsonSerializable(typeof(KvPair[]))]
+[JsonSerializable(typeof(LoginClaims))]
+[JsonSerializable(typeof(LoginRequest))]
 [JsonSerializable(typeof(NodeInfo[]))]
 [JsonSerializable(typeof(NodeServiceList))]
 [JsonSerializable(typeof(NodeServiceMap))]
@@ -72,7 +78,6 @@ internal static class ConsulJson
             {
                 new DurationConverter(),
                 new EnumNameConverter<CheckStatus>(),
-                new EnumNameConverter<CheckKind>(),
                 new EnumNameConverter<AggregatedStatus>(),
             },
         };

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Consul;
 namespace PaxosStore.Api.Consul.Model;
 
 /// <summary>A health check with its current status.</summary>
-[IgnoredFields("Type", "Interval", "Timeout", "ExposedPort")]
+[IgnoredFields("Interval", "Timeout", "ExposedPort")]
 [UnsupportedFields(Advice.NoPeering, "PeerName")]
 internal record HealthCheck : Indexed
 {
@@ -17,18 +17,16 @@ internal record HealthCheck : Indexed
     public string ServiceID { get; set; } = "";
     public string ServiceName { get; set; } = "";
     public IReadOnlyList<string>? ServiceTags { get; set; }
-    public CheckKind Type { get; internal init; }
+    public string Type { get; set; } = "";
 
     [NotFilterable]
-    public CheckDefinition Definition { get; set; } = CheckDefinition.Empty;
+    public ExternalCheckDefinition Definition { get; set; } = ExternalCheckDefinition.None;
 
     internal static HealthCheck From(Recorded<CatalogCheck> recorded, IReadOnlyList<string>? serviceTags)
     {
         // Consul shows the definition only of checks that were registered through the catalog.
         var check = recorded.Record;
-        var isExternal = check.Kind == CheckKind.None;
-        var definition = isExternal ? CheckDefinition.Parse(check.Definition) : CheckDefinition.Empty;
-        var isRunnable = definition.Interval != TimeSpan.Zero || definition.Kind == CheckKind.Alias;
+        var definition = ExternalCheckDefinition.From(check);
         return new HealthCheck
         {
             Node = check.Node,
@@ -40,8 +38,8 @@ internal record HealthCheck : Indexed
             ServiceID = check.ServiceId,
             ServiceName = check.ServiceName,
             ServiceTags = serviceTags,
-            Type = isRunnable ? definition.Kind : check.Kind,
-            Definition = definition,
+            Type = EnumNames.Format(check.Kind).IfEmpty(definition.Type).IfEmpty(definition.DefaultType),
+            Definition = definition.Type.Length > 0 ? definition with { Type = "" } : definition,
             CreateIndex = recorded.CreateRevision,
             ModifyIndex = recorded.ModRevision,
         };
@@ -69,7 +67,7 @@ internal record HealthCheck : Indexed
             Status = Status,
             Notes = Notes,
             Output = Output,
-            Definition = Definition.ToStored(),
+            Definition = Definition.ToStored(Type),
         };
     }
 }

@@ -1,10 +1,10 @@
+using System.Collections.Immutable;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Model;
 
 /// <summary>A node of the catalog.</summary>
-[IgnoredFields("Locality")]
 [UnsupportedFields(Advice.NoPeering, "PeerName")]
 internal sealed record NodeInfo : Indexed
 {
@@ -15,6 +15,9 @@ internal sealed record NodeInfo : Indexed
     public IReadOnlyDictionary<string, string>? TaggedAddresses { get; set; }
     public IReadOnlyDictionary<string, string>? Meta { get; set; }
 
+    [OmitEmpty]
+    public Locality? Locality { get; set; }
+
     internal static NodeInfo From(Recorded<CatalogNode> node, string datacenter) =>
         new()
         {
@@ -24,6 +27,7 @@ internal sealed record NodeInfo : Indexed
             Datacenter = datacenter,
             TaggedAddresses = StringMaps.NullIfEmpty(node.Record.TaggedAddresses),
             Meta = StringMaps.NullIfEmpty(node.Record.Meta),
+            Locality = Locality.From(node.Record.Locality),
             CreateIndex = node.CreateRevision,
             ModifyIndex = node.ModRevision,
         };
@@ -48,7 +52,7 @@ internal sealed record NodeInfo : Indexed
             TaggedAddresses: StringMaps.ToStored(TaggedAddresses),
             Meta: StringMaps.ToStored(Meta),
             IsImplied: false
-        );
+        ) { Locality = Locality?.ToStored() ?? StringMaps.Empty };
     }
 }
 
@@ -57,3 +61,23 @@ internal sealed record NodeServiceMap(NodeInfo Node, Dictionary<string, NodeServ
 
 /// <summary>The reply of <c>/v1/catalog/node-services/</c>.</summary>
 internal sealed record NodeServiceList(NodeInfo? Node, NodeService[]? Services);
+
+/// <summary>Where a node or a service runs. Only Consul's service mesh acts on it.</summary>
+[OmitEmpty]
+internal sealed record Locality
+{
+    public string Region { get; set; } = "";
+    public string Zone { get; set; } = "";
+
+    internal static Locality? From(ImmutableSortedDictionary<string, string> stored) =>
+        stored.IsEmpty
+            ? null
+            : new Locality
+            {
+                Region = stored.GetValueOrDefault(nameof(Region), ""),
+                Zone = stored.GetValueOrDefault(nameof(Zone), ""),
+            };
+
+    internal ImmutableSortedDictionary<string, string> ToStored() =>
+        StringMaps.Empty.Add(nameof(Region), Region).Add(nameof(Zone), Zone);
+}

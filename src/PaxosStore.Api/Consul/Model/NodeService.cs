@@ -8,7 +8,7 @@ using PaxosStore.Kv.Consul;
 namespace PaxosStore.Api.Consul.Model;
 
 /// <summary>A service instance without its node.</summary>
-[IgnoredFields("Locality", "Datacenter", "ContentHash")]
+[IgnoredFields("Datacenter", "ContentHash")]
 [UnsupportedFields(Advice.NoMesh, "Kind", "Proxy")]
 [UnsupportedFields(Advice.NoPeering, "PeerName")]
 [UnsupportedFields(Advice.OnePort, "SocketPath", "Ports")]
@@ -28,6 +28,9 @@ internal sealed record NodeService : Indexed
     public ServiceWeights Weights { get; set; } = new() { Passing = 1, Warning = 1 };
     public bool EnableTagOverride { get; set; }
 
+    [OmitEmpty]
+    public Locality? Locality { get; set; }
+
     [NotFilterable]
     public ServiceProxy Proxy { get; } = ServiceProxy.None;
     public ServiceConnect Connect { get; set; } = ServiceConnect.None;
@@ -44,6 +47,7 @@ internal sealed record NodeService : Indexed
             Port = service.Record.Port,
             Weights = ServiceWeights.From(service.Record),
             EnableTagOverride = service.Record.EnableTagOverride,
+            Locality = Locality.From(service.Record.Locality),
             CreateIndex = service.CreateRevision,
             ModifyIndex = service.ModRevision,
         };
@@ -76,7 +80,7 @@ internal sealed record NodeService : Indexed
             PassingWeight: hasValidWeights ? Weights.Passing : 1,
             WarningWeight: hasValidWeights ? Weights.Warning : 1,
             EnableTagOverride: EnableTagOverride
-        );
+        ) { Locality = Locality?.ToStored() ?? StringMaps.Empty };
     }
 }
 

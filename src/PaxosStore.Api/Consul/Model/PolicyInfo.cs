@@ -24,6 +24,7 @@ internal sealed record PolicyInfo : Indexed
             Name = policy.Record.Name,
             Description = policy.Record.Description,
             Rules = policy.Record.Source,
+            Datacenters = [.. policy.Record.Datacenters],
         };
         return info with
         {
@@ -40,7 +41,7 @@ internal sealed class PolicyListItem(PolicyInfo policy)
     public string ID => policy.ID;
     public string Name => policy.Name;
     public string Description => policy.Description;
-    public string[]? Datacenters { get; }
+    public string[]? Datacenters => policy.Datacenters.Length > 0 ? policy.Datacenters : null;
     public byte[] Hash => policy.Hash;
     public long CreateIndex => policy.CreateIndex;
     public long ModifyIndex => policy.ModifyIndex;

@@ -12,7 +12,7 @@ internal sealed record QueryInfo : Indexed
     public string Name { get; set; } = "";
     public string Session { get; set; } = "";
 
-    /// <summary>The ACL token that the query runs with. The stored definition has only its digest.</summary>
+    /// <summary>The ACL token that the query runs with.</summary>
     public string Token { get; set; } = "";
     public QueryTemplateOptions Template { get; set; } = new();
     public ServiceQuery Service { get; set; } = new();
@@ -23,11 +23,12 @@ internal sealed record QueryInfo : Indexed
     internal static QueryInfo From(Recorded<PreparedQuery> query) =>
         JsonSerializer.Deserialize(query.Record.Definition, ConsulJson.Contract<QueryInfo>())! with
         {
+            Token = query.Record.Token,
             CreateIndex = query.CreateRevision,
             ModifyIndex = query.ModRevision,
         };
 
-    internal QueryInfo Redact() => Token.Length > 0 ? this with { Token = TokenInfo.HiddenSecret } : this;
+    internal QueryInfo Redact(bool showsSecrets) => Token.Length > 0 && !showsSecrets ? this with { Token = TokenInfo.HiddenSecret } : this;
 
     internal PreparedQuery ToRecord(string id)
     {
@@ -51,11 +52,11 @@ internal sealed record QueryInfo : Indexed
             throw new KvException(KvErrorCode.SessionNotFound);
         }
 
-        var stored = this with { ID = id, Token = Token.Length > 0 ? Tokens.Id(Token) : "" };
+        var stored = this with { ID = id, Token = "" };
         var definition = JsonSerializer.Serialize(stored, ConsulJson.Contract<QueryInfo>());
         return new PreparedQuery(id, ConsulNames.CheckLength(Name), IsTemplate, session, definition)
         {
-            TokenDigest = stored.Token,
+            Token = Token,
         };
     }
 }

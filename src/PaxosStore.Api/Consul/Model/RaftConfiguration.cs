@@ -1,3 +1,4 @@
+using PaxosStore.Api.Consul.Json;
 using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Consul.Model;
@@ -41,6 +42,41 @@ internal sealed class ServerHealth(MemberInfo member, StoreStatus status, bool a
     public bool Healthy => acceptsWrites && member.IsHealthy;
     public bool Voter => !member.IsNonVoting;
     public DateTime StableSince { get; } = DateTime.UnixEpoch;
+
+    internal bool IsReplica => member.IsReplica;
+}
+
+/// <summary>The reply of <c>/v1/operator/autopilot/state</c>: the same facts as the health, by server ID.</summary>
+internal sealed class AutopilotState(ClusterHealth health)
+{
+    public bool Healthy => health.Healthy;
+    public int FailureTolerance => health.FailureTolerance;
+    public int OptimisticFailureTolerance => health.FailureTolerance;
+    public Dictionary<string, AutopilotServer> Servers =>
+        health.Servers.ToDictionary(server => server.ID, server => new AutopilotServer(server));
+    public string Leader => Array.Find(health.Servers, server => server.Leader)?.ID ?? "";
+    public string[] Voters => [.. health.Servers.Where(server => server.Voter).Select(server => server.ID)];
+
+    [OmitEmpty]
+    public string[] ReadReplicas => [.. health.Servers.Where(server => server.IsReplica).Select(server => server.ID)];
+}
+
+internal sealed class AutopilotServer(ServerHealth server)
+{
+    public string ID => server.ID;
+    public string Name => server.Name;
+    public string Address => server.Address;
+    public string NodeStatus => server.SerfStatus;
+    public string Version => server.Version;
+    public TimeSpan LastContact => server.LastContact;
+    public ulong LastTerm => server.LastTerm;
+    public long LastIndex => server.LastIndex;
+    public bool Healthy => server.Healthy;
+    public DateTime StableSince => server.StableSince;
+    public bool ReadReplica => server.IsReplica;
+    public string Status => server.Leader ? "leader" : server.Voter ? "voter" : "non-voter";
+    public IReadOnlyDictionary<string, string> Meta { get; } = StringMaps.Empty;
+    public string NodeType => server.IsReplica ? "read-replica" : "voter";
 }
 
 /// <summary>The file <c>meta.json</c> of a snapshot archive.</summary>

@@ -25,6 +25,9 @@ internal sealed class ServiceInstance(NodeInfo node, NodeService service)
     public long ServicePort => service.Port;
     public bool ServiceEnableTagOverride => service.EnableTagOverride;
 
+    [OmitEmpty]
+    public Locality? ServiceLocality => service.Locality;
+
     [NotFilterable]
     public ServiceProxy ServiceProxy => service.Proxy;
     public ServiceConnect ServiceConnect => service.Connect;

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Consul;
 namespace PaxosStore.Api.Consul.Model;
 
 /// <summary>The body of <c>/v1/agent/service/register</c>.</summary>
-[IgnoredFields("Token", "Locality")]
+[IgnoredFields("Token")]
 [UnsupportedFields(Advice.NoMesh, "Kind", "Proxy")]
 [UnsupportedFields(Advice.OnePort, "SocketPath", "Ports")]
 internal sealed record ServiceRegistration
@@ -22,6 +22,7 @@ internal sealed record ServiceRegistration
     public IReadOnlyDictionary<string, string> Meta { get; set; } = StringMaps.Empty;
     public ServiceWeights Weights { get; set; } = new() { Passing = 1, Warning = 1 };
     public bool EnableTagOverride { get; set; }
+    public Locality? Locality { get; set; }
     public ServiceConnect Connect { get; set; } = ServiceConnect.None;
     public CheckRegistration Check { get; set; } = new();
     public CheckRegistration[] Checks { get; set; } = [];
@@ -46,6 +47,7 @@ internal sealed record ServiceRegistration
             Meta = Meta,
             Weights = Weights,
             EnableTagOverride = EnableTagOverride,
+            Locality = Locality,
             Connect = Connect,
         };
         return service.ToRecord(node);

@@ -10,7 +10,6 @@ internal sealed record SessionInfo : Indexed
 {
     internal static readonly TimeSpan MinTtl = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan MaxTtl = TimeSpan.FromHours(24);
-    private static readonly TimeSpan MaxLockDelay = TimeSpan.FromSeconds(60);
 
     public string ID { get; set; } = "";
     public string Name { get; set; } = "";
@@ -62,7 +61,7 @@ internal sealed record SessionInfo : Indexed
             Id: 0,
             Name: Name,
             Node: Node,
-            LockDelay: new TimeSpan(Math.Clamp(LockDelay.Ticks, 0, MaxLockDelay.Ticks)),
+            LockDelay: LockDelay,
             DeletesKeys: Behavior == "delete",
             Ttl: TTL,
             Lifetime: lifetime,

@@ -3,24 +3,28 @@ using PaxosStore.Api.Consul.Json;
 namespace PaxosStore.Api.Consul.Model;
 
 /// <summary>An ACL token.</summary>
-[UnsupportedFields("give the token a policy", "Rules", "AuthMethod")]
+[UnsupportedFields("give the token a policy", "Rules")]
 [UnsupportedFields("use Description", "Name")]
 internal sealed record TokenInfo : AclGrantee
 {
     /// <summary>What Consul shows to a client that may not see a secret.</summary>
     internal const string HiddenSecret = "<hidden>";
 
+    /// <summary>What Consul shows as the secret of the anonymous token.</summary>
+    internal const string AnonymousSecret = "anonymous";
+
     /// <summary>Repeats the secret in the reply to a bootstrap, for legacy clients.</summary>
     [OmitEmpty]
     public string ID { get; set; } = "";
     public string AccessorID { get; set; } = "";
-
-    [OmitEmpty]
     public string SecretID { get; set; } = "";
 
     [OmitEmpty]
     public AclLink[] Roles { get; set; } = [];
     public bool Local { get; set; }
+
+    [OmitEmpty]
+    public string AuthMethod { get; set; } = "";
 
     [OmitEmpty]
     public TimeSpan ExpirationTTL { get; set; }

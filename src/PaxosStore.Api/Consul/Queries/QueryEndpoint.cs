@@ -28,7 +28,7 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
                 ? catalog.CanListAllQueries
                 : catalog.CanRead(AclResource.Query, query.Record.Name)
         );
-        return [.. visible.Select(query => QueryInfo.From(query).Redact())];
+        return [.. visible.Select(query => QueryInfo.From(query).Redact(catalog.CanReadSecrets))];
     }
 
     private Task GetAsync(ConsulCall call) =>
@@ -135,7 +135,7 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
         }
     }
 
-    /// <summary>Checks that the caller may read a definition, and hides its token.</summary>
+    /// <summary>Checks that the caller may read a definition, and hides its token from all but administrators.</summary>
     private static QueryInfo Reveal(ConsulCatalog catalog, QueryInfo query)
     {
         if (query.Name.Length > 0 || query.IsTemplate)
@@ -143,7 +143,7 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
             catalog.Demand(AclResource.Query, query.Name);
         }
 
-        return query.Redact();
+        return query.Redact(catalog.CanReadSecrets);
     }
 
     private static ConsulException NotFound() => ConsulException.NotFound("Query not found");

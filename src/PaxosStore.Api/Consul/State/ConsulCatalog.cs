@@ -1,3 +1,4 @@
+using PaxosStore.Api.Consul.Acl;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -21,9 +22,10 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
     /// <summary>The stored records, without access control.</summary>
     internal CatalogView Records { get; } = new(state.View);
 
-    internal bool CanListAllQueries =>
-        state.IsUnrestricted
-        || state.View.Auth.Check(state.Caller, Access.Write, AclRule.KeyOf(AclResource.Acl, "")) == KvErrorCode.None;
+    internal bool CanListAllQueries => state.IsUnrestricted || CanReadSecrets;
+
+    /// <inheritdoc cref="AclStore.CanReadSecrets"/>
+    internal bool CanReadSecrets => AclStore.CanReadSecrets(state);
 
     internal long Revision => state.View.Revision;
 
@@ -53,14 +55,14 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
 
     /// <summary>Returns the same catalog as another ACL token sees it.</summary>
     /// <exception cref="KvException">The token has been deleted or has expired.</exception>
-    internal ConsulCatalog ForToken(string digest, DateTimeOffset now)
+    internal ConsulCatalog ForToken(string secret, DateTimeOffset now)
     {
         if (state.View.Auth.IsOpen(ClientApi.Consul))
         {
             return this;
         }
 
-        if (Records.TokenOf(digest)?.Record is not { } token || token.HasExpired(now.ToUnixTimeMilliseconds()))
+        if (Records.TokenOf(secret)?.Record is not { } token || token.HasExpired(now.ToUnixTimeMilliseconds()))
         {
             throw new KvException(KvErrorCode.AuthFailed);
         }

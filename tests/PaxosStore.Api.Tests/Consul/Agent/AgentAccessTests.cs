@@ -96,8 +96,7 @@ public sealed class AgentAccessTests : AgentTestBase
 
     private async Task EnableAclsAsync()
     {
-        var digest = Tokens.Id(RealConsul.ManagementToken);
-        var token = new AclToken(Guid.Empty.ToString(), digest, "", [AclPolicy.Management.Id], false, 0, 0);
+        var token = new AclToken(Guid.Empty.ToString(), RealConsul.ManagementToken, "", [AclPolicy.Management.Id], false, 0, 0);
         KvCommand[] commands =
         [
             new UserAddCommand("root", null),

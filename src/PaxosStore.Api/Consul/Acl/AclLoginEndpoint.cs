@@ -1,0 +1,103 @@
+using System.Text;
+using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Consul.Acl;
+
+/// <summary><c>/v1/acl/login</c> and <c>logout</c>: a workload exchanges a JWT for a token, and returns it.</summary>
+internal sealed class AclLoginEndpoint(
+    AclStore acl,
+    ConsulStore store,
+    Authenticator authenticator,
+    JwtVerifiers verifiers,
+    ConsulOptions options,
+    TimeProvider time
+) : IConsulEndpoint
+{
+    // Anybody may try a login, and its metadata is stored.
+    private const int MaxBodyBytes = 64 << 10;
+
+    private static readonly Credentials Anonymous = new() { Api = ClientApi.Consul, Secret = "" };
+
+    public IEnumerable<ConsulRoute> Routes =>
+        [new("POST", "/v1/acl/login", LoginAsync), new("POST", "/v1/acl/logout", LogoutAsync)];
+
+    private static string Describe(IReadOnlyDictionary<string, string> meta) =>
+        "token created via login"
+        + (meta.Count == 0 ? "" : ": " + Encoding.UTF8.GetString(ConsulJson.Serialize<IReadOnlyDictionary<string, string>>(StringMaps.ToStored(meta))));
+
+    private async Task LoginAsync(ConsulCall call)
+    {
+        // A client may still send the token that has expired.
+        call.Store = authenticator.For(ChangeSource.Consul, () => Anonymous, isLong: false, call.Features, call.Aborted);
+        await call.ReadBodyAsync(MaxBodyBytes);
+        var body = await call.ReadJsonAsync<LoginRequest>();
+        var (method, verifier) = await FindMethodAsync(call, body.AuthMethod);
+        var claims = await verifier.VerifyAsync(body.BearerToken, call.Aborted);
+        var token = await BindAsync(call, method, verifier.Settings, claims) with { Description = Describe(body.Meta) };
+        await call.Store.ExecuteVerifiedAsync(new AclTokenCommand(AclTokenMode.Create, [], token), call.Aborted);
+        var view = store.View;
+        var stored = new CatalogView(view).Token(token.Accessor) ?? throw AclStore.NotFound();
+        await call.WriteJsonAsync(new AclLinks(view, options.Datacenter).Describe(stored, showsSecret: true));
+    }
+
+    /// <summary>Returns no view, which the request would keep while it waits for the issuer's keys.</summary>
+    private async Task<(AuthMethodInfo Method, JwtVerifier Verifier)> FindMethodAsync(ConsulCall call, string name)
+    {
+        var records = new CatalogView((await acl.ReadAsync(call, Access.None)).View);
+        var method = records.AuthMethod(name)
+            ?? throw ConsulException.Forbidden($"ACL not found: auth method \"{name}\" not found");
+        return (AuthMethodInfo.From(method), verifiers.Get(records, method));
+    }
+
+    private async Task<AclToken> BindAsync(ConsulCall call, AuthMethodInfo method, JwtSettings settings, LoginClaims claims)
+    {
+        var records = new CatalogView((await store.ReadAsync(call, ReadConsistency.Serializable)).View);
+        if (records.AuthMethod(method.Name)?.ModRevision != method.ModifyIndex)
+        {
+            throw ConsulException.ServerError("The auth method has changed during the login: try again");
+        }
+
+        var (policies, grants) = Bindings.Of(records, method.Name, settings, claims, options.Datacenter);
+        if (policies.IsEmpty && grants.IsEmpty)
+        {
+            throw ConsulException.Forbidden($"{ConsulException.Denied}: no binding rule gives this JWT anything");
+        }
+
+        var now = time.GetUtcNow().ToUnixTimeMilliseconds();
+        return new AclToken(
+            Accessor: ConsulIds.NewUuid(),
+            Secret: ConsulIds.NewUuid(),
+            Description: "",
+            policies,
+            IsLocal: method.TokenLocality != "global",
+            CreatedUnixMs: now,
+            ExpiresUnixMs: method.MaxTokenTTL == TimeSpan.Zero ? 0 : now + (long)method.MaxTokenTTL.TotalMilliseconds
+        )
+        {
+            Grants = grants,
+            AuthMethod = method.Name,
+        };
+    }
+
+    private async Task LogoutAsync(ConsulCall call)
+    {
+        var command = new AclDeleteCommand(IsToken: true, await FindOwnAccessorAsync(call));
+        await store.ForCaller(call).ExecuteVerifiedAsync(command, call.Aborted);
+        await call.WriteJsonAsync(true);
+    }
+
+    private async Task<string> FindOwnAccessorAsync(ConsulCall call)
+    {
+        var records = new CatalogView((await acl.ReadAsync(call, Access.None)).View);
+        var token = (call.Token.Length > 0 ? records.TokenOf(call.Token)?.Record : null) ?? throw AclStore.NotFound();
+        return token.AuthMethod.Length > 0
+            ? token.Accessor
+            : throw ConsulException.Forbidden($"{ConsulException.Denied}: the token does not come from a login");
+    }
+}

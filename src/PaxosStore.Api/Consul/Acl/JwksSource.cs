@@ -1,0 +1,90 @@
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using Microsoft.IdentityModel.Tokens;
+
+namespace PaxosStore.Api.Consul.Acl;
+
+/// <summary>The keys of an issuer after one attempt to get them.</summary>
+/// <param name="Keys">The keys of the last attempt that succeeded.</param>
+/// <param name="Problem">Why this attempt failed, or null.</param>
+internal sealed record IssuerKeys(IReadOnlyList<SecurityKey> Keys, string? Problem);
+
+/// <summary>Downloads and keeps the keys at a JWKS address. All logins share one download. Thread-safe.</summary>
+internal sealed class JwksSource(Uri url, X509Certificate2Collection authorities, TimeProvider time)
+{
+    private const int MaxBytes = 1 << 20;
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
+
+    private readonly Lock _gate = new();
+    private IssuerKeys? _last;
+    private long _lastAt;
+    private Task<IssuerKeys>? _download;
+
+    /// <summary>Returns the result of an attempt that is younger than <paramref name="maxAge"/>.</summary>
+    internal Task<IssuerKeys> GetAsync(TimeSpan maxAge)
+    {
+        lock (_gate)
+        {
+            if (_last is not null && time.GetElapsedTime(_lastAt) < maxAge)
+            {
+                return Task.FromResult(_last);
+            }
+
+            return _download is { IsCompleted: false } ? _download : _download = Task.Run(RefreshAsync);
+        }
+    }
+
+    private async Task<IssuerKeys> RefreshAsync()
+    {
+        IssuerKeys result;
+        try
+        {
+            result = new IssuerKeys(await DownloadAsync(), Problem: null);
+        }
+        catch (Exception e) when (e is HttpRequestException or OperationCanceledException or FormatException)
+        {
+            // The known keys stay, so that logins outlast a failure of the issuer. Clients look for the first words.
+            var reason = e is OperationCanceledException ? "no reply in time" : e.GetBaseException().Message;
+            result = new IssuerKeys(_last?.Keys ?? [], $"error checking JWKSURL: {reason}");
+        }
+
+        lock (_gate)
+        {
+            _lastAt = time.GetTimestamp();
+            return _last = result;
+        }
+    }
+
+    private async Task<SecurityKey[]> DownloadAsync()
+    {
+        using var handler = new SocketsHttpHandler { ConnectCallback = Dialer.OpenStreamAsync, UseCookies = false };
+        if (authorities.Count > 0)
+        {
+            var policy = new X509ChainPolicy
+            {
+                TrustMode = X509ChainTrustMode.CustomRootTrust,
+                RevocationMode = X509RevocationMode.NoCheck,
+            };
+            policy.CustomTrustStore.AddRange(authorities);
+            handler.SslOptions.CertificateChainPolicy = policy;
+        }
+
+        using var client = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxBytes };
+        var json = await client.GetByteArrayAsync(url);
+        SecurityKey[] keys = [.. ParseKeys(Encoding.UTF8.GetString(json))];
+        return keys.Length > 0 ? keys : throw new FormatException("the reply has no signing key for RSA or ECDSA");
+    }
+
+    private static IEnumerable<SecurityKey> ParseKeys(string json)
+    {
+        try
+        {
+            return new JsonWebKeySet(json).GetSigningKeys().Where(key => key is AsymmetricSecurityKey);
+        }
+        catch (ArgumentException)
+        {
+            // The library's message can quote the reply, which a client without a token must not see.
+            throw new FormatException("the reply is no JSON Web Key Set");
+        }
+    }
+}
