@@ -97,6 +97,11 @@ public sealed class KvStateMachine
         using var measurement = Metering.Meter?.Invoke(MeteredWork.Batch);
         var (workBefore, heldBefore) = (_state.Work, Store.Held);
         var envelopes = Decode(batch.Commands);
+
+        // After a snapshot, the next step of a restore reads all pieces again, into the room that the offer reserves.
+        var reloadedBytes = _state is { Restore: { } restore, RestoreLoader: null }
+            ? restore.ReceivedBytes + restore.Offer.Size.MemoryBytes
+            : 0;
         var applied = Run(batch, envelopes);
         if (measurement is not null)
         {
@@ -104,7 +109,7 @@ public sealed class KvStateMachine
 
             // The writes that the batch has trimmed were charged for that too.
             measurement.Charge(Math.Max(0, (heldBefore - Store.Held).MemoryBytes));
-            measurement.Charge(inputBytes + ((_state.Work - workBefore) * WorkBudget.BytesPerUnit));
+            measurement.Charge(inputBytes + reloadedBytes + ((_state.Work - workBefore) * WorkBudget.BytesPerUnit));
             measurement.Check(envelopes.Select(envelope => envelope.Command.GetType().Name));
         }
 

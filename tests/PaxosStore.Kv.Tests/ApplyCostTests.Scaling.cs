@@ -110,6 +110,7 @@ public partial class ApplyCostTests
         ["delete ACL role"] = After(AddTokens, new AclRoleDeleteCommand("l")),
         ["token"] = After(AddTokens, Token(-1)),
         ["delete token"] = After(AddTokens, new AclDeleteCommand(IsToken: true, "t0")),
+        ["delete auth method"] = After(AddLogins, new AclAuthMethodDeleteCommand("m")),
         ["expired tokens"] = After(
             (machine, n) =>
             {
@@ -166,6 +167,9 @@ public partial class ApplyCostTests
     /// <summary>Commands that touch a bounded number of records.</summary>
     private static readonly Type[] Unmeasured =
     [
+        typeof(AclAuthMethodCommand),
+        typeof(AclBindingRuleCommand),
+        typeof(AclBindingRuleDeleteCommand),
         typeof(AlarmCommand),
         typeof(ConfigureCommand),
         typeof(FireEventCommand),
@@ -300,6 +304,16 @@ public partial class ApplyCostTests
         {
             Caller = Caller.Member,
         };
+
+    private static void AddLogins(StateMachineHarness machine, int n)
+    {
+        AddTokens(machine, 1);
+        machine.Run(new AclAuthMethodCommand(new AclAuthMethod("m", "")) { Caller = Caller.Member });
+        foreach (var command in Enumerable.Range(1, n).Select(Token))
+        {
+            machine.Run(command with { Token = command.Token with { AuthMethod = "m" } });
+        }
+    }
 
     private static ZnodeWriteCommand Ephemerals(StateMachineHarness machine, int n)
     {

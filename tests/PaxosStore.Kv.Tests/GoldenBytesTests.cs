@@ -170,8 +170,8 @@ public class GoldenBytesTests
             new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("k"), Bytes.Of("v"), 300, 7, 5, 2)])
         ),
         (
-            "1E016E01690168020161013101620132020161013101620132010101016E0173037765620101740168A0010201610131"
-                + "0162013202016101310162013202040101016E0163046E616D6501730377656201046E6F7465016F0374746C027B7D06"
+            "1E016E0169016802016101310162013202016101310162013201000101016E0173037765620101740168A0010201610131"
+                + "016201320201610131016201320204010001016E0163046E616D6501730377656201046E6F7465016F0374746C027B7D06"
                 + "080100",
             new CatalogRegisterCommand(Node, true, Service, [Check], true, false)
         ),
@@ -183,7 +183,7 @@ public class GoldenBytesTests
             new ProbeCommand(new(3, 4), ProbeVerdict.Suspected, new("n", "c", CheckStatus.Critical, "o", 3))
         ),
         (
-            "20020104016B000000000000010E6E016E0169016802016101310162013202016101310162013201",
+            "20020104016B000000000000010E6E016E016901680201610131016201320201610131016201320100",
             new CatalogTxnCommand([
                 new ConsulKvOp(ConsulVerb.Get, Bytes.Of("k")),
                 new CatalogOp(ConsulVerb.Cas, 7, Node),
@@ -295,7 +295,7 @@ public class GoldenBytesTests
             }
         ),
         (
-            "0B00000201016B0000000004060004066E016E016901680201610131016201320201610131016201320101020800",
+            "0B00000201016B0000000004060004066E016E01690168020161013101620132020161013101620132010001020800",
             new CatalogTxnResult(
                 [new ConsulEntry(Bytes.Of("k"), null, 0, 0, 0, 2, 3), new CatalogEntry(2, 3, Node)],
                 [new(1, ConsulError.NodeMissing, 0)]

@@ -134,7 +134,8 @@ public class ConsulAclTests
         static int Count(string body) =>
             body switch
             {
-                ['[', ..] => JsonNode.Parse(body)!.AsArray().Count,
+                // Consul 1.8 has no read-only policy yet.
+                ['[', ..] => JsonNode.Parse(body)!.AsArray().Count(item => !$"{item}".Contains(AclPolicy.ReadOnly.Name, StringComparison.Ordinal)),
                 ['{', ..] => JsonNode.Parse(body)!.AsObject().Count,
                 _ => -1,
             };

@@ -100,7 +100,7 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("-9223372036854775808", 0)]
     [InlineData("\"-5s\"", 0)]
     [InlineData("5", 5)]
-    [InlineData("1e300", 60)]
+    [InlineData("1e300", 4_000_000_000)]
     public async Task A_negative_or_huge_lock_delay_is_clamped(string delay, long seconds)
     {
         await Client.OkAsync($$"""PUT session/create {"LockDelay":{{delay}}}""");

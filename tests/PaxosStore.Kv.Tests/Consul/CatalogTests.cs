@@ -124,6 +124,20 @@ public class CatalogTests
     }
 
     [Fact]
+    public void A_lock_delay_lasts_at_most_a_minute()
+    {
+        Register("n1", "web");
+        Lock("a", Session(lifetime: 20, delay: 3_600));
+        var other = Session(lifetime: 0);
+
+        _machine.Tick(20);
+        _machine.Tick(59);
+        Assert.False(Lock("a", other).Taken);
+        _machine.Tick(1);
+        Assert.True(Lock("a", other).Taken);
+    }
+
+    [Fact]
     public void A_session_is_invalidated_when_its_check_becomes_critical()
     {
         Register("n1", "web", Check("n1", "web", CheckStatus.Passing));
@@ -477,7 +491,7 @@ public class CatalogTests
             DeregisterAfter: TimeSpan.Zero
         );
 
-    private long Session(double lifetime, string? check = null, bool deletes = false) =>
+    private long Session(double lifetime, string? check = null, bool deletes = false, double delay = 15) =>
         (
             (SessionResult)
                 _machine.Run(
@@ -486,7 +500,7 @@ public class CatalogTests
                             Id: 0,
                             Name: "",
                             Node: "n1",
-                            LockDelay: TimeSpan.FromSeconds(15),
+                            LockDelay: TimeSpan.FromSeconds(delay),
                             DeletesKeys: deletes,
                             Ttl: "",
                             Lifetime: TimeSpan.FromSeconds(lifetime),

@@ -64,6 +64,7 @@ internal class NanosecondsConverter : DurationConverter
 internal sealed class LockDelayConverter : NanosecondsConverter
 {
     private const int ReadAsSecondsBelow = 1000;
+    private const double MaxNanoseconds = 4e18;
 
     public override TimeSpan Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
     {
@@ -75,7 +76,7 @@ internal sealed class LockDelayConverter : NanosecondsConverter
         var number = Math.Max(reader.GetDouble(), 0);
         return number < ReadAsSecondsBelow
             ? TimeSpan.FromSeconds(number)
-            : new TimeSpan((long)(Math.Min(number, long.MaxValue / 2) / TimeSpan.NanosecondsPerTick));
+            : new TimeSpan((long)(Math.Min(number, MaxNanoseconds) / TimeSpan.NanosecondsPerTick));
     }
 }
 

@@ -61,7 +61,7 @@ internal sealed record SessionInfo : Indexed
             Id: 0,
             Name: Name,
             Node: Node,
-            LockDelay: LockDelay,
+            LockDelay: new TimeSpan(Math.Max(LockDelay.Ticks, 0)),
             DeletesKeys: Behavior == "delete",
             Ttl: TTL,
             Lifetime: lifetime,
