@@ -100,7 +100,7 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("-9223372036854775808", 0)]
     [InlineData("\"-5s\"", 0)]
     [InlineData("5", 5)]
-    [InlineData("1e300", 60)]
+    [InlineData("1e300", 4_000_000_000)]
     public async Task A_negative_or_huge_lock_delay_is_clamped(string delay, long seconds)
     {
         await Client.OkAsync($$"""PUT session/create {"LockDelay":{{delay}}}""");
@@ -165,6 +165,7 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("internal/ui/nodes", "serfHealth")]
     [InlineData("internal/ui/node/n1", "serfHealth")]
     [InlineData("operator/autopilot/health", "\"LastContact\":\"0s\"")]
+    [InlineData("operator/autopilot/state", "\"Status\":\"leader\"")]
     [InlineData("operator/raft/configuration", "\"Leader\":true")]
     [InlineData("status/peers", "[\"127.0.0.1:2380\"]")]
     public async Task Status_endpoints_return_the_fields_that_clients_read(string path, string text) =>

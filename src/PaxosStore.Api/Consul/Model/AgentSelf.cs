@@ -37,6 +37,7 @@ internal sealed class AgentDebugConfig(ConsulOptions options)
     public Dictionary<string, string> DNSServiceTTL =>
         options.ServiceTtl > TimeSpan.Zero ? new() { ["*"] = GoSyntax.FormatDuration(options.ServiceTtl) } : [];
     public long KVMaxValueSize => options.MaxRequestBytes;
+    public string SessionTTLMin => GoSyntax.FormatDuration(options.MinSessionTtl);
     public long TxnMaxReqLen => options.MaxRequestBytes;
     public int GRPCPort { get; } = DisabledPort;
     public int GRPCTLSPort { get; } = DisabledPort;

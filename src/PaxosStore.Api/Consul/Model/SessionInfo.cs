@@ -9,7 +9,6 @@ namespace PaxosStore.Api.Consul.Model;
 internal sealed record SessionInfo : Indexed
 {
     private static readonly TimeSpan MaxTtl = TimeSpan.FromHours(24);
-    private static readonly TimeSpan MaxLockDelay = TimeSpan.FromSeconds(60);
 
     public string ID { get; set; } = "";
     public string Name { get; set; } = "";
@@ -61,7 +60,7 @@ internal sealed record SessionInfo : Indexed
             Id: 0,
             Name: Name,
             Node: Node,
-            LockDelay: new TimeSpan(Math.Clamp(LockDelay.Ticks, 0, MaxLockDelay.Ticks)),
+            LockDelay: new TimeSpan(Math.Max(LockDelay.Ticks, 0)),
             DeletesKeys: Behavior == "delete",
             Ttl: TTL,
             Lifetime: lifetime,
