@@ -52,7 +52,7 @@ public sealed record ConsulOptions(string NodeName, string Address, OptionValues
     /// <summary>How long resolvers may cache the records of a node.</summary>
     public TimeSpan NodeTtl { get; init; } = Values.Get<TimeSpan>("consul-dns-node-ttl");
 
-    /// <summary>Reads the ACL token in the file that an option names. Returns an empty string if it is unset.</summary>
+    /// <summary>Reads the ACL token in the file that an option names. No file or an empty one gives none.</summary>
     /// <exception cref="MemberStartupException">The file is unreadable, or holds something else.</exception>
     public static string ReadToken(OptionValues values, string option)
     {
@@ -63,7 +63,7 @@ public sealed record ConsulOptions(string NodeName, string Address, OptionValues
         }
 
         var token = OptionValue.ReadFile(path, $"--{option}").Trim();
-        return Guid.TryParseExact(token, "D", out _)
+        return token.Length == 0 || Guid.TryParseExact(token, "D", out _)
             ? token
             : throw new MemberStartupException($"--{option}: {path} must contain only the SecretID of a token");
     }

@@ -56,7 +56,7 @@ public partial class OperationsDocumentTests
         await runner.FollowAsync("plan-consul");
         var plan = await runner.ShellAsync($"{runner.TextOf("plan-consul")} 2>&1");
         Assert.Contains("session_ttl_min is 5s in Consul and 10s here", plan, StringComparison.Ordinal);
-        Assert.Contains("without a token would lose the service web", plan, StringComparison.Ordinal);
+        Assert.Contains("without a token would lose the service consul, the service web", plan, StringComparison.Ordinal);
 
         await runner.FollowAsync("migrate-consul");
         await AssertBackedUpAsync(runner, "app/color");
