@@ -63,7 +63,8 @@ public partial class OperationsDocumentTests
         await runner.FollowAsync("install-agent");
         await runner.ShellAsync(
             $"""
-            [ "$(systemctl is-active consul paxosstore-agent | xargs)" = "inactive active" ]
+            systemctl is-active paxosstore-agent
+            [ -z "$(pgrep -x consul)" ]
             {AskDns}
             [ "$(consul kv get app/color)" = blue ]
             (consul kv put app/color red 2>&1 || true) | grep 403
