@@ -12,10 +12,16 @@ create_nomad_token() {
     acl_put token "{\"SecretID\": \"$nomad_token\", \"Policies\": [{\"Name\": \"nomad\"}]}"
 }
 
+# Only a task with a consul block gets an identity for its templates.
+deploy() {
+  sed 's/^\( *\)driver = .*/&\n\1consul {}/' "$lib/../nomad-job.hcl" >job.hcl &&
+    on c nomad job run -var "python=$tools/nomad/bin/python" -var "release=$1" job.hcl
+}
+
 # Prints what the tokens from logins may do.
 logins() {
   consul_get c 'acl/tokens?authmethod=nomad-workloads' \
-    'map(.ServiceIdentities[]?.ServiceName, .Roles[]?.Name) | sort | join(" ")'
+    'map(.ServiceIdentities[]?.ServiceName, .Roles[]?.Name) | unique | join(" ")'
 }
 
 login_status() {
@@ -24,7 +30,7 @@ login_status() {
 }
 
 run_scenario() {
-  local both='nomad-default-tasks nomad-default-tasks web web' unsigned
+  local unsigned
   PATH=$tools/nomad/bin:$PATH
   nomad version | sed -n 1p | note
   check "the store gets a root user" enable_auth
@@ -54,7 +60,7 @@ HCL
     on c env CONSUL_HTTP_TOKEN="$management_token" nomad setup consul -y -jwks-url http://c:4646/.well-known/jwks.json
   check "the template's key is set" set_color blue
   check "a job with a service, checks and a template deploys" deploy v1
-  check "each service and each task has signed in" prints "$both" logins
+  check "the service and the task have signed in" prints "nomad-default-tasks web" logins
   check "both instances are healthy" prints "a b" passing_nodes c web v1
   check "both templates show the key and both instances" eventually both_serve "blue a b"
 

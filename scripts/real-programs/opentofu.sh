@@ -50,6 +50,7 @@ run_scenario() {
   check "the plan is empty after the move" plans_nothing m1
   check "the deployed secret still works" secret_works
 
+  export TF_VAR_moved=true
   check "OpenTofu changes the objects in place" tofu_at m2 apply -auto-approve -var description=second
   check "its next plan is empty" plans_nothing m3 -var description=second
   check "it destroys everything" tofu_at m1 destroy -auto-approve

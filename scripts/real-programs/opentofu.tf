@@ -6,6 +6,12 @@ terraform {
 
 variable "description" { default = "first" }
 
+# Consul 1.8 refuses the provider's checks and queries, so they are added after the move.
+variable "moved" {
+  type    = bool
+  default = false
+}
+
 data "consul_acl_policy" "management" {
   name = "global-management"
 }
@@ -95,17 +101,21 @@ resource "consul_service" "db" {
   tags = ["primary"]
   meta = { version = "17" }
 
-  check {
-    check_id = "db"
-    name     = "db"
-    status   = "passing"
-    tcp      = "10.0.0.99:5432"
-    interval = "10s"
-    timeout  = "1s"
+  dynamic "check" {
+    for_each = var.moved ? ["tcp"] : []
+    content {
+      check_id = check.value
+      name     = check.value
+      status   = "passing"
+      tcp      = "10.0.0.99:5432"
+      interval = "10s"
+      timeout  = "1s"
+    }
   }
 }
 
 resource "consul_prepared_query" "db" {
+  count        = var.moved ? 1 : 0
   name         = "db"
   service      = consul_service.db.name
   stored_token = data.consul_acl_token_secret_id.web.secret_id

@@ -167,19 +167,54 @@ public sealed class ConsulMigrationTests
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var publicKey = JsonSerializer.Serialize(key.ExportSubjectPublicKeyInfoPem());
         var policy = await PutAsync(consul, "acl/policy", """{"Name":"p","Datacenters":["dc2"]}""");
-        var role = await PutAsync(consul, "acl/role",
-            """{"Name":"r","Policies":[{"Name":"p"}],"ServiceIdentities":[{"ServiceName":"s","Datacenters":["dc1"]}]}""");
+        var role = await PutAsync(
+            consul,
+            "acl/role",
+            """{"Name":"r","Policies":[{"Name":"p"}],"ServiceIdentities":[{"ServiceName":"s","Datacenters":["dc1"]}]}"""
+        );
         var token = await PutAsync(consul, "acl/token", """{"Local":true,"Roles":[{"Name":"r"}]}""");
-        await PutAsync(consul, "acl/auth-method", $$$"""{"Name":"m","Type":"jwt","Config":{"JWTValidationPubKeys":[{{{publicKey}}}]}}""");
-        var rule = await PutAsync(consul, "acl/binding-rule", """{"AuthMethod":"m","BindType":"role","BindName":"r"}""");
-        var input = $"{Encode("""{"alg":"ES256"}""")}.{Encode($$"""{"iat":{{DateTimeOffset.UtcNow.ToUnixTimeSeconds()}}}""")}";
-        var jwt = $"{input}.{Base64Url.EncodeToString(key.SignData(Encoding.ASCII.GetBytes(input), HashAlgorithmName.SHA256))}";
-        using var login = await consul.PostAsync("acl/login", new StringContent($$"""{"AuthMethod":"m","BearerToken":"{{jwt}}"}"""));
+        await PutAsync(
+            consul,
+            "acl/auth-method",
+            $$$"""{"Name":"m","Type":"jwt","Config":{"JWTValidationPubKeys":[{{{publicKey}}}]}}"""
+        );
+        var rule = await PutAsync(
+            consul,
+            "acl/binding-rule",
+            """{"AuthMethod":"m","BindType":"role","BindName":"r"}"""
+        );
+        var input =
+            $"{Encode("""{"alg":"ES256"}""")}.{Encode($$"""{"iat":{{DateTimeOffset.UtcNow.ToUnixTimeSeconds()}}}""")}";
+        var jwt =
+            $"{input}.{Base64Url.EncodeToString(key.SignData(Encoding.ASCII.GetBytes(input), HashAlgorithmName.SHA256))}";
+        using var login = await consul.PostAsync(
+            "acl/login",
+            new StringContent($$"""{"AuthMethod":"m","BearerToken":"{{jwt}}"}""")
+        );
         var workload = JsonNode.Parse(await login.Content.ReadAsStringAsync());
 
-        using var authority = new CertificateRequest("CN=ca", key, HashAlgorithmName.SHA256).CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
-        var cluster = new { Host = "https://127.0.0.1:1", CACert = authority.ExportCertificatePem(), ServiceAccountJWT = jwt };
-        await PutAsync(consul, "acl/auth-method", JsonSerializer.Serialize(new { Name = "pods", Type = "kubernetes", Config = cluster }));
+        using var authority = new CertificateRequest("CN=ca", key, HashAlgorithmName.SHA256).CreateSelfSigned(
+            DateTimeOffset.UtcNow,
+            DateTimeOffset.UtcNow.AddDays(1)
+        );
+        var cluster = new
+        {
+            Host = "https://127.0.0.1:1",
+            CACert = authority.ExportCertificatePem(),
+            ServiceAccountJWT = jwt,
+        };
+        await PutAsync(
+            consul,
+            "acl/auth-method",
+            JsonSerializer.Serialize(
+                new
+                {
+                    Name = "pods",
+                    Type = "kubernetes",
+                    Config = cluster,
+                }
+            )
+        );
         await PutAsync(consul, "acl/binding-rule", """{"AuthMethod":"pods","BindType":"role","BindName":"r"}""");
         return
         [

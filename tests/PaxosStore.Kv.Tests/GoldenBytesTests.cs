@@ -202,7 +202,11 @@ public class GoldenBytesTests
             new AclTokenCommand(
                 AclTokenMode.Update,
                 [],
-                new("a", "h", "d", [], false, 3, 4) { Grants = [new(AclGrantKind.ServiceIdentity, "w", "c", true)], AuthMethod = "m" }
+                new("a", "h", "d", [], false, 3, 4)
+                {
+                    Grants = [new(AclGrantKind.ServiceIdentity, "w", "c", true)],
+                    AuthMethod = "m",
+                }
             )
         ),
         (

@@ -310,15 +310,28 @@ internal sealed class ConsulContents(ConsulHttp server)
                 continue;
             }
 
-            var discovers = PickAll(method["Config"]).Any(field => field.Key.Equals("OIDCDiscoveryURL", StringComparison.OrdinalIgnoreCase));
+            var discovers = PickAll(method["Config"])
+                .Any(field => field.Key.Equals("OIDCDiscoveryURL", StringComparison.OrdinalIgnoreCase));
             if (Text(method, "Type") != "jwt" || discovers)
             {
-                var reason = Text(method, "Type") == "jwt" ? "it has an OIDCDiscoveryURL instead of a JWKSURL" : $"its type is {Text(method, "Type")}, not jwt";
+                var reason =
+                    Text(method, "Type") == "jwt"
+                        ? "it has an OIDCDiscoveryURL instead of a JWKSURL"
+                        : $"its type is {Text(method, "Type")}, not jwt";
                 Omissions.Add($"the auth method {name} with its binding rules and tokens, because {reason}");
                 continue;
             }
 
-            var content = Pick(method, "Name", "Type", "DisplayName", "Description", "MaxTokenTTL", "TokenLocality", "Config");
+            var content = Pick(
+                method,
+                "Name",
+                "Type",
+                "DisplayName",
+                "Description",
+                "MaxTokenTTL",
+                "TokenLocality",
+                "Config"
+            );
             Add(method, new ConsulRecord(ConsulKind.AuthMethod, name, content));
             _authMethods.Add(name);
         }
@@ -356,7 +369,10 @@ internal sealed class ConsulContents(ConsulHttp server)
         else if (!IsSet(token["AuthMethod"]) || _authMethods.Contains(Text(token, "AuthMethod")))
         {
             // A running workload keeps the token of its login.
-            var content = WithGrants(token, Pick(token, "AccessorID", "SecretID", "Description", "Local", "AuthMethod"));
+            var content = WithGrants(
+                token,
+                Pick(token, "AccessorID", "SecretID", "Description", "Local", "AuthMethod")
+            );
             Add(token, new ConsulRecord(ConsulKind.Token, accessor, content) { Extra = Pick(token, "ExpirationTime") });
         }
     }

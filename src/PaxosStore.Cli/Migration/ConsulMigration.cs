@@ -229,11 +229,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
             select $"these fields of {Plural(kind.Key)}: {string.Join(", ", kind.Value)}"
                 + (kind.Key == ConsulKind.Key ? " (the order of creation stays)" : "")
         );
-        plan.Stays.Add(
-            _withAcls
-                ? "default_policy; ACLs apply after 'paxosctl auth enable --api consul'"
-                : "ACLs"
-        );
+        plan.Stays.Add(_withAcls ? "default_policy; ACLs apply after 'paxosctl auth enable --api consul'" : "ACLs");
         plan.Stays.Add("events, intentions and configuration entries");
         return plan;
     }

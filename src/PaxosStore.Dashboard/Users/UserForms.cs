@@ -161,8 +161,7 @@ internal sealed class UserForms(Visitor visitor, Passwords passwords, TimeProvid
         var policies = Require(policyNames)
             .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
             .Select(name =>
-                catalog.PolicyNamed(name)?.Record.Id
-                ?? throw new FormatException($"There is no policy named {name}.")
+                catalog.PolicyNamed(name)?.Record.Id ?? throw new FormatException($"There is no policy named {name}.")
             );
         var secret = $"{Guid.NewGuid()}";
         var token = new AclToken(

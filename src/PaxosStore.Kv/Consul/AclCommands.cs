@@ -62,7 +62,10 @@ public sealed record AclPolicyCommand(AclPolicy Policy, bool IsNew) : AclCommand
             return KvErrorCode.RoleNotFound;
         }
 
-        if (AclPolicy.FindBuiltInNamed(Policy.Name) is not null || acl.IsNameTaken(CatalogKeys.Policies, Policy.Name, Policy.Id))
+        if (
+            AclPolicy.FindBuiltInNamed(Policy.Name) is not null
+            || acl.IsNameTaken(CatalogKeys.Policies, Policy.Name, Policy.Id)
+        )
         {
             return KvErrorCode.RoleExists;
         }

@@ -48,9 +48,11 @@ public readonly record struct AclGrant(AclGrantKind Kind, string Name, string Da
             _ => [],
         };
 
-    internal static AclGrant Read(ref ByteReader reader) => new(reader.Enum<AclGrantKind>(), reader.Text(), reader.Text(), reader.Flag());
+    internal static AclGrant Read(ref ByteReader reader) =>
+        new(reader.Enum<AclGrantKind>(), reader.Text(), reader.Text(), reader.Flag());
 
-    internal static void Write(ByteWriter writer, AclGrant grant) => writer.Byte((byte)grant.Kind).Text(grant.Name).Text(grant.Datacenter).Flag(grant.IsElsewhere);
+    internal static void Write(ByteWriter writer, AclGrant grant) =>
+        writer.Byte((byte)grant.Kind).Text(grant.Name).Text(grant.Datacenter).Flag(grant.IsElsewhere);
 
     private static AclRule WriteOne(AclResource resource, string name) =>
         new(resource, name, IsPrefix: false, Access.ReadWrite);

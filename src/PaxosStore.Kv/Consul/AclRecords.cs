@@ -143,7 +143,9 @@ public sealed record AclToken(
     /// <summary>Gets how long a token from a login lasts on the log's time, or null if it has no lease.</summary>
     internal TimeSpan? Lifetime =>
         AuthMethod.Length > 0 && ExpiresUnixMs != 0
-            ? new TimeSpan(long.CreateSaturating(((Int128)ExpiresUnixMs - CreatedUnixMs) * TimeSpan.TicksPerMillisecond))
+            ? new TimeSpan(
+                long.CreateSaturating(((Int128)ExpiresUnixMs - CreatedUnixMs) * TimeSpan.TicksPerMillisecond)
+            )
             : null;
 
     byte[] IAclRecord.Key => CatalogKeys.Of(CatalogKeys.Tokens, Accessor);

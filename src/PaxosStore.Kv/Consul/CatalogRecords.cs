@@ -71,7 +71,10 @@ public sealed record CatalogNode(
             TaggedAddresses: reader.NamedTexts(),
             Meta: reader.NamedTexts(),
             IsImplied: reader.Flag()
-        ) { Locality = reader.NamedTexts() };
+        )
+        {
+            Locality = reader.NamedTexts(),
+        };
 
     internal override void Write(ByteWriter writer) =>
         writer.Text(Name).Text(Id).Text(Address).Texts(TaggedAddresses).Texts(Meta).Flag(IsImplied).Texts(Locality);
@@ -121,7 +124,10 @@ public sealed record CatalogService(
             PassingWeight: reader.Signed(),
             WarningWeight: reader.Signed(),
             EnableTagOverride: reader.Flag()
-        ) { Locality = reader.NamedTexts() };
+        )
+        {
+            Locality = reader.NamedTexts(),
+        };
 
     internal override void Write(ByteWriter writer) =>
         writer
@@ -135,7 +141,8 @@ public sealed record CatalogService(
             .Texts(Meta)
             .Signed(PassingWeight)
             .Signed(WarningWeight)
-            .Flag(EnableTagOverride).Texts(Locality);
+            .Flag(EnableTagOverride)
+            .Texts(Locality);
 }
 
 /// <summary>The status of a health check, ordered from best to worst.</summary>

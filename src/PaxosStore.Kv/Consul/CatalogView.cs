@@ -96,10 +96,16 @@ public sealed class CatalogView(KvView view)
             : 0;
 
     /// <summary>An ACL policy, or null.</summary>
-    public Recorded<AclPolicy>? Policy(string id) => AclPolicy.FindBuiltIn(id) is { } builtIn ? FromStart(builtIn) : Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
+    public Recorded<AclPolicy>? Policy(string id) =>
+        AclPolicy.FindBuiltIn(id) is { } builtIn
+            ? FromStart(builtIn)
+            : Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
 
     /// <summary>Returns the ACL policy with the given name, or null.</summary>
-    public Recorded<AclPolicy>? PolicyNamed(string name) => AclPolicy.FindBuiltInNamed(name) is { } builtIn ? FromStart(builtIn) : FindNamed(CatalogKeys.Policies, name, AclPolicy.Read);
+    public Recorded<AclPolicy>? PolicyNamed(string name) =>
+        AclPolicy.FindBuiltInNamed(name) is { } builtIn
+            ? FromStart(builtIn)
+            : FindNamed(CatalogKeys.Policies, name, AclPolicy.Read);
 
     /// <summary>Returns an ACL role, or null.</summary>
     public Recorded<AclRole>? Role(string id) => Find(CatalogKeys.Of(CatalogKeys.Roles, id), AclRole.Read);
@@ -120,7 +126,9 @@ public sealed class CatalogView(KvView view)
     {
         var prefix = CatalogKeys.Link(method, CatalogKeys.BindingRules);
         return view.Under(prefix)
-            .Select(link => Find(CatalogKeys.FromIndexKey(link.Key, prefix, CatalogKeys.BindingRules), AclBindingRule.Read)!);
+            .Select(link =>
+                Find(CatalogKeys.FromIndexKey(link.Key, prefix, CatalogKeys.BindingRules), AclBindingRule.Read)!
+            );
     }
 
     /// <summary>Returns a prepared query, or null.</summary>

@@ -73,9 +73,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     {
         const string Known = "11111111-1111-4111-8111-111111111111";
         const string Unknown = "22222222-2222-4222-8222-222222222222";
-        await AsNodeAsync(
-            new AclTokenCommand(AclTokenMode.Create, [], new("web", Known, "", [], false, 0, 0))
-        );
+        await AsNodeAsync(new AclTokenCommand(AclTokenMode.Create, [], new("web", Known, "", [], false, 0, 0)));
         await AsNodeAsync(new AuthSwitchCommand(isAuthEnabled));
         Credentials[] clients =
         [

@@ -135,7 +135,10 @@ public class ConsulAclTests
             body switch
             {
                 // Consul 1.8 has no read-only policy yet.
-                ['[', ..] => JsonNode.Parse(body)!.AsArray().Count(item => !$"{item}".Contains(AclPolicy.ReadOnly.Name, StringComparison.Ordinal)),
+                ['[', ..] => JsonNode
+                    .Parse(body)!
+                    .AsArray()
+                    .Count(item => !$"{item}".Contains(AclPolicy.ReadOnly.Name, StringComparison.Ordinal)),
                 ['{', ..] => JsonNode.Parse(body)!.AsObject().Count,
                 _ => -1,
             };

@@ -55,7 +55,10 @@ public sealed class ConsulLoginTests : IAsyncLifetime
 
         Assert.Equal(["team-7"], token["Roles"]!.AsArray().Select(role => $"{role!["Name"]}"));
         Assert.Equal(("m", true, null), ($"{token["AuthMethod"]}", (bool)token["Local"]!, token["NodeIdentities"]));
-        Assert.Equal([$"{token["AccessorID"]}"], (await Root.OkAsync("GET acl/tokens?authmethod=m")).Column("AccessorID"));
+        Assert.Equal(
+            [$"{token["AccessorID"]}"],
+            (await Root.OkAsync("GET acl/tokens?authmethod=m")).Column("AccessorID")
+        );
         await workload.OkAsync("PUT kv/k 1");
         await Root.OkAsync("""PUT agent/service/register {"Name":"first"}""");
         await workload.OkAsync("""PUT agent/service/register {"Name":"web"}""");
@@ -140,7 +143,13 @@ public sealed class ConsulLoginTests : IAsyncLifetime
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var input = $"{Encode("""{"alg":"ES256"}""")}.{Sign("{}").Split('.')[1]}";
         var signature = key.SignData(Encoding.ASCII.GetBytes(input), HashAlgorithmName.SHA256);
-        await Root.OkAsync(Method(JsonSerializer.Serialize(new { JWTValidationPubKeys = new[] { Pem, key.ExportSubjectPublicKeyInfoPem() } })));
+        await Root.OkAsync(
+            Method(
+                JsonSerializer.Serialize(
+                    new { JWTValidationPubKeys = new[] { Pem, key.ExportSubjectPublicKeyInfoPem() } }
+                )
+            )
+        );
 
         await Anybody.OkAsync(Login($"{input}.{Base64UrlEncoder.Encode(signature)}"));
     }
@@ -154,7 +163,9 @@ public sealed class ConsulLoginTests : IAsyncLifetime
         await Root.OkAsync(Rule("policy", "global-management", selector));
 
         Assert.Null((await Anybody.OkAsync(Login(Sign("{}")))).Json["Policies"]);
-        Assert.NotNull((await Anybody.OkAsync(Login(Sign("""{"org":{"team":"admins"},"groups":"ops"}""")))).Json["Policies"]);
+        Assert.NotNull(
+            (await Anybody.OkAsync(Login(Sign("""{"org":{"team":"admins"},"groups":"ops"}""")))).Json["Policies"]
+        );
     }
 
     [Fact]
@@ -166,7 +177,10 @@ public sealed class ConsulLoginTests : IAsyncLifetime
             (Method("""{"JWTValidationPubKeys":null}"""), "exactly one of"),
             (Method("""{"JWKSURL":"http://127.0.0.1:1"}"""), "exactly one of"),
             (Method("""{"JWTValidationPubKeys":null,"JWKSURL":"http://127.0.0.1:1"}"""), "error checking JWKSURL"),
-            (Method(JsonSerializer.Serialize(new { JWTValidationPubKeys = Key.ExportPkcs8PrivateKeyPem() })), "public key"),
+            (
+                Method(JsonSerializer.Serialize(new { JWTValidationPubKeys = Key.ExportPkcs8PrivateKeyPem() })),
+                "public key"
+            ),
             (Method("""{"JWTSupportedAlgs":["HS256"]}"""), "RS256"),
             (Method("""{"BoundAudience":"typo"}"""), "BoundAudience"),
             (Method("""{"ClaimMappings":"name"}"""), "ClaimMappings"),
@@ -220,11 +234,15 @@ public sealed class ConsulLoginTests : IAsyncLifetime
         });
         await issuer.StartAsync();
         var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
-        var config = JsonSerializer.SerializeToElement(new { JWKSURL = issuer.Urls.Single(), BoundAudiences = "consul.io" });
+        var config = JsonSerializer.SerializeToElement(
+            new { JWKSURL = issuer.Urls.Single(), BoundAudiences = "consul.io" }
+        );
         var verifier = new JwtVerifier(JwtSettings.Parse(config), time);
         var (old, rotated) = (Sign("{}"), Sign("{}", OtherKey));
 
-        Assert.All(await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => VerifyAsync(old))), status => Assert.Equal(200, status));
+        Assert.All(await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => VerifyAsync(old))), status =>
+            Assert.Equal(200, status)
+        );
         Assert.Equal((403, 1), (await VerifyAsync(rotated), downloads));
 
         published = Jwks(Key, OtherKey);
@@ -245,8 +263,18 @@ public sealed class ConsulLoginTests : IAsyncLifetime
                 : 200;
 
         static string Jwks(params RSA[] keys) =>
-            JsonSerializer.Serialize(new { keys = keys.Select(key => key.ExportParameters(false)).Select(key =>
-                new { kty = "RSA", n = Base64UrlEncoder.Encode(key.Modulus), e = Base64UrlEncoder.Encode(key.Exponent) }) });
+            JsonSerializer.Serialize(
+                new
+                {
+                    keys = keys.Select(key => key.ExportParameters(false))
+                        .Select(key => new
+                        {
+                            kty = "RSA",
+                            n = Base64UrlEncoder.Encode(key.Modulus),
+                            e = Base64UrlEncoder.Encode(key.Exponent),
+                        }),
+                }
+            );
     }
 
     private static string Method(string changes = "{}")
@@ -263,15 +291,35 @@ public sealed class ConsulLoginTests : IAsyncLifetime
     }
 
     private static string Rule(string bindType, string bindName, string selector = "") =>
-        "PUT acl/binding-rule " + JsonSerializer.Serialize(new { AuthMethod = "m", bindType, bindName, selector });
+        "PUT acl/binding-rule "
+        + JsonSerializer.Serialize(
+            new
+            {
+                AuthMethod = "m",
+                bindType,
+                bindName,
+                selector,
+            }
+        );
 
     private static string Login(string jwt) => $$"""POST acl/login {"AuthMethod":"m","BearerToken":"{{jwt}}"}""";
 
     private static string Sign(string changes, RSA? key = null)
     {
-        var claims = new JsonObject { ["iss"] = "nomad", ["aud"] = "consul.io", ["iat"] = Now, ["exp"] = Now + 3600, ["name"] = "web" };
+        var claims = new JsonObject
+        {
+            ["iss"] = "nomad",
+            ["aud"] = "consul.io",
+            ["iat"] = Now,
+            ["exp"] = Now + 3600,
+            ["name"] = "web",
+        };
         var input = $"{Encode("""{"alg":"RS256"}""")}.{Encode(Change(claims, changes))}";
-        var signature = (key ?? Key).SignData(Encoding.ASCII.GetBytes(input), HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
+        var signature = (key ?? Key).SignData(
+            Encoding.ASCII.GetBytes(input),
+            HashAlgorithmName.SHA256,
+            RSASignaturePadding.Pkcs1
+        );
         return $"{input}.{Base64UrlEncoder.Encode(signature)}";
     }
 

@@ -36,35 +36,35 @@ public class ConsulReadBackTests
             $$"""PUT acl/role {"Name":"r","Description":"d","Policies":[{"Name":"p"}],{{identities}}}""",
             "GET acl/roles",
             $$"""
-            PUT acl/token {"AccessorID":"{{Accessor}}","SecretID":"{{Secret}}","Local":true,"Roles":[{"Name":"r"}],
-                "ExpirationTime":"{{DateTime.UtcNow.AddHours(1):s}}Z"}
-            """,
+                PUT acl/token {"AccessorID":"{{Accessor}}","SecretID":"{{Secret}}","Local":true,"Roles":[{"Name":"r"}],
+                    "ExpirationTime":"{{DateTime.UtcNow.AddHours(1):s}}Z"}
+                """,
             $$"""PUT acl/token/{{Accessor}} {"Description":"no longer local"}""",
             $$"""PUT acl/token/{{Accessor}} {"Description":"d","Local":true,"Policies":[{"Name":"p"}]}""",
             $"GET acl/token/{Accessor}",
             $"GET acl/token/{Accessor}?token={Secret}",
             $"GET acl/token/{AclToken.Anonymous.Accessor}",
             $$$"""
-            PUT acl/auth-method {"Name":"m","Type":"jwt","DisplayName":"M","Description":"d","MaxTokenTTL":"5m",
-                "TokenLocality":"global","Config":{"ClockSkewLeeway":-1,"ClaimMappings":{"a":"b"},
-                "JWTValidationPubKeys":[{{{JsonSerializer.Serialize(key.ExportSubjectPublicKeyInfoPem())}}}]}}
-            """,
+                PUT acl/auth-method {"Name":"m","Type":"jwt","DisplayName":"M","Description":"d","MaxTokenTTL":"5m",
+                    "TokenLocality":"global","Config":{"ClockSkewLeeway":-1,"ClaimMappings":{"a":"b"},
+                    "JWTValidationPubKeys":[{{{JsonSerializer.Serialize(key.ExportSubjectPublicKeyInfoPem())}}}]}}
+                """,
             "GET acl/auth-method/m",
             "GET acl/auth-method/none",
             """
-            PUT acl/binding-rule {"AuthMethod":"m","Description":"d","Selector":"value.b != x","BindType":"role",
-                "BindName":"r-${value.b}"}
-            """,
+                PUT acl/binding-rule {"AuthMethod":"m","Description":"d","Selector":"value.b != x","BindType":"role",
+                    "BindName":"r-${value.b}"}
+                """,
             "GET acl/binding-rules?authmethod=m",
             $$$"""POST query {"Name":"q","Token":"{{{Secret}}}","Service":{"Service":"s","Failover":{"NearestN":2} }}""",
             "GET query",
             """
-            PUT catalog/register {"Node":"x","Address":"10.0.0.1","Checks":[
-                {"CheckID":"a","Type":"own","Definition":{"HTTP":"http://x","Interval":"1s"}},
-                {"CheckID":"b","Definition":{"TTL":"5s"}},
-                {"CheckID":"c","Definition":{"ScriptArgs":["s"],"Interval":"1s"}},
-                {"CheckID":"d","Definition":{"ScriptArgs":["s"],"DockerContainerID":"d","Shell":"sh","Interval":"1s"}}]}
-            """,
+                PUT catalog/register {"Node":"x","Address":"10.0.0.1","Checks":[
+                    {"CheckID":"a","Type":"own","Definition":{"HTTP":"http://x","Interval":"1s"}},
+                    {"CheckID":"b","Definition":{"TTL":"5s"}},
+                    {"CheckID":"c","Definition":{"ScriptArgs":["s"],"Interval":"1s"}},
+                    {"CheckID":"d","Definition":{"ScriptArgs":["s"],"DockerContainerID":"d","Shell":"sh","Interval":"1s"}}]}
+                """,
             "GET health/node/x",
             """PUT session/create {"Name":"s","Node":"x","Checks":[],"LockDelay":"90s","Behavior":"delete","TTL":"1m"}""",
             "GET session/node/x",
@@ -75,7 +75,8 @@ public class ConsulReadBackTests
             var theirs = await AsRoot(real.Address).SendAsync(request);
             var ours = await AsRoot(host.Address).SendAsync(request);
             Assert.True(
-                theirs.Status == ours.Status && (ours.Status != 200 || JsonNode.DeepEquals(Strip(theirs.Json), Strip(ours.Json))),
+                theirs.Status == ours.Status
+                    && (ours.Status != 200 || JsonNode.DeepEquals(Strip(theirs.Json), Strip(ours.Json))),
                 $"{request}\n{theirs.Status} {theirs.Body}\n{ours.Status} {ours.Body}"
             );
         }
@@ -84,7 +85,11 @@ public class ConsulReadBackTests
             node switch
             {
                 JsonArray items => new JsonArray([.. items.Select(Strip)]),
-                JsonObject fields => new JsonObject(fields.ExceptBy(OwnFields, field => field.Key).Select(field => KeyValuePair.Create(field.Key, Strip(field.Value)))),
+                JsonObject fields => new JsonObject(
+                    fields
+                        .ExceptBy(OwnFields, field => field.Key)
+                        .Select(field => KeyValuePair.Create(field.Key, Strip(field.Value)))
+                ),
                 _ => node?.DeepClone(),
             };
     }
@@ -104,7 +109,10 @@ public class ConsulReadBackTests
         await client.OkAsync("""PUT agent/service/register {"Name":"t","Locality":{"Zone":"y"}}""");
 
         var health = await client.OkAsync("GET health/service/s");
-        Assert.Equal(["r", "z"], [.. health.Column("Node", "Locality", "Region"), .. health.Column("Service", "Locality", "Zone")]);
+        Assert.Equal(
+            ["r", "z"],
+            [.. health.Column("Node", "Locality", "Region"), .. health.Column("Service", "Locality", "Zone")]
+        );
         Assert.Equal("y", $"{(await client.OkAsync("GET agent/service/t")).Json["Locality"]!["Zone"]}");
     }
 
@@ -116,7 +124,9 @@ public class ConsulReadBackTests
         var client = root.WithToken(Secret);
         await root.OkAsync("""PUT agent/service/register {"Name":"first"}""");
         await root.OkAsync("""PUT acl/policy {"Name":"far","Rules":"acl = \"read\"","Datacenters":["dc2"]}""");
-        await root.OkAsync("""PUT acl/role {"Name":"r","ServiceIdentities":[{"ServiceName":"a","Datacenters":["dc2"]}]}""");
+        await root.OkAsync(
+            """PUT acl/role {"Name":"r","ServiceIdentities":[{"ServiceName":"a","Datacenters":["dc2"]}]}"""
+        );
         await root.OkAsync(
             $$"""
             PUT acl/token {"SecretID":"{{Secret}}","Policies":[{"Name":"far"}],"Roles":[{"Name":"r"}],"ServiceIdentities":[
@@ -136,7 +146,9 @@ public class ConsulReadBackTests
         await using var host = await ConsulAclTests.StartAsync();
         var root = AsRoot(host.Address);
         var reader = root.WithToken(Secret);
-        await root.OkAsync($$"""PUT acl/token {"SecretID":"{{Secret}}","Policies":[{"Name":"builtin/global-read-only"}]}""");
+        await root.OkAsync(
+            $$"""PUT acl/token {"SecretID":"{{Secret}}","Policies":[{"Name":"builtin/global-read-only"}]}"""
+        );
         await root.OkAsync($$$"""POST query {"Name":"q","Token":"{{{Secret}}}","Service":{"Service":"s"}}""");
         await root.OkAsync("PUT kv/a 1");
 
@@ -179,12 +191,20 @@ public class ConsulReadBackTests
         await RunAsync(host, new UserAddCommand("root", BCrypt.Net.BCrypt.HashPassword("pw", workFactor: 4)));
         await RunAsync(host, new UserRoleCommand("root", "root", Grant: true));
         await RunAsync(host, new AuthSwitchCommand(true));
-        var root = new ConsulClient(host.Address).WithHeader("Authorization", "Basic " + Convert.ToBase64String("root:pw"u8));
+        var root = new ConsulClient(host.Address).WithHeader(
+            "Authorization",
+            "Basic " + Convert.ToBase64String("root:pw"u8)
+        );
 
-        Assert.Equal(["global-management", "builtin/global-read-only"], (await root.OkAsync("GET acl/policies")).Column("Name"));
+        Assert.Equal(
+            ["global-management", "builtin/global-read-only"],
+            (await root.OkAsync("GET acl/policies")).Column("Name")
+        );
         Assert.Equal([AclToken.Anonymous.Accessor], (await root.OkAsync("GET acl/tokens")).Column("AccessorID"));
         await root.OkAsync("GET acl/policy/name/builtin/global-read-only");
-        await root.OkAsync($$"""PUT acl/token/{{AclToken.Anonymous.Accessor}} {"Policies":[{"ID":"{{AclPolicy.ReadOnly.Id}}"}]}""");
+        await root.OkAsync(
+            $$"""PUT acl/token/{{AclToken.Anonymous.Accessor}} {"Policies":[{"ID":"{{AclPolicy.ReadOnly.Id}}"}]}"""
+        );
     }
 
     private static ConsulClient AsRoot(Uri address) => new ConsulClient(address).WithToken(RealConsul.ManagementToken);

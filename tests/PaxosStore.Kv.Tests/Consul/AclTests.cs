@@ -275,7 +275,11 @@ public class AclTests
     {
         var endless = Token with { Accessor = "b", Secret = "b", AuthMethod = "m" };
         var timed = endless with { Accessor = "c", Secret = "c", ExpiresUnixMs = 60_000 };
-        Run(new AclAuthMethodCommand(new("m", "")), new AclTokenCommand(AclTokenMode.Create, [], endless), new AclTokenCommand(AclTokenMode.Create, [], timed));
+        Run(
+            new AclAuthMethodCommand(new("m", "")),
+            new AclTokenCommand(AclTokenMode.Create, [], endless),
+            new AclTokenCommand(AclTokenMode.Create, [], timed)
+        );
 
         _machine.State.Rebuild(LeaseEndings.EndClientLeases);
 

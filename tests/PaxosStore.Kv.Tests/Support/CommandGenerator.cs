@@ -167,7 +167,11 @@ internal sealed class CommandGenerator
                 NextSequence = (int)Next(typeof(int))!,
             },
             RevertStep step when OneIn(3) => step with { Content = null },
-            AclToken token => token with { Grants = NextArray<AclGrant>(null), AuthMethod = OneIn(2) ? "" : NextName() },
+            AclToken token => token with
+            {
+                Grants = NextArray<AclGrant>(null),
+                AuthMethod = OneIn(2) ? "" : NextName(),
+            },
             AclPolicy policy => policy with { Datacenters = NextArray<string>(null) },
             UserAddCommand user when OneIn(3) => user with { PasswordHash = null },
             CatalogRegisterCommand register when OneIn(3) => register with { Service = null },

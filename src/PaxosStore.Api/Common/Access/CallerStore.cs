@@ -172,7 +172,14 @@ internal sealed class CallerStore(
         RequestAccount.Current?.Scheduler.OnWrite();
         try
         {
-            var result = await store.ExecuteAsync(command with { Caller = Caller.Member, Origin = Client }, cancellation);
+            var result = await store.ExecuteAsync(
+                command with
+                {
+                    Caller = Caller.Member,
+                    Origin = Client,
+                },
+                cancellation
+            );
             Monitor.Audit.RecordCommand(this, command, before, result);
         }
         catch (Exception e) when (e is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })

@@ -180,7 +180,10 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
             RoleRevokeCommand revoke => ("role revoke-permission", $"{revoke.Role} {Describe(revoke.Range)}"),
             AuthSwitchCommand auth => (auth.Enable ? "auth enable" : "auth disable", "Etcd"),
             ApiSwitchCommand api => (api.Close ? "auth enable" : "auth disable", api.Api.ToString()),
-            AclTokenCommand { Mode: AclTokenMode.Create, Token: { AuthMethod: not "" } token } => ("acl login", $"{token.AuthMethod} {token.Accessor}"),
+            AclTokenCommand { Mode: AclTokenMode.Create, Token: { AuthMethod: not "" } token } => (
+                "acl login",
+                $"{token.AuthMethod} {token.Accessor}"
+            ),
             AclTokenCommand token => ("acl token write", token.Token.Accessor),
             AclPolicyCommand policy => ("acl policy write", policy.Policy.Name),
             AclDeleteCommand delete => (delete.IsToken ? "acl token delete" : "acl policy delete", delete.Id),

@@ -15,7 +15,9 @@ internal sealed class AclAuthMethodEndpoint(AclStore acl, TimeProvider time) : I
     public IEnumerable<ConsulRoute> Routes =>
         [
             new("PUT", "/v1/acl/auth-method", PutAsync),
-            new("GET", "/v1/acl/auth-method/", call => acl.QueryAsync(call, Access.Read, state => Get(state.View, call.Argument))),
+            new("GET", "/v1/acl/auth-method/", call =>
+                acl.QueryAsync(call, Access.Read, state => Get(state.View, call.Argument))
+            ),
             new("PUT", "/v1/acl/auth-method/", PutAsync),
             new("DELETE", "/v1/acl/auth-method/", DeleteAsync),
             new("GET", "/v1/acl/auth-methods", call => acl.QueryAsync(call, Access.Read, List)),
@@ -27,7 +29,14 @@ internal sealed class AclAuthMethodEndpoint(AclStore acl, TimeProvider time) : I
         AuthMethodInfo.From(new CatalogView(view).AuthMethod(name) ?? throw ConsulException.NotFound(""));
 
     private static AuthMethodInfo[] List(CallerView state) =>
-        [.. new CatalogView(state.View).AuthMethods.Select(method => AuthMethodInfo.From(method) with { Config = null })];
+        [
+            .. new CatalogView(state.View).AuthMethods.Select(method =>
+                AuthMethodInfo.From(method) with
+                {
+                    Config = null,
+                }
+            ),
+        ];
 
     private static void Validate(AuthMethodInfo method)
     {
@@ -78,7 +87,8 @@ internal sealed class AclAuthMethodEndpoint(AclStore acl, TimeProvider time) : I
         var isLeft = true;
         while (isLeft)
         {
-            isLeft = new CatalogView(await acl.ExecuteAsync(call, command, errors: [])).AuthMethod(command.Name) is not null;
+            isLeft =
+                new CatalogView(await acl.ExecuteAsync(call, command, errors: [])).AuthMethod(command.Name) is not null;
         }
 
         await call.WriteJsonAsync(true);

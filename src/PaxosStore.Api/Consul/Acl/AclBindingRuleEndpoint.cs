@@ -13,10 +13,14 @@ internal sealed class AclBindingRuleEndpoint(AclStore acl) : IConsulEndpoint
     public IEnumerable<ConsulRoute> Routes =>
         [
             new("PUT", "/v1/acl/binding-rule", call => PutAsync(call, isNew: true)),
-            new("GET", "/v1/acl/binding-rule/", call => acl.QueryAsync(call, Access.Read, state => Get(state.View, call.Argument))),
+            new("GET", "/v1/acl/binding-rule/", call =>
+                acl.QueryAsync(call, Access.Read, state => Get(state.View, call.Argument))
+            ),
             new("PUT", "/v1/acl/binding-rule/", call => PutAsync(call, isNew: false)),
             new("DELETE", "/v1/acl/binding-rule/", DeleteAsync),
-            new("GET", "/v1/acl/binding-rules", call => acl.QueryAsync(call, Access.Read, state => List(call, state.View))),
+            new("GET", "/v1/acl/binding-rules", call =>
+                acl.QueryAsync(call, Access.Read, state => List(call, state.View))
+            ),
         ];
 
     private static BindingRuleInfo Get(KvView view, string id) =>
@@ -24,7 +28,9 @@ internal sealed class AclBindingRuleEndpoint(AclStore acl) : IConsulEndpoint
 
     private static BindingRuleInfo[] List(ConsulCall call, KvView view)
     {
-        var rules = new CatalogView(view).BindingRules.Where(rule => call.Selects("authmethod", [rule.Record.AuthMethod]));
+        var rules = new CatalogView(view).BindingRules.Where(rule =>
+            call.Selects("authmethod", [rule.Record.AuthMethod])
+        );
         return [.. rules.Select(BindingRuleInfo.From)];
     }
 
@@ -35,7 +41,9 @@ internal sealed class AclBindingRuleEndpoint(AclStore acl) : IConsulEndpoint
         var id = AclStore.ChooseId(call, "BindingRule", body.ID, isNew);
         var records = new CatalogView(view);
         var missing = $"cannot find binding rule {id}";
-        var owner = isNew ? body.AuthMethod : records.BindingRule(id)?.Record.AuthMethod ?? throw ConsulException.ServerError(missing);
+        var owner = isNew
+            ? body.AuthMethod
+            : records.BindingRule(id)?.Record.AuthMethod ?? throw ConsulException.ServerError(missing);
         if (!ConsulNames.AreEqual(body.AuthMethod.IfEmpty(owner), owner))
         {
             throw ConsulException.ServerError("the AuthMethod field of a Binding Rule is immutable");

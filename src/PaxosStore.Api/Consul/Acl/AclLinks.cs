@@ -52,9 +52,11 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
         // An identity without datacenters applies in all, whatever its namesakes say.
         var services = body
             .ServiceIdentities.GroupBy(identity => identity.ServiceName, identity => identity.Datacenters)
-            .SelectMany(same => same.Any(names => names.Length == 0)
-                ? [ToGrant(AclGrantKind.ServiceIdentity, same.Key, place: null)]
-                : same.SelectMany(names => names).Select(name => ToGrant(AclGrantKind.ServiceIdentity, same.Key, name))
+            .SelectMany(same =>
+                same.Any(names => names.Length == 0)
+                    ? [ToGrant(AclGrantKind.ServiceIdentity, same.Key, place: null)]
+                    : same.SelectMany(names => names)
+                        .Select(name => ToGrant(AclGrantKind.ServiceIdentity, same.Key, name))
             );
         var nodes = body.NodeIdentities.Select(identity =>
             ToGrant(AclGrantKind.NodeIdentity, identity.NodeName, identity.Datacenter)
@@ -111,7 +113,11 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
         [
             .. byKind[AclGrantKind.ServiceIdentity]
                 .GroupBy(grant => grant.Name, grant => grant.Datacenter)
-                .Select(places => new ServiceIdentity { ServiceName = places.Key, Datacenters = [.. places.Except([""])] }),
+                .Select(places => new ServiceIdentity
+                {
+                    ServiceName = places.Key,
+                    Datacenters = [.. places.Except([""])],
+                }),
         ];
         reply.NodeIdentities =
         [

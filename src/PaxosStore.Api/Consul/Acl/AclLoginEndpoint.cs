@@ -29,12 +29,25 @@ internal sealed class AclLoginEndpoint(
 
     private static string Describe(IReadOnlyDictionary<string, string> meta) =>
         "token created via login"
-        + (meta.Count == 0 ? "" : ": " + Encoding.UTF8.GetString(ConsulJson.Serialize<IReadOnlyDictionary<string, string>>(StringMaps.ToStored(meta))));
+        + (
+            meta.Count == 0
+                ? ""
+                : ": "
+                    + Encoding.UTF8.GetString(
+                        ConsulJson.Serialize<IReadOnlyDictionary<string, string>>(StringMaps.ToStored(meta))
+                    )
+        );
 
     private async Task LoginAsync(ConsulCall call)
     {
         // A client may still send the token that has expired.
-        call.Store = authenticator.For(ChangeSource.Consul, () => Anonymous, isLong: false, call.Features, call.Aborted);
+        call.Store = authenticator.For(
+            ChangeSource.Consul,
+            () => Anonymous,
+            isLong: false,
+            call.Features,
+            call.Aborted
+        );
         await call.ReadBodyAsync(MaxBodyBytes);
         var body = await call.ReadJsonAsync<LoginRequest>();
         var (method, verifier) = await FindMethodAsync(call, body.AuthMethod);
@@ -55,7 +68,12 @@ internal sealed class AclLoginEndpoint(
         return (AuthMethodInfo.From(method), verifiers.Get(records, method));
     }
 
-    private async Task<AclToken> BindAsync(ConsulCall call, AuthMethodInfo method, JwtSettings settings, LoginClaims claims)
+    private async Task<AclToken> BindAsync(
+        ConsulCall call,
+        AuthMethodInfo method,
+        JwtSettings settings,
+        LoginClaims claims
+    )
     {
         var records = new CatalogView((await store.ReadAsync(call, ReadConsistency.Serializable)).View);
         if (records.AuthMethod(method.Name)?.ModRevision != method.ModifyIndex)

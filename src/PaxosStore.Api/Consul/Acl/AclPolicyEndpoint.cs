@@ -35,7 +35,9 @@ internal sealed class AclPolicyEndpoint(AclStore acl, ConsulOptions options) : I
         var body = await call.ReadJsonAsync<PolicyInfo>();
 
         // Since Consul 1.16, one slash may divide a name.
-        var name = body.Name.Split('/') is [not ("" or "builtin") and var group, var rest] ? $"{group}-{rest}" : body.Name;
+        var name = body.Name.Split('/') is [not ("" or "builtin") and var group, var rest]
+            ? $"{group}-{rest}"
+            : body.Name;
         AclStore.ValidateName("Policy", name, MaxNameLength);
         var id = AclStore.ChooseId(call, "Policy", body.ID, isNew);
         var rules = AclRuleParser.Parse(body.Rules);

@@ -14,7 +14,11 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
     : IConsulEndpoint
 {
     // The first ACL command stores the anonymous token.
-    private static readonly Recorded<AclToken> UnusedAnonymous = new(AclToken.Anonymous, CreateRevision: 1, ModRevision: 1);
+    private static readonly Recorded<AclToken> UnusedAnonymous = new(
+        AclToken.Anonymous,
+        CreateRevision: 1,
+        ModRevision: 1
+    );
 
     public IEnumerable<ConsulRoute> Routes =>
         [
@@ -25,7 +29,9 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
                 call.Argument.Split('/') is [var accessor, "clone"] ? CloneAsync(call, accessor) : UpdateAsync(call)
             ),
             new("DELETE", "/v1/acl/token/", call => acl.DeleteAsync(call, isToken: true)),
-            new("GET", "/v1/acl/token/self", call => acl.QueryAsync(call, Access.None, state => GetSelf(call, state.View))),
+            new("GET", "/v1/acl/token/self", call =>
+                acl.QueryAsync(call, Access.None, state => GetSelf(call, state.View))
+            ),
             new("GET", "/v1/acl/tokens", call => acl.QueryAsync(call, Access.Read, state => List(call, state))),
         ];
 
@@ -55,7 +61,8 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
         var tokens = records.Token(AclToken.Anonymous.Accessor) is null ? [UnusedAnonymous] : records.Tokens;
         return
         [
-            .. tokens.Where(token => !token.Record.HasExpired(NowUnixMs))
+            .. tokens
+                .Where(token => !token.Record.HasExpired(NowUnixMs))
                 .Select(token => links.Describe(token, showsSecrets))
                 .Where(token => call.Selects("policy", token.Policies.Select(policy => policy.ID)))
                 .Where(token => call.Selects("role", token.Roles.Select(role => role.ID)))
@@ -203,17 +210,19 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
             IsLocal: body.Local,
             CreatedUnixMs: NowUnixMs,
             ExpiresUnixMs: GetExpiry(body)
-        ) { AuthMethod = body.AuthMethod };
+        )
+        {
+            AuthMethod = body.AuthMethod,
+        };
 
-    private static bool IsSecret(string text) => text is not ("" or TokenInfo.HiddenSecret or TokenInfo.AnonymousSecret);
+    private static bool IsSecret(string text) =>
+        text is not ("" or TokenInfo.HiddenSecret or TokenInfo.AnonymousSecret);
 
     private static Recorded<AclToken>? FindAny(KvView view, string accessor) =>
         new CatalogView(view).Token(accessor) ?? (accessor == AclToken.Anonymous.Accessor ? UnusedAnonymous : null);
 
     private Recorded<AclToken> Find(KvView view, string accessor) =>
-        FindAny(view, accessor) is { } token && !token.Record.HasExpired(NowUnixMs)
-            ? token
-            : throw AclStore.NotFound();
+        FindAny(view, accessor) is { } token && !token.Record.HasExpired(NowUnixMs) ? token : throw AclStore.NotFound();
 
     /// <summary>Returns the expiry in Unix milliseconds, or 0 if the token never expires.</summary>
     private long GetExpiry(TokenInfo body)

@@ -14,7 +14,13 @@ internal sealed partial record Bindings(ImmutableArray<string> Policies, Immutab
 
     /// <summary>Applies all rules whose selector matches. A role or a policy that does not exist is left out.</summary>
     /// <exception cref="ConsulException">A claim makes an invalid name.</exception>
-    internal static Bindings Of(CatalogView records, string method, JwtSettings settings, LoginClaims claims, string datacenter)
+    internal static Bindings Of(
+        CatalogView records,
+        string method,
+        JwtSettings settings,
+        LoginClaims claims,
+        string datacenter
+    )
     {
         var policies = new List<string>();
         var grants = new List<AclGrant>();
@@ -25,7 +31,9 @@ internal sealed partial record Bindings(ImmutableArray<string> Policies, Immutab
             switch (rule.BindType)
             {
                 case var _ when !IsValidName(rule.BindType, name):
-                    throw JwtVerifier.Refusal($"the binding rule {rule.ID} makes the invalid {rule.BindType} name \"{name}\"");
+                    throw JwtVerifier.Refusal(
+                        $"the binding rule {rule.ID} makes the invalid {rule.BindType} name \"{name}\""
+                    );
                 case "service":
                     grants.Add(new AclGrant(AclGrantKind.ServiceIdentity, name));
                     break;
@@ -82,7 +90,8 @@ internal sealed partial record Bindings(ImmutableArray<string> Policies, Immutab
             ? AclLinks.IsIdentityName(name)
             : name.Length is > 0 and <= MaxNameLength && name.Split('/').All(ConsulNames.IsIdentifier);
 
-    private static ConsulException Invalid(string reason) => ConsulException.ServerError("Invalid Binding Rule: " + reason);
+    private static ConsulException Invalid(string reason) =>
+        ConsulException.ServerError("Invalid Binding Rule: " + reason);
 
     [GeneratedRegex(@"\$\{ *value\.(?<key>[^{} ]+) *\}")]
     private static partial Regex Variable();

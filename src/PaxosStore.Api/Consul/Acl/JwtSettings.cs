@@ -10,7 +10,18 @@ namespace PaxosStore.Api.Consul.Acl;
 internal sealed class JwtSettings
 {
     // Never HMAC, whose secret would be the public key.
-    private static readonly string[] KnownAlgorithms = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512"];
+    private static readonly string[] KnownAlgorithms =
+    [
+        "RS256",
+        "RS384",
+        "RS512",
+        "PS256",
+        "PS384",
+        "PS512",
+        "ES256",
+        "ES384",
+        "ES512",
+    ];
 
     private JwtSettings() { }
 
@@ -48,7 +59,9 @@ internal sealed class JwtSettings
     {
         var settings = new JwtSettings();
         var fields = config is { ValueKind: JsonValueKind.Object } json ? json.EnumerateObject().ToList() : [];
-        foreach (var field in fields.Where(field => field.Value.GetRawText() is not ("null" or "false" or "\"\"" or "[]")))
+        foreach (
+            var field in fields.Where(field => field.Value.GetRawText() is not ("null" or "false" or "\"\"" or "[]"))
+        )
         {
             try
             {
@@ -70,7 +83,8 @@ internal sealed class JwtSettings
         };
     }
 
-    internal static ConsulException Invalid(string reason) => ConsulException.ServerError("Invalid Auth Method: " + reason);
+    internal static ConsulException Invalid(string reason) =>
+        ConsulException.ServerError("Invalid Auth Method: " + reason);
 
     /// <summary>Returns the items of an array, or else the value itself.</summary>
     internal static JsonElement[] ToItems(JsonElement value) =>
@@ -98,13 +112,18 @@ internal sealed class JwtSettings
     {
         var key = (PemEncoding.TryFind(pem, out var fields) ? pem[fields.Label] : "") switch
         {
-            "PUBLIC KEY" => PublicKey.CreateFromSubjectPublicKeyInfo(Convert.FromBase64String(pem[fields.Base64Data]), out _),
+            "PUBLIC KEY" => PublicKey.CreateFromSubjectPublicKeyInfo(
+                Convert.FromBase64String(pem[fields.Base64Data]),
+                out _
+            ),
             "CERTIFICATE" => ReadCertifiedKey(),
             _ => throw new FormatException("expected a public key or a certificate in PEM"),
         };
         return key.GetRSAPublicKey() is { } rsa
             ? new RsaSecurityKey(rsa)
-            : new ECDsaSecurityKey(key.GetECDsaPublicKey() ?? throw new FormatException("expected a key for RSA or ECDSA"));
+            : new ECDsaSecurityKey(
+                key.GetECDsaPublicKey() ?? throw new FormatException("expected a key for RSA or ECDSA")
+            );
 
         PublicKey ReadCertifiedKey()
         {
@@ -132,9 +151,10 @@ internal sealed class JwtSettings
                 Keys = Array.ConvertAll(ToTexts(value), ToPublicKey);
                 break;
             case "jwksurl":
-                JwksUrl = Uri.TryCreate(ToText(value), UriKind.Absolute, out var url) && url.Scheme is "http" or "https"
-                    ? url
-                    : throw new FormatException("expected a URL with http or https");
+                JwksUrl =
+                    Uri.TryCreate(ToText(value), UriKind.Absolute, out var url) && url.Scheme is "http" or "https"
+                        ? url
+                        : throw new FormatException("expected a URL with http or https");
                 break;
             case "jwkscacert":
                 JwksAuthorities.ImportFromPem(ToText(value));

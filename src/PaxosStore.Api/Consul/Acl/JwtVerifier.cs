@@ -93,7 +93,9 @@ internal sealed class JwtVerifier(JwtSettings settings, TimeProvider time)
         };
 
     private async Task<IssuerKeys> GetKeysAsync(TimeSpan maxAge, CancellationToken cancellation) =>
-        _jwks is null ? new IssuerKeys(settings.Keys, Problem: null) : await _jwks.GetAsync(maxAge).WaitAsync(cancellation);
+        _jwks is null
+            ? new IssuerKeys(settings.Keys, Problem: null)
+            : await _jwks.GetAsync(maxAge).WaitAsync(cancellation);
 
     /// <summary>Returns null unless one of the keys has signed the JWT. Consul has its own rules for claims.</summary>
     private async Task<JsonWebToken?> ReadSignedAsync(string jwt, IssuerKeys keys)
@@ -120,7 +122,10 @@ internal sealed class JwtVerifier(JwtSettings settings, TimeProvider time)
         var now = time.GetUtcNow().UtcDateTime;
         var (issued, start, end) = (FromNow(token.IssuedAt), FromNow(token.ValidFrom), FromNow(token.ValidTo));
         var latestStart = issued is null || start > issued ? start : issued;
-        return (Start: latestStart ?? (end - settings.NotBeforeLeeway), End: end ?? (latestStart + settings.ExpirationLeeway)) switch
+        return (
+            Start: latestStart ?? (end - settings.NotBeforeLeeway),
+            End: end ?? (latestStart + settings.ExpirationLeeway)
+        ) switch
         {
             { End: null } => "the JWT has none of the claims exp, nbf and iat",
             var valid when valid.End < -settings.ClockSkew => "the JWT has expired",
@@ -139,7 +144,10 @@ internal sealed class JwtVerifier(JwtSettings settings, TimeProvider time)
         }
 
         // A JWT with an audience is meant for another service, unless the method names that audience.
-        var isForUs = settings.Audiences.Length == 0 ? !token.Audiences.Any() : token.Audiences.Intersect(settings.Audiences).Any();
+        var isForUs =
+            settings.Audiences.Length == 0
+                ? !token.Audiences.Any()
+                : token.Audiences.Intersect(settings.Audiences).Any();
         return isForUs ? null : "the audience of the JWT is not among the BoundAudiences";
     }
 
@@ -148,7 +156,9 @@ internal sealed class JwtVerifier(JwtSettings settings, TimeProvider time)
         var payload = JsonElement.Parse(Base64UrlEncoder.DecodeBytes(token.EncodedPayload));
         return new LoginClaims(
             Map(settings.ValueClaims, ToText),
-            Map(settings.ListClaims, (list, claim) => Array.ConvertAll(JwtSettings.ToItems(list), item => ToText(item, claim)))
+            Map(settings.ListClaims, (list, claim) =>
+                Array.ConvertAll(JwtSettings.ToItems(list), item => ToText(item, claim))
+            )
         );
 
         Dictionary<string, T> Map<T>(Dictionary<string, string> mappings, Func<JsonElement, string, T> convert) =>
@@ -174,7 +184,9 @@ internal sealed class JwtVerifiers(TimeProvider time)
                 return verifier;
             }
 
-            foreach (var outdated in _known.Keys.Where(known => records.AuthMethod(known.Name)?.Record != known).ToList())
+            foreach (
+                var outdated in _known.Keys.Where(known => records.AuthMethod(known.Name)?.Record != known).ToList()
+            )
             {
                 _known.Remove(outdated);
             }

@@ -52,7 +52,10 @@ internal sealed record NodeInfo : Indexed
             TaggedAddresses: StringMaps.ToStored(TaggedAddresses),
             Meta: StringMaps.ToStored(Meta),
             IsImplied: false
-        ) { Locality = Locality?.ToStored() ?? StringMaps.Empty };
+        )
+        {
+            Locality = Locality?.ToStored() ?? StringMaps.Empty,
+        };
     }
 }
 

@@ -80,7 +80,10 @@ internal sealed record NodeService : Indexed
             PassingWeight: hasValidWeights ? Weights.Passing : 1,
             WarningWeight: hasValidWeights ? Weights.Warning : 1,
             EnableTagOverride: EnableTagOverride
-        ) { Locality = Locality?.ToStored() ?? StringMaps.Empty };
+        )
+        {
+            Locality = Locality?.ToStored() ?? StringMaps.Empty,
+        };
     }
 }
 

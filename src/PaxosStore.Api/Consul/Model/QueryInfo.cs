@@ -28,7 +28,8 @@ internal sealed record QueryInfo : Indexed
             ModifyIndex = query.ModRevision,
         };
 
-    internal QueryInfo Redact(bool showsSecrets) => Token.Length > 0 && !showsSecrets ? this with { Token = TokenInfo.HiddenSecret } : this;
+    internal QueryInfo Redact(bool showsSecrets) =>
+        Token.Length > 0 && !showsSecrets ? this with { Token = TokenInfo.HiddenSecret } : this;
 
     internal PreparedQuery ToRecord(string id)
     {
@@ -54,10 +55,7 @@ internal sealed record QueryInfo : Indexed
 
         var stored = this with { ID = id, Token = "" };
         var definition = JsonSerializer.Serialize(stored, ConsulJson.Contract<QueryInfo>());
-        return new PreparedQuery(id, ConsulNames.CheckLength(Name), IsTemplate, session, definition)
-        {
-            Token = Token,
-        };
+        return new PreparedQuery(id, ConsulNames.CheckLength(Name), IsTemplate, session, definition) { Token = Token };
     }
 }
 

@@ -74,7 +74,10 @@ internal sealed class AutopilotServer(ServerHealth server)
     public bool Healthy => server.Healthy;
     public DateTime StableSince => server.StableSince;
     public bool ReadReplica => server.IsReplica;
-    public string Status => server.Leader ? "leader" : server.Voter ? "voter" : "non-voter";
+    public string Status =>
+        server.Leader ? "leader"
+        : server.Voter ? "voter"
+        : "non-voter";
     public IReadOnlyDictionary<string, string> Meta { get; } = StringMaps.Empty;
     public string NodeType => server.IsReplica ? "read-replica" : "voter";
 }

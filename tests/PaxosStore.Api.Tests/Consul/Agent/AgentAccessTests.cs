@@ -96,7 +96,15 @@ public sealed class AgentAccessTests : AgentTestBase
 
     private async Task EnableAclsAsync()
     {
-        var token = new AclToken(Guid.Empty.ToString(), RealConsul.ManagementToken, "", [AclPolicy.Management.Id], false, 0, 0);
+        var token = new AclToken(
+            Guid.Empty.ToString(),
+            RealConsul.ManagementToken,
+            "",
+            [AclPolicy.Management.Id],
+            false,
+            0,
+            0
+        );
         KvCommand[] commands =
         [
             new UserAddCommand("root", null),
