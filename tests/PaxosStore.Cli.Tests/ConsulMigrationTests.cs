@@ -185,8 +185,8 @@ public sealed class ConsulMigrationTests
         );
         var input =
             $"{Encode("""{"alg":"ES256"}""")}.{Encode($$"""{"iat":{{DateTimeOffset.UtcNow.ToUnixTimeSeconds()}}}""")}";
-        var jwt =
-            $"{input}.{Base64Url.EncodeToString(key.SignData(Encoding.ASCII.GetBytes(input), HashAlgorithmName.SHA256))}";
+        var signature = key.SignData(Encoding.ASCII.GetBytes(input), HashAlgorithmName.SHA256);
+        var jwt = $"{input}.{Base64Url.EncodeToString(signature)}";
         using var login = await consul.PostAsync(
             "acl/login",
             new StringContent($$"""{"AuthMethod":"m","BearerToken":"{{jwt}}"}""")

@@ -166,6 +166,15 @@ public sealed class CatalogView(KvView view)
             : last;
     }
 
+    /// <summary>Returns whether the lease of a token from a login is over at a time of the log.</summary>
+    public bool IsOverdue(AclToken token, TimeSpan logTime)
+    {
+        ArgumentNullException.ThrowIfNull(token);
+        return token.Lifetime is not null
+            && view.Find(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor)) is { } record
+            && view.Leases[record.Lease].Deadline <= logTime;
+    }
+
     /// <summary>A node, or null.</summary>
     public Recorded<CatalogNode>? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
 

@@ -79,11 +79,9 @@ public sealed class ConsulLoginTests : IAsyncLifetime
         Assert.Equal(TimeSpan.FromMinutes(10), (DateTime)token["ExpirationTime"]! - (DateTime)token["CreateTime"]!);
 
         _host.Store.TimeJump = TimeSpan.FromMinutes(8);
-        await Root.OkAsync("PUT kv/tick 1");
         await workload.OkAsync("GET acl/token/self");
 
         _host.Store.TimeJump = TimeSpan.FromMinutes(10);
-        await Root.OkAsync("PUT kv/tick 2");
         await workload.FailsAsync("GET acl/token/self", 403, "ACL not found");
     }
 
@@ -287,7 +285,8 @@ public sealed class ConsulLoginTests : IAsyncLifetime
             ["ClaimMappings"] = new JsonObject { ["name"] = "service", ["/org/team"] = "team" },
             ["ListClaimMappings"] = new JsonObject { ["groups"] = "groups" },
         };
-        return $$"""PUT acl/auth-method {"Name":"m","Type":"jwt","MaxTokenTTL":"10m","Config":{{Change(config, changes)}}}""";
+        var changed = Change(config, changes);
+        return $$"""PUT acl/auth-method {"Name":"m","Type":"jwt","MaxTokenTTL":"10m","Config":{{changed}}}""";
     }
 
     private static string Rule(string bindType, string bindName, string selector = "") =>

@@ -56,17 +56,18 @@ public class ConsulReadBackTests
                     "BindName":"r-${value.b}"}
                 """,
             "GET acl/binding-rules?authmethod=m",
-            $$$"""POST query {"Name":"q","Token":"{{{Secret}}}","Service":{"Service":"s","Failover":{"NearestN":2} }}""",
+            $$"""POST query {"Service":{"Failover":{"NearestN":2},"Service":"s"},"Token":"{{Secret}}"}""",
             "GET query",
             """
                 PUT catalog/register {"Node":"x","Address":"10.0.0.1","Checks":[
                     {"CheckID":"a","Type":"own","Definition":{"HTTP":"http://x","Interval":"1s"}},
                     {"CheckID":"b","Definition":{"TTL":"5s"}},
                     {"CheckID":"c","Definition":{"ScriptArgs":["s"],"Interval":"1s"}},
-                    {"CheckID":"d","Definition":{"ScriptArgs":["s"],"DockerContainerID":"d","Shell":"sh","Interval":"1s"}}]}
+                    {"CheckID":"d","Definition":{"ScriptArgs":["s"],"DockerContainerID":"d","Shell":"sh",
+                        "Interval":"1s"}}]}
                 """,
             "GET health/node/x",
-            """PUT session/create {"Name":"s","Node":"x","Checks":[],"LockDelay":"90s","Behavior":"delete","TTL":"1m"}""",
+            """PUT session/create {"Node":"x","Checks":[],"LockDelay":"90s","Behavior":"delete","TTL":"1m"}""",
             "GET session/node/x",
         ];
 
@@ -129,8 +130,9 @@ public class ConsulReadBackTests
         );
         await root.OkAsync(
             $$"""
-            PUT acl/token {"SecretID":"{{Secret}}","Policies":[{"Name":"far"}],"Roles":[{"Name":"r"}],"ServiceIdentities":[
-                {"ServiceName":"b","Datacenters":["dc2"]},{"ServiceName":"c","Datacenters":["dc2","dc1"]}]}
+            PUT acl/token {"SecretID":"{{Secret}}","Policies":[{"Name":"far"}],"Roles":[{"Name":"r"}],
+                "ServiceIdentities":[{"ServiceName":"b","Datacenters":["dc2"]},
+                    {"ServiceName":"c","Datacenters":["dc2","dc1"]}]}
             """
         );
 

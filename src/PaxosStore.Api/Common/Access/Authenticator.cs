@@ -265,11 +265,16 @@ internal sealed class Authenticator(
         return store.View.Cluster.Incarnation;
     }
 
-    private Caller? BySecret(KvView view, string secret) =>
-        new CatalogView(view).TokenOf(secret)?.Record is { } token
-        && !token.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
+    /// <summary>A member without a leader removes no token, so it checks both kinds of expiry itself.</summary>
+    private Caller? BySecret(KvView view, string secret)
+    {
+        var records = new CatalogView(view);
+        return records.TokenOf(secret)?.Record is { } token
+            && !token.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
+            && !records.IsOverdue(token, store.LogTimeEstimate)
             ? new Caller(token.User, view.Auth.Revision)
             : null;
+    }
 
     private async ValueTask<CallerView> IdentifyBySecretAsync(
         KvView view,

@@ -46,7 +46,7 @@ internal sealed class AclAuthMethodEndpoint(AclStore acl, TimeProvider time) : I
             { Type: not "jwt" } => "Type should be one of: [jwt]. PaxosStore supports no other",
             { TokenLocality: not ("" or "local" or "global") } => "TokenLocality should be one of 'local' or 'global'",
             { MaxTokenTTL: { Ticks: not 0 } ttl } when ttl < MinTokenTtl =>
-                $"MaxTokenTTL {GoSyntax.FormatDuration(ttl)} cannot be less than {GoSyntax.FormatDuration(MinTokenTtl)}",
+                $"MaxTokenTTL {GoSyntax.FormatDuration(ttl)} cannot be less than a minute",
             _ => null,
         };
         if (error is not null)
@@ -84,12 +84,11 @@ internal sealed class AclAuthMethodEndpoint(AclStore acl, TimeProvider time) : I
     private async Task DeleteAsync(ConsulCall call)
     {
         var command = new AclAuthMethodDeleteCommand(call.RequireArgument("Bad request: Missing auth method name"));
-        var isLeft = true;
-        while (isLeft)
+        KvView view;
+        do
         {
-            isLeft =
-                new CatalogView(await acl.ExecuteAsync(call, command, errors: [])).AuthMethod(command.Name) is not null;
-        }
+            view = await acl.ExecuteAsync(call, command, errors: []);
+        } while (new CatalogView(view).AuthMethod(command.Name) is not null);
 
         await call.WriteJsonAsync(true);
     }

@@ -135,7 +135,7 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
         }
     }
 
-    /// <summary>Checks that the caller may read a definition, and hides its token from all but administrators.</summary>
+    /// <summary>Checks that the caller may read a query, and hides its token unless it may see secrets.</summary>
     private static QueryInfo Reveal(ConsulCatalog catalog, QueryInfo query)
     {
         if (query.Name.Length > 0 || query.IsTemplate)
