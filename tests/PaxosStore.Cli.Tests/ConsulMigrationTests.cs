@@ -42,6 +42,7 @@ public sealed class ConsulMigrationTests
         (await Run.Async(api, "auth", "enable", "--api=consul", "--user=root:secret")).AssertSuccess();
 
         Assert.Contains("the session 'leader' on n1, which holds app/lock", run.Error, StringComparison.Ordinal);
+        Assert.Contains("the key app/ghost, because it ends with its session", run.Error, StringComparison.Ordinal);
         Assert.Contains("the service a/proxy", run.Error, StringComparison.Ordinal);
         foreach (var path in (string[])["kv/app/?recurse", "health/service/web", "catalog/service/none"])
         {
@@ -246,6 +247,8 @@ public sealed class ConsulMigrationTests
         await PutAsync(consul, "kv/public", "public");
         var session = (await PutAsync(consul, "session/create", """{"Name":"leader"}"""))!["ID"];
         await PutAsync(consul, $"kv/app/lock?acquire={session}", "holder");
+        session = (await PutAsync(consul, "session/create", """{"Name":"patroni","Behavior":"delete"}"""))!["ID"];
+        await PutAsync(consul, $"kv/app/ghost?acquire={session}", "holder");
         await PutAsync(
             consul,
             "catalog/register",

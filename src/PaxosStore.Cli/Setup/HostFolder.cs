@@ -3,7 +3,7 @@ using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Setup;
 
-/// <summary>Writes the folder that a member's host installs. Only its owner can open it.</summary>
+/// <summary>Writes the folder that the host of a member or an agent installs. Only its owner can open it.</summary>
 internal static class HostFolder
 {
     /// <summary>The directory of all folders. It lies beside that of the CA.</summary>
@@ -20,22 +20,34 @@ internal static class HostFolder
     internal static string GetPath(string directory, string name) => Path.Combine(directory, ParentName, name);
 
     /// <summary>Returns the files that a host needs from the CA's directory, besides its own.</summary>
-    internal static string[] SharedFiles => ["ca.crt", "root.crt", "root.key"];
+    internal static string[] SharedFiles =>
+        [PemDirectory.Authorities, PemDirectory.Revocations, "root.crt", "root.key"];
 
     internal static void Write(string directory, ClusterLayout layout, Subject member)
     {
         var folder = GetPath(directory, member.Name);
+        CopyTls(directory, folder, [.. SharedFiles, $"{member.Name}.crt", $"{member.Name}.key"]);
+        layout.Etcd?.WriteHostFiles(Path.Combine(directory, TlsName), member, Path.Combine(folder, TlsName));
+        Durable.WriteFile(Path.Combine(folder, Installation.ServerFileName), layout.FormatServerFile(member));
+        Durable.WriteFile(Path.Combine(folder, Installation.ClientFileName), layout.FormatClientFile(isForHost: true));
+        WriteInstaller(folder, "paxosstore.service");
+    }
+
+    /// <summary>Copies files of the CA's directory into a folder.</summary>
+    internal static void CopyTls(string directory, string folder, IEnumerable<string> names)
+    {
         Durable.CreateDirectory(Path.Combine(folder, TlsName));
-        foreach (var name in SharedFiles.Append($"{member.Name}.crt").Append($"{member.Name}.key"))
+        foreach (var name in names)
         {
             var content = File.ReadAllBytes(Path.Combine(directory, TlsName, name));
             Durable.WriteFile(Path.Combine(folder, TlsName, name), content);
         }
+    }
 
-        layout.Etcd?.WriteHostFiles(Path.Combine(directory, TlsName), member, Path.Combine(folder, TlsName));
-        Durable.WriteFile(Path.Combine(folder, Installation.ServerFileName), layout.FormatServerFile(member));
-        Durable.WriteFile(Path.Combine(folder, Installation.ClientFileName), layout.FormatClientFile(isForHost: true));
-        foreach (var name in (string[])["paxosstore.service", Installer])
+    /// <summary>Writes a systemd unit, and the script that installs a folder.</summary>
+    internal static void WriteInstaller(string folder, string unit)
+    {
+        foreach (var name in (string[])[unit, Installer])
         {
             using var resource = new StreamReader(typeof(HostFolder).Assembly.GetManifestResourceStream(name)!);
             Durable.WriteFile(Path.Combine(folder, name), resource.ReadToEnd().ReplaceLineEndings("\n"));
@@ -48,19 +60,19 @@ internal static class HostFolder
         }
     }
 
-    /// <summary>Renews the copies of a certificate too, so that a folder can still set up a lost host.</summary>
-    /// <param name="path">The certificate in the CA's directory.</param>
-    /// <param name="old">Its former content. A copy with another content belongs to another key.</param>
-    internal static void UpdateCopies(string path, string old)
+    /// <summary>Renews the folders' copies of the CA's files, so that a folder can still set up a lost host.</summary>
+    /// <param name="tls">The CA's directory.</param>
+    internal static void UpdateAll(string tls)
     {
-        var parent = Path.GetFullPath(Path.Combine(path, "..", "..", ParentName));
-        foreach (var folder in Directory.Exists(parent) ? Directory.GetDirectories(parent) : [])
+        var parent = Path.GetFullPath(Path.Combine(tls, "..", ParentName));
+        var copies =
+            from folder in Directory.Exists(parent) ? Directory.GetDirectories(parent) : []
+            where Directory.Exists(Path.Combine(folder, TlsName))
+            from copy in Directory.GetFiles(Path.Combine(folder, TlsName))
+            select (Copy: copy, Original: Path.Combine(tls, Path.GetFileName(copy)));
+        foreach (var (copy, original) in copies.Where(file => File.Exists(file.Original)))
         {
-            var copy = Path.Combine(folder, TlsName, Path.GetFileName(path));
-            if (File.Exists(copy) && File.ReadAllText(copy) == old)
-            {
-                Durable.WriteFile(copy, File.ReadAllBytes(path));
-            }
+            Durable.WriteFile(copy, File.ReadAllBytes(original));
         }
     }
 }

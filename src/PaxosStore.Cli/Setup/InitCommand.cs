@@ -12,7 +12,7 @@ namespace PaxosStore.Cli.Setup;
 /// <summary>Writes everything that the hosts of a cluster need.</summary>
 internal static class InitCommand
 {
-    private const string RootUser = "root";
+    private const string RootUser = CertificateAuthority.RootUser;
     private const string BackupKeyName = "backup.key";
     private const int DefaultClientPort = 2379;
     private const int DefaultPeerPort = 2380;
@@ -35,6 +35,10 @@ internal static class InitCommand
         "HOST,...",
         "Hosts of a running cluster, to which the members add themselves. The directory must have its CA."
     );
+    private static readonly Option<bool> Agent = Symbols.Switch(
+        "--agent",
+        "Prepare hosts for the Consul agent instead of members. NAME is the node, and --join names the members."
+    );
     private static readonly Option<string> Bucket = Symbols.Text(
         "--backup-bucket",
         "ADDRESS",
@@ -53,7 +57,18 @@ internal static class InitCommand
             "init",
             "Write a folder for each host of a cluster: certificates, configuration and systemd unit.",
             Run,
-            [Members, Folder, Join, Bucket, Recipient, ClientPort, PeerPort, TlsCommands.Days, .. EtcdSite.Options],
+            [
+                Members,
+                Folder,
+                Join,
+                Agent,
+                Bucket,
+                Recipient,
+                ClientPort,
+                PeerPort,
+                TlsCommands.Days,
+                .. EtcdSite.Options,
+            ],
             "Example: paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n\nThe command writes tls/ with a CA that is "
                 + "valid for ten years, hosts/NAME/ for each member, and paxosctl.conf. It replaces no file. Run it "
                 + "on a machine that is not a member, and keep the directory private."
@@ -61,6 +76,15 @@ internal static class InitCommand
 
     private static Task<int> Run(CommandContext context)
     {
+        if (context.Get(Agent))
+        {
+            var servers = context.Get(Join)
+                ?? throw new UsageException($"{Agent.Name} needs the members in {Join.Name}");
+            var nodes = Subject.ParseAll(context.Get(Members));
+            AgentSetup.Run(context, context.Get(Folder) ?? ".", nodes, Subject.ParseHosts(servers));
+            return Task.FromResult(Ctl.Success);
+        }
+
         var directory = Path.GetFullPath(context.Get(Folder) ?? ".");
         var tls = Path.Combine(directory, HostFolder.TlsName);
         var clientFile = Path.Combine(directory, Installation.ClientFileName);
@@ -86,7 +110,7 @@ internal static class InitCommand
             throw new CtlException($"{missing} is missing: specify the directory of the first 'init' with --dir");
         }
 
-        using var authority = isNew ? CertificateAuthority.Create(tls, advice) : CertificateAuthority.Open(tls);
+        var authority = isNew ? CertificateAuthority.Create(tls, advice) : new CertificateAuthority(tls);
         foreach (var subject in subjects)
         {
             authority.Issue(subject, TlsCommands.GetDays(context), isMember: layout.Members.Contains(subject));

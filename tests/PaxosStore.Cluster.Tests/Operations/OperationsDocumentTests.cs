@@ -1,16 +1,18 @@
 using System.Text.Json;
 using PaxosStore.Cluster.Tests.Patroni;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
+using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>
 /// Installs three hosts as docs/operate/install.md says, and runs all other procedures on them. Those for certificates,
-/// restores and migration run under Patroni, and each also with one step left out.
+/// restores, migration and a second region run under Patroni, and most also with one step left out.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
-public partial class OperationsDocumentTests
+public partial class OperationsDocumentTests(ITestOutputHelper output)
 {
     private const int MaxInstallCommands = 15;
     private const string N1 = "10.0.0.1";
@@ -32,21 +34,30 @@ public partial class OperationsDocumentTests
     public async Task Every_procedure_works_on_the_documented_installation()
     {
         Skip.If(Target.UnderTest.IsEtcd, "the pages install PaxosStore");
-        foreach (var program in (string[])["openssl", "curl", "etcdctl", $"{EtcdPrograms}/etcdutl"])
+        foreach (var program in (string[])["openssl", "curl", "dig", "etcdctl", $"{EtcdPrograms}/etcdutl"])
         {
             Programs.Require(program);
         }
 
         PatroniCluster.RequirePrograms();
+        RealConsul.Require();
+        RealZooKeeper.Require();
 
-        // Both runs mostly wait, so they share the time.
+        // The runs mostly wait, so they share the time.
         var unused = await Task.WhenAll(
             DocumentRunner.RunAsync(Pages, OperateAsync),
-            DocumentRunner.RunAsync(Pages, MigrateAsync)
+            RunInTurnAsync(MigrateAsync, MoveConsulAndZooKeeperAsync),
+            DocumentRunner.RunAsync(Pages, SurviveLossesAsync)
         );
 
-        Assert.Empty(unused[0].Intersect(unused[1]));
+        Assert.Empty(unused[0].Intersect(unused[1]).Intersect(unused[2]));
     }
+
+    /// <summary>Runs two scenarios on machines of their own, and returns the procedures that neither has run.</summary>
+    private static async Task<IReadOnlyCollection<string>> RunInTurnAsync(
+        Func<DocumentRunner, Task> first,
+        Func<DocumentRunner, Task> second
+    ) => [.. (await DocumentRunner.RunAsync(Pages, first)).Intersect(await DocumentRunner.RunAsync(Pages, second))];
 
     private static async Task OperateAsync(DocumentRunner runner)
     {
@@ -155,7 +166,11 @@ public partial class OperationsDocumentTests
 
         // The operator has not stopped the replica.
         var (primary, replica) = (patroni.Primary, patroni.Replica);
-        await AssertFailsAsync(runner, runner.TextOf("restore"), $"on replicas (/service/demo/members/host-{replica})");
+        await AssertFailsAsync(
+            runner,
+            runner.TextOf("restore"),
+            $"on replicas (/service/demo/members/pg{replica[^1]})"
+        );
 
         await runner.FollowAsync("stop-replicas", replica);
         await runner.FollowAsync("restore");

@@ -66,6 +66,35 @@ public class RestoreTests
     }
 
     [Fact]
+    public void A_restore_of_its_own_backup_continues_from_the_revision_of_the_cluster()
+    {
+        _store.ClockOffsetMs = 1_800_000_000_000;
+        _store.Run(new LeaseGrantCommand(5, 10));
+        _store.Put("lock", "holder", lease: 5);
+        for (var id = 1UL; id < 10; id++)
+        {
+            var image = ImageOf(_store, id);
+            var before = id % 2 == 0 ? _store.Put("later", "1").Revision : _store.View.Revision;
+
+            Upload(image);
+            Accept(new RestoreCommitCommand(id));
+
+            Assert.InRange(_store.View.CompactRevision, before + 2, before + 4);
+        }
+    }
+
+    [Fact]
+    public void A_backup_that_is_ahead_of_the_cluster_takes_it_to_the_clock()
+    {
+        Upload(ImageOf(_source));
+        _store.ClockOffsetMs = 1_800_000_000_000 - _store.NextSlot;
+        Accept(new RestoreCommitCommand(Id));
+
+        Assert.Equal(643_104_000_000, _store.View.Revision);
+        Assert.Equal(_store.View.Revision, _store.View.Cluster.IndexFloor);
+    }
+
+    [Fact]
     public void A_backup_that_began_before_the_commit_holds_the_old_state()
     {
         _store.Put("old", "1");
@@ -522,7 +551,7 @@ public class RestoreTests
     /// <summary>Makes the image as paxosctl does, from a backup.</summary>
     internal static RestoreImage ImageOf(StateMachineHarness source, ulong id = Id, bool isMove = false)
     {
-        var options = isMove ? new RestoreOptions(RevisionBump: 0) : new RestoreOptions();
+        var options = isMove ? new RestoreOptions(RevisionBump: 0) : RestoreOptions.ForRunningCluster;
         return new RestoreImage(BackupTests.Read(BackupTests.Write(source.State), options).View, id, isMove);
     }
 
