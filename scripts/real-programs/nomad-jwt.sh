@@ -24,6 +24,11 @@ logins() {
     'map(.ServiceIdentities[]?.ServiceName, .Roles[]?.Name) | unique | join(" ")'
 }
 
+# kill_member_used_by asks for the member's role without a password.
+kill_member_of_a() {
+  killed_member=$(eventually member_used_by a) && save_request_counts "$killed_member" && kill_host "$killed_member"
+}
+
 login_status() {
   on c curl --silent --output /dev/null --write-out '%{http_code}' 127.0.0.1:8500/v1/acl/login \
     -d "{\"AuthMethod\": \"nomad-workloads\", \"BearerToken\": \"$1\"}"
@@ -73,7 +78,7 @@ HCL
   check "the key changes" set_color green
   check "both templates follow with their old tokens" eventually both_serve "green a b"
 
-  kill_member_used_by a
+  check "kill -9 of the member that host a uses" kill_member_of_a
   check "a new release signs in and deploys" deploy v2
   check "both instances have the new tag" eventually prints "a b" passing_nodes c web v2
   check "the job stops" on c nomad job stop -detach -purge web

@@ -1,4 +1,3 @@
-using System.Text;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -26,9 +25,8 @@ internal static class AuthHash
     public static UInt128 ComputeSwitches(AuthState auth) =>
         Compute(7, writer => auth.Apis.Write(writer.Flag(auth.Enabled).Signed(auth.Revision)));
 
-    /// <summary>Returns the <see cref="AuthUser.SecretHash"/> of a secret.</summary>
-    public static ulong ComputeSecret(string secret) =>
-        (ulong)Compute(8, writer => writer.Bytes(Encoding.UTF8.GetBytes(secret))) | 1;
+    /// <summary>Returns the <see cref="AuthUser.SecretHash"/> for the digest of a secret.</summary>
+    public static ulong ComputeSecret(string digest) => (ulong)Compute(8, writer => writer.Text(digest)) | 1;
 
     private static UInt128 Compute(ulong kind, Action<ByteWriter> write)
     {

@@ -74,8 +74,8 @@ public sealed partial record AuthState
     /// <summary>Returns the names of the users who have a role.</summary>
     internal IEnumerable<string> UsersOf(string role) => ByRole.Find(role);
 
-    /// <summary>Returns the names of the users whose Consul token may have this secret.</summary>
-    internal IEnumerable<string> UsersOfSecret(string secret) => BySecret.Find(AuthHash.ComputeSecret(secret));
+    /// <summary>Returns the names of the users whose Consul token may have a secret with this digest.</summary>
+    internal IEnumerable<string> UsersOfSecret(string digest) => BySecret.Find(AuthHash.ComputeSecret(digest));
 
     /// <summary>Ends a change of users or roles.</summary>
     internal AuthState Next() => this with { Revision = Revision + 1 };

@@ -100,7 +100,8 @@ internal sealed class AclEdit
 
     /// <summary>Returns whether a new token's secret or user name is already in use.</summary>
     public bool IsTaken(AclToken token) =>
-        _auth.Users.ContainsKey(token.User) || AclToken.FindBySecret(_auth, token.Secret, Token) is not null;
+        _auth.Users.ContainsKey(token.User)
+        || AclToken.FindByDigest(_auth, AclToken.DigestOf(token.Secret), Token) is not null;
 
     /// <summary>Returns whether another record of a table has the name.</summary>
     public bool IsNameTaken(byte table, string name, string id)
@@ -171,7 +172,7 @@ internal sealed class AclEdit
 
         var user = _auth.Users.GetValueOrDefault(token.User) ?? _auth.CreateUser(token.User, null);
         var own = profiles.Select(profile => profile.Name).Concat(IsManagement(profiles[0]) ? [AuthState.Root] : []);
-        var secretHash = AuthHash.ComputeSecret(token.Secret);
+        var secretHash = AuthHash.ComputeSecret(AclToken.DigestOf(token.Secret));
         Change(_auth.With(user with { Roles = AuthUser.Sort(roles.Concat(own)), SecretHash = secretHash }));
         if (before is not null)
         {

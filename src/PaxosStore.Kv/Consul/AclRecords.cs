@@ -1,4 +1,6 @@
 using System.Collections.Immutable;
+using System.Security.Cryptography;
+using System.Text;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 
@@ -118,6 +120,7 @@ public sealed record AclToken(
 ) : IAclRecord
 {
     private const string UserPrefix = "consul-";
+    private const int DigestBytes = 16;
 
     /// <summary>Gets the built-in token for clients that send no token.</summary>
     public static AclToken Anonymous { get; } =
@@ -155,6 +158,10 @@ public sealed record AclToken(
         : ExpiresUnixMs != 0 ? [CatalogKeys.Append(CatalogKeys.Expiry(ExpiresUnixMs), Accessor)]
         : [];
 
+    /// <summary>Returns the hash by which a secret is looked up. It stands for the token in DNS queries.</summary>
+    public static string DigestOf(string secret) =>
+        Convert.ToHexString(SHA256.HashData(Encoding.UTF8.GetBytes(secret)), 0, DigestBytes);
+
     /// <summary>Returns the store roles that hold the permissions of the token's policies and identities.</summary>
     public string[] GetRoleNames() => Array.ConvertAll(AclProfile.Of(this), profile => profile.Name);
 
@@ -167,13 +174,13 @@ public sealed record AclToken(
 
     void IAclRecord.Write(ByteWriter writer) => Write(writer);
 
-    /// <summary>Returns the token that has a secret, unless an operator has deleted its user.</summary>
+    /// <summary>Returns the token whose secret has a digest, unless an operator has deleted its user.</summary>
     /// <param name="find">Returns the token with an accessor ID, or null.</param>
-    internal static AclToken? FindBySecret(AuthState auth, string secret, Func<string, AclToken?> find) =>
-        auth.UsersOfSecret(secret)
+    internal static AclToken? FindByDigest(AuthState auth, string digest, Func<string, AclToken?> find) =>
+        auth.UsersOfSecret(digest)
             .Where(user => user.StartsWith(UserPrefix, StringComparison.Ordinal))
             .Select(user => find(user[UserPrefix.Length..]))
-            .FirstOrDefault(token => token?.Secret == secret);
+            .FirstOrDefault(token => token is not null && DigestOf(token.Secret) == digest);
 
     internal static AclToken Read(ref ByteReader reader) =>
         new(

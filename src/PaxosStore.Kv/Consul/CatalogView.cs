@@ -158,10 +158,13 @@ public sealed class CatalogView(KvView view)
         Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor), AclToken.Read);
 
     /// <summary>The ACL token that has a secret, or null.</summary>
-    public Recorded<AclToken>? TokenOf(string secret)
+    public Recorded<AclToken>? TokenOf(string secret) => TokenWithDigest(AclToken.DigestOf(secret));
+
+    /// <summary>The ACL token whose secret has a digest, or null. See <see cref="AclToken.DigestOf"/>.</summary>
+    public Recorded<AclToken>? TokenWithDigest(string digest)
     {
         Recorded<AclToken>? last = null;
-        return AclToken.FindBySecret(view.Auth, secret, accessor => (last = Token(accessor))?.Record) is null
+        return AclToken.FindByDigest(view.Auth, digest, accessor => (last = Token(accessor))?.Record) is null
             ? null
             : last;
     }

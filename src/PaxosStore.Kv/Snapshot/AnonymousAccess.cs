@@ -92,7 +92,7 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
 
     private PermissionSet? FindPermissions(string secret)
     {
-        var token = AclToken.FindBySecret(auth, secret, accessor =>
+        var token = AclToken.FindByDigest(auth, AclToken.DigestOf(secret), accessor =>
             Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor)) is { } record ? Decode(record, AclToken.Read) : null
         );
         var permissions = token is null ? null : PermissionSet.Of(auth, token.User);

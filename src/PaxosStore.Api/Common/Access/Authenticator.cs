@@ -269,7 +269,8 @@ internal sealed class Authenticator(
     private Caller? BySecret(KvView view, string secret)
     {
         var records = new CatalogView(view);
-        return records.TokenOf(secret)?.Record is { } token
+        return
+            records.TokenOf(secret)?.Record is { } token
             && !token.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
             && !records.IsOverdue(token, store.LogTimeEstimate)
             ? new Caller(token.User, view.Auth.Revision)

@@ -4,6 +4,7 @@ using System.Text;
 using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Dns;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Agent;
 
@@ -62,7 +63,7 @@ internal sealed class DnsForwarder(AgentOptions options, ServerSelector servers)
                 query.EDnsOptions?.UdpPayloadSize ?? ClassicUdpBytes,
                 new UnknownOption(
                     AgentProtocol.DnsTokenOption,
-                    Encoding.ASCII.GetBytes(Tokens.Id(options.DefaultToken))
+                    Encoding.ASCII.GetBytes(AclToken.DigestOf(options.DefaultToken))
                 )
             ),
         };

@@ -8,6 +8,7 @@ using PaxosStore.Api.Consul.Queries;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Dns;
@@ -34,7 +35,8 @@ internal sealed class DnsResponder(
     // Limits the lookups for one response. The client can resolve the remaining targets itself.
     private const int MaxResolvedTargets = 16;
 
-    private readonly string? _defaultDigest = options.DefaultToken.Length > 0 ? Tokens.Id(options.DefaultToken) : null;
+    private readonly string? _defaultDigest =
+        options.DefaultToken.Length > 0 ? AclToken.DigestOf(options.DefaultToken) : null;
     private readonly LogThrottle _logThrottle = new(time);
 
     public async Task<DnsMessage> RespondAsync(DnsMessage query, TransportProtocol protocol, IPAddress client)

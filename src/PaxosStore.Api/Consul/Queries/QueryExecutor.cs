@@ -22,7 +22,8 @@ internal sealed class QueryExecutor(ClientNodes nodes, ConsulOptions options, Ti
     internal QueryResult Execute(ConsulCatalog catalog, QueryInfo query, IPAddress client)
     {
         var lookup = query.Service;
-        var visible = query.Token.Length > 0 ? catalog.ForToken(query.Token, time.GetUtcNow()) : catalog;
+        var visible =
+            query.Token.Length > 0 ? catalog.ForToken(AclToken.DigestOf(query.Token), time.GetUtcNow()) : catalog;
         var origin = nodes.ResolveNear(catalog, lookup.Near, client);
         var instances = visible
             .HealthOf(lookup.Service)

@@ -55,14 +55,14 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
 
     /// <summary>Returns the same catalog as another ACL token sees it.</summary>
     /// <exception cref="KvException">The token has been deleted or has expired.</exception>
-    internal ConsulCatalog ForToken(string secret, DateTimeOffset now)
+    internal ConsulCatalog ForToken(string digest, DateTimeOffset now)
     {
         if (state.View.Auth.IsOpen(ClientApi.Consul))
         {
             return this;
         }
 
-        if (Records.TokenOf(secret)?.Record is not { } token || token.HasExpired(now.ToUnixTimeMilliseconds()))
+        if (Records.TokenWithDigest(digest)?.Record is not { } token || token.HasExpired(now.ToUnixTimeMilliseconds()))
         {
             throw new KvException(KvErrorCode.AuthFailed);
         }
