@@ -56,7 +56,7 @@ public class ConsulReadBackTests
                     "BindName":"r-${value.b}"}
                 """,
             "GET acl/binding-rules?authmethod=m",
-            $$"""POST query {"Service":{"Failover":{"NearestN":2},"Service":"s"},"Token":"{{Secret}}"}""",
+            $$"""POST query {"Name":"q","Service":{"Failover":{"NearestN":2},"Service":"s"},"Token":"{{Secret}}"}""",
             "GET query",
             """
                 PUT catalog/register {"Node":"x","Address":"10.0.0.1","Checks":[

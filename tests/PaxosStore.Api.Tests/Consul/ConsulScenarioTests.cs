@@ -219,7 +219,8 @@ public sealed class StoreScenarioTests : ConsulScenarios, IAsyncLifetime
     public async Task DisposeAsync()
     {
         await _host.DisposeAsync();
-        Assert.Empty(_host.Warnings);
+        // One scenario asks DNS for a query whose token is gone.
+        Assert.All(_host.Warnings, line => Assert.Contains("its token is unknown", line, StringComparison.Ordinal));
     }
 
     [Theory]
