@@ -96,10 +96,16 @@ public sealed class CatalogView(KvView view)
             : 0;
 
     /// <summary>An ACL policy, or null.</summary>
-    public Recorded<AclPolicy>? Policy(string id) => AclPolicy.FindBuiltIn(id) is { } builtIn ? FromStart(builtIn) : Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
+    public Recorded<AclPolicy>? Policy(string id) =>
+        AclPolicy.FindBuiltIn(id) is { } builtIn
+            ? FromStart(builtIn)
+            : Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
 
     /// <summary>Returns the ACL policy with the given name, or null.</summary>
-    public Recorded<AclPolicy>? PolicyNamed(string name) => AclPolicy.FindBuiltInNamed(name) is { } builtIn ? FromStart(builtIn) : FindNamed(CatalogKeys.Policies, name, AclPolicy.Read);
+    public Recorded<AclPolicy>? PolicyNamed(string name) =>
+        AclPolicy.FindBuiltInNamed(name) is { } builtIn
+            ? FromStart(builtIn)
+            : FindNamed(CatalogKeys.Policies, name, AclPolicy.Read);
 
     /// <summary>Returns an ACL role, or null.</summary>
     public Recorded<AclRole>? Role(string id) => Find(CatalogKeys.Of(CatalogKeys.Roles, id), AclRole.Read);
@@ -120,7 +126,9 @@ public sealed class CatalogView(KvView view)
     {
         var prefix = CatalogKeys.Link(method, CatalogKeys.BindingRules);
         return view.Under(prefix)
-            .Select(link => Find(CatalogKeys.FromIndexKey(link.Key, prefix, CatalogKeys.BindingRules), AclBindingRule.Read)!);
+            .Select(link =>
+                Find(CatalogKeys.FromIndexKey(link.Key, prefix, CatalogKeys.BindingRules), AclBindingRule.Read)!
+            );
     }
 
     /// <summary>Returns a prepared query, or null.</summary>
@@ -150,12 +158,24 @@ public sealed class CatalogView(KvView view)
         Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor), AclToken.Read);
 
     /// <summary>The ACL token that has a secret, or null.</summary>
-    public Recorded<AclToken>? TokenOf(string secret)
+    public Recorded<AclToken>? TokenOf(string secret) => TokenWithDigest(AclToken.DigestOf(secret));
+
+    /// <summary>The ACL token whose secret has a digest, or null. See <see cref="AclToken.DigestOf"/>.</summary>
+    public Recorded<AclToken>? TokenWithDigest(string digest)
     {
         Recorded<AclToken>? last = null;
-        return AclToken.FindBySecret(view.Auth, secret, accessor => (last = Token(accessor))?.Record) is null
+        return AclToken.FindByDigest(view.Auth, digest, accessor => (last = Token(accessor))?.Record) is null
             ? null
             : last;
+    }
+
+    /// <summary>Returns whether the lease of a token from a login is over at a time of the log.</summary>
+    public bool IsOverdue(AclToken token, TimeSpan logTime)
+    {
+        ArgumentNullException.ThrowIfNull(token);
+        return token.Lifetime is not null
+            && view.Find(CatalogKeys.Of(CatalogKeys.Tokens, token.Accessor)) is { } record
+            && view.Leases[record.Lease].Deadline <= logTime;
     }
 
     /// <summary>A node, or null.</summary>

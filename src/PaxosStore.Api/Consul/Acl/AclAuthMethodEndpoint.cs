@@ -15,7 +15,9 @@ internal sealed class AclAuthMethodEndpoint(AclStore acl, TimeProvider time) : I
     public IEnumerable<ConsulRoute> Routes =>
         [
             new("PUT", "/v1/acl/auth-method", PutAsync),
-            new("GET", "/v1/acl/auth-method/", call => acl.QueryAsync(call, Access.Read, state => Get(state.View, call.Argument))),
+            new("GET", "/v1/acl/auth-method/", call =>
+                acl.QueryAsync(call, Access.Read, state => Get(state.View, call.Argument))
+            ),
             new("PUT", "/v1/acl/auth-method/", PutAsync),
             new("DELETE", "/v1/acl/auth-method/", DeleteAsync),
             new("GET", "/v1/acl/auth-methods", call => acl.QueryAsync(call, Access.Read, List)),
@@ -27,7 +29,14 @@ internal sealed class AclAuthMethodEndpoint(AclStore acl, TimeProvider time) : I
         AuthMethodInfo.From(new CatalogView(view).AuthMethod(name) ?? throw ConsulException.NotFound(""));
 
     private static AuthMethodInfo[] List(CallerView state) =>
-        [.. new CatalogView(state.View).AuthMethods.Select(method => AuthMethodInfo.From(method) with { Config = null })];
+        [
+            .. new CatalogView(state.View).AuthMethods.Select(method =>
+                AuthMethodInfo.From(method) with
+                {
+                    Config = null,
+                }
+            ),
+        ];
 
     private static void Validate(AuthMethodInfo method)
     {
@@ -37,7 +46,7 @@ internal sealed class AclAuthMethodEndpoint(AclStore acl, TimeProvider time) : I
             { Type: not "jwt" } => "Type should be one of: [jwt]. PaxosStore supports no other",
             { TokenLocality: not ("" or "local" or "global") } => "TokenLocality should be one of 'local' or 'global'",
             { MaxTokenTTL: { Ticks: not 0 } ttl } when ttl < MinTokenTtl =>
-                $"MaxTokenTTL {GoSyntax.FormatDuration(ttl)} cannot be less than {GoSyntax.FormatDuration(MinTokenTtl)}",
+                $"MaxTokenTTL {GoSyntax.FormatDuration(ttl)} cannot be less than a minute",
             _ => null,
         };
         if (error is not null)
@@ -75,11 +84,11 @@ internal sealed class AclAuthMethodEndpoint(AclStore acl, TimeProvider time) : I
     private async Task DeleteAsync(ConsulCall call)
     {
         var command = new AclAuthMethodDeleteCommand(call.RequireArgument("Bad request: Missing auth method name"));
-        var isLeft = true;
-        while (isLeft)
+        KvView view;
+        do
         {
-            isLeft = new CatalogView(await acl.ExecuteAsync(call, command, errors: [])).AuthMethod(command.Name) is not null;
-        }
+            view = await acl.ExecuteAsync(call, command, errors: []);
+        } while (new CatalogView(view).AuthMethod(command.Name) is not null);
 
         await call.WriteJsonAsync(true);
     }
