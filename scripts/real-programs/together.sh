@@ -111,5 +111,6 @@ run_scenario() {
   start_kazoo
   check "Vault has its secrets back" eventually prints "$(seq 40)" read_secrets
   check "all three work" eventually all_work
-  check "Patroni has its lock back" eventually prints a etcd --user root:secret get /service/demo/leader --print-value-only
+  check "Patroni has its lock back" eventually prints a \
+    etcd --user root:secret get /service/demo/leader --print-value-only
 }

@@ -8,6 +8,18 @@ public sealed class RecoverTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
+    public async Task A_recovery_takes_a_plain_revision_bump()
+    {
+        AddJournal();
+        string[] recover = ["offline", "recover", "--data-dir", _folder.Path, "--i-accept-data-loss"];
+
+        (await Run.Async([.. recover, "--revision-bump=0"])).AssertFailure(Ctl.Usage, "--revision-bump");
+        (await Run.Async([.. recover, "--revision-bump=500"])).AssertSuccess();
+
+        Assert.Equal("""{"revisionBump":500}""", await File.ReadAllTextAsync(_folder.At("recover.json")));
+    }
+
+    [Fact]
     public async Task A_confirmed_recovery_marks_the_directory_and_prints_the_next_steps()
     {
         AddJournal();

@@ -4,7 +4,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Common;
 
-/// <summary>Sends one table of raw requests to a member, to an agent and to the real servers. All must serve it.</summary>
+/// <summary>Sends one table of raw requests to a member, to an agent and to the real servers.</summary>
 public sealed class RawRequestTests : AgentTestBase
 {
     private const string Http11 = " HTTP/1.1\r\nHost: store:8500\r\n";
@@ -110,7 +110,7 @@ public sealed class RawRequestTests : AgentTestBase
     private static Task<List<string>> AskConsulAsync(int port) =>
         AskAsync(port, [.. Requests, .. KeyRequests], "/v1/catalog/nodes", "PUT /v1/session/create");
 
-    /// <summary>Requires status 200 for each request, and returns the names of Consul's headers in the replies.</summary>
+    /// <summary>Requires status 200 for each request, and returns the names of Consul's reply headers.</summary>
     private static async Task<List<string>> AskAsync(
         int port,
         (string Name, string Text)[] requests,

@@ -299,6 +299,21 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         Assert.Equal(terms.Distinct().Order(), terms);
     }
 
+    [Fact]
+    public async Task A_recovery_adds_the_requested_bump_and_rejects_none()
+    {
+        await StartAsync();
+        var revision = _cluster["a"].Store.View.Revision;
+        await RequestRecoveryAsync("""{"revisionBump":0}""");
+        await RefusedAsync("recover.json: the revision bump is too small");
+
+        await File.WriteAllTextAsync(Path.Combine(Home, "recover.json"), """{"revisionBump":500}""");
+        await StartAsync();
+
+        // The start has written one key.
+        Assert.Equal(revision + 501, _cluster["a"].Store.View.Revision);
+    }
+
     [Theory]
     [InlineData(false, "without --storage-connection")]
     [InlineData(true, "with --storage-connection")]
@@ -450,10 +465,10 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         Assert.Contains(step, reason, StringComparison.Ordinal);
     }
 
-    private async Task RequestRecoveryAsync()
+    private async Task RequestRecoveryAsync(string request = """{"revisionBump":null}""")
     {
         await _cluster.StopAsync("a");
-        await File.WriteAllTextAsync(Path.Combine(Home, "recover.json"), """{"revisionBump":null}""");
+        await File.WriteAllTextAsync(Path.Combine(Home, "recover.json"), request);
     }
 
     /// <summary>

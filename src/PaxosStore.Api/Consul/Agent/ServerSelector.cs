@@ -175,7 +175,7 @@ internal sealed class ServerSelector : BackgroundService
         var cause = isHandshake && failure.InnerException is AuthenticationException tls ? tls.Message : "";
         if (cause.Contains("remote certificate", StringComparison.Ordinal))
         {
-            return "--ca-file must hold the authority of the server's certificate, which must name the host in --servers";
+            return "--ca-file must hold the CA of the server's certificate, which must name the host in --servers";
         }
 
         if (cause.Contains("frame", StringComparison.Ordinal))

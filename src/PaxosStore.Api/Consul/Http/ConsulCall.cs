@@ -84,7 +84,7 @@ internal sealed partial class ConsulCall
     /// <summary>Closes the connection, which also ends a write to a client that does not read.</summary>
     internal void Abort() => _http.Abort();
 
-    /// <summary>The client's token, or else the default token of its agent or this member, or an empty string.</summary>
+    /// <summary>The client's token, else the default token of its agent or this member, else an empty string.</summary>
     internal string Token =>
         Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer ")) switch
         {
