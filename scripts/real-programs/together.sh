@@ -109,6 +109,7 @@ run_scenario() {
   check "paxosctl restores the backup" restore_backup --user root:secret
   # The program has ended with its connection, as it would in a restart.
   start_kazoo
+  check "Vault, which sealed itself without its keys, unseals" unseal b
   check "Vault has its secrets back" eventually prints "$(seq 40)" read_secrets
   check "all three work" eventually all_work
   check "Patroni has its lock back" eventually prints a \
