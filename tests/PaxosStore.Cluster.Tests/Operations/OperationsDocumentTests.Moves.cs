@@ -72,15 +72,17 @@ public partial class OperationsDocumentTests
             N4
         );
 
-        // Root's certificate signs in only on request, and never for the clients of an agent.
+        // A certificate signs in only on request, and never for the clients of a proxy or an agent.
         const string Put = $"""
             curl -s -o /dev/null -w '%{"{http_code}"}' --cacert tls/ca.crt --cert tls/root.crt --key tls/root.key \
               -X PUT https://{N1}:8500/v1/kv/other
             """;
         const string SignIn = "-H 'Authorization: Certificate'";
         Assert.Equal("403", await runner.ShellAsync(Put));
-        Assert.Equal("403", await runner.ShellAsync($"{Put} {SignIn} -H 'X-PaxosStore-Node: web1'"));
+        Assert.Equal("403", await runner.ShellAsync($"{Put} {SignIn} -H 'Via: 1.1 proxy'"));
         Assert.Equal("200", await runner.ShellAsync($"{Put} {SignIn}"));
+        await runner.ShellAsync("paxosctl user add agent-web1 --role root --no-password");
+        await runner.ShellAsync($"curl -s {SignIn} -X PUT 127.0.0.1:8500/v1/kv/other | grep denied", N4);
     }
 
     private static async Task MoveZooKeeperAsync(DocumentRunner runner)
