@@ -1,4 +1,4 @@
-# Nomad under ACLs: its workloads sign in with their JWTs, and its own token cannot register their services
+# Nomad under ACLs: its workloads sign in with their JWTs, and register services that its own token may not
 
 source "$(dirname "${BASH_SOURCE[0]}")/nomad.sh"
 source "$(dirname "${BASH_SOURCE[0]}")/lib/acl.sh"
@@ -10,6 +10,13 @@ create_nomad_token() {
     service_prefix "" { policy = "read" } service_prefix "nomad" { policy = "write" }'
   acl_put policy "$(jq -n --arg rules "$rules" '{Name: "nomad", Rules: $rules}')" &&
     acl_put token "{\"SecretID\": \"$nomad_token\", \"Policies\": [{\"Name\": \"nomad\"}]}"
+}
+
+# Nomad removes services with its own token, so its guide asks for this rule.
+let_nomad_write_services() {
+  local policy
+  policy=$(consul_get c acl/policy/name/nomad '.Rules += "\nservice_prefix \"\" { policy = \"write\" }"') &&
+    acl_put "policy/$(jq -r .ID <<<"$policy")" "$policy"
 }
 
 # Only a task with a consul block gets an identity for its templates.
@@ -78,6 +85,7 @@ HCL
   check "the key changes" set_color green
   check "both templates follow with their old tokens" eventually both_serve "green a b"
 
+  check "Nomad's token may now remove services" let_nomad_write_services
   check "kill -9 of the member that host a uses" kill_member_of_a
   check "a new release signs in and deploys" deploy v2
   check "both instances have the new tag" eventually prints "a b" passing_nodes c web v2
