@@ -110,7 +110,7 @@ public partial class ApplyCostTests
         ["delete ACL role"] = After(AddTokens, new AclRoleDeleteCommand("l")),
         ["token"] = After(AddTokens, Token(-1)),
         ["delete token"] = After(AddTokens, new AclDeleteCommand(IsToken: true, "t0")),
-        ["delete auth method"] = After(AddLogins, new AclAuthMethodDeleteCommand("m")),
+        ["delete auth method"] = After(AddJwtTokens, new AclAuthMethodDeleteCommand("m")),
         ["expired tokens"] = After(
             (machine, n) =>
             {
@@ -305,7 +305,7 @@ public partial class ApplyCostTests
             Caller = Caller.Member,
         };
 
-    private static void AddLogins(StateMachineHarness machine, int n)
+    private static void AddJwtTokens(StateMachineHarness machine, int n)
     {
         AddTokens(machine, 1);
         machine.Run(new AclAuthMethodCommand(new AclAuthMethod("m", "")) { Caller = Caller.Member });
