@@ -38,7 +38,7 @@ public sealed record ApiOptions
             ZooKeeper.Check();
         }
 
-        Common = new CommonOptions(values) { ServedApis = served };
+        Common = new CommonOptions(values) { ServedApis = served, DefaultToken = Consul?.DefaultToken ?? "" };
     }
 
     /// <summary>The options that all APIs share.</summary>

@@ -175,7 +175,7 @@ public sealed record TlsStatus(
     RevocationStatus? Revoked = null
 );
 
-/// <summary>The number of certificates in a revocation list, and a digest of their issuers and serial numbers.</summary>
+/// <summary>The number of certificates in a revocation list, and a digest of their issuers and serials.</summary>
 public readonly record struct RevocationStatus(int Count, string Digest);
 
 /// <summary>A client that has had a TLS connection in the last day.</summary>
@@ -256,6 +256,9 @@ public sealed record ServingStatus(
     IReadOnlyList<string> BlockedPorts
 )
 {
+    /// <summary>Gets whether the member's default token for Consul's callers is unknown or has expired.</summary>
+    public bool LacksDefaultToken { get; init; }
+
     /// <summary>Gets the rate of requests in the last seconds.</summary>
     public double RequestsPerSecond { get; init; }
 

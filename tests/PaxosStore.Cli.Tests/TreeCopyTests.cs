@@ -222,6 +222,29 @@ public sealed class TreeCopyTests
     }
 
     [Fact]
+    public async Task A_second_run_repeats_no_token_of_the_locks_since_the_first()
+    {
+        using var sourceStore = new InMemoryKvStore();
+        using var targetStore = new InMemoryKvStore();
+        await using var source = await ZooKeeperHost.StartAsync(sourceStore);
+        await using var target = await ZooKeeperHost.StartAsync(targetStore);
+        using var theirs = await ZkClient.ConnectAsync(source.Port);
+        await theirs.DoAsync(Create("/app"));
+        (await CopyAsync($"{source.Port}/app", $"{target.Port}/app", "--user", Ann)).AssertSuccess();
+        for (var i = 0; i < 50; i++)
+        {
+            await theirs.DoAsync(Delete((await theirs.DoAsync(Create("/app/l", mode: ZkMode.Sequential))).Path!));
+        }
+
+        var lastZxid = sourceStore.View.Revision;
+        (await CopyAsync($"{source.Port}/app", $"{target.Port}/app", "--user", Ann)).AssertSuccess();
+
+        using var ours = await ZkClient.ConnectAsync(target.Port);
+        Assert.Equal("/app/l0000000050", (await ours.DoAsync(Create("/app/l", mode: ZkMode.Sequential))).Path);
+        Assert.True(targetStore.View.Revision > lastZxid);
+    }
+
+    [Fact]
     public async Task An_oversized_znode_or_a_dry_run_writes_nothing()
     {
         using var store = new InMemoryKvStore();

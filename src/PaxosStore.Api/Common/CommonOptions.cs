@@ -37,6 +37,9 @@ public sealed class CommonOptions(OptionValues values)
     /// <summary>The APIs that this member has ports for.</summary>
     public IReadOnlyList<ClientApi> ServedApis { get; set; } = [ClientApi.Etcd];
 
+    /// <summary>The secret of the token for Consul's callers without one, or an empty string.</summary>
+    public string DefaultToken { get; init; } = "";
+
     /// <summary>The client URLs of etcd that this member takes after a migration.</summary>
     public IReadOnlyList<Uri> TakeOverUrls { get; set; } = values.Get(OptionKeys.TakeOverUrls);
 

@@ -40,7 +40,11 @@ internal sealed class GoPattern : IDisposable
         Charge(MinBytes + (BytesPerSetPair * sets * sets));
         try
         {
-            _regex = new Regex(pattern, RegexOptions.NonBacktracking | RegexOptions.CultureInvariant, MatchTimeout);
+            _regex = new Regex(
+                GoPatternSyntax.ToDotNet(pattern),
+                RegexOptions.NonBacktracking | RegexOptions.CultureInvariant,
+                MatchTimeout
+            );
         }
         catch (Exception e) when (e is ArgumentException or NotSupportedException)
         {

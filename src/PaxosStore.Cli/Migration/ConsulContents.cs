@@ -222,12 +222,12 @@ internal sealed class ConsulContents(ConsulHttp server)
             var service = Text(check, "ServiceID");
             if (service.Length == 0 || Records.ContainsKey((ConsulKind.Service, $"{name}/{service}")))
             {
-                AddCheck(name, check);
+                AddCheck(name, check, hasAgent: checks.Any(other => Text(other, "CheckID") == "serfHealth"));
             }
         }
     }
 
-    private void AddCheck(string node, JsonObject check)
+    private void AddCheck(string node, JsonObject check, bool hasAgent)
     {
         var fields = Pick(check, "CheckID", "Name", "Notes", "ServiceID");
         var definition = PickAll(check["Definition"]);
@@ -242,7 +242,10 @@ internal sealed class ConsulContents(ConsulHttp server)
             Extra = Pick(check, "Status", "Output"),
         };
         Add(check, record);
-        if (definition.Count == 0 && IsSet(check["Type"]))
+
+        // Older versions show no type for the checks of a node.
+        var hasNoType = hasAgent && !IsSet(check["ServiceID"]) && Text(check, "CheckID") != "_node_maintenance";
+        if (definition.Count == 0 && (IsSet(check["Type"]) || hasNoType))
         {
             AgentChecks.Add(record);
         }

@@ -58,7 +58,8 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
             ],
             "Stop the programs that write to Consul first. Sessions and locks do not move. The command changes nothing "
                 + "in Consul and deletes nothing in the cluster, so you can run it again. ACLs need a cluster with "
-                + "authentication, and the certificate or the --user of root. The members at --endpoints then take a backup."
+                + "authentication, and the certificate or the --user of root. The members at --endpoints then take a "
+                + "backup."
         );
 
     private static async Task<int> RunAsync(CommandContext context)
@@ -220,8 +221,9 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         plan.Stays.AddRange(
             hasDefinition[false]
                 .Select(check =>
-                    $"the definition of the {check}, which only its agent knows: it keeps its last status until an agent "
-                    + $"or a program registers it again. {CheckFiles.Directories.Name} moves those that programs registered"
+                    $"the definition of the {check}, which only its agent knows: it keeps its last status until an "
+                    + $"agent or a program registers it again. {CheckFiles.Directories.Name} moves those that programs "
+                    + "registered"
                 )
         );
         plan.Stays.AddRange(

@@ -30,7 +30,15 @@ internal static class ConsulSettings
         new("HTTPResponseHeaders", "http_config.response_headers", "", NoCounterpart),
         new("TranslateWANAddrs", "translate_wan_addrs", "", NoCounterpart),
         new("EnableRemoteScriptChecks", "enable_script_checks", "", "only an agent's files can define scripts"),
+        new("EnableLocalScriptChecks", "enable_local_script_checks", "", "give the agent --enable-local-script-checks"),
         new("Watches", "watches", "", "run 'consul watch' for each"),
+    ];
+
+    private static readonly (string Field, string Default, string Flag)[] AgentAddresses =
+    [
+        ("HTTPAddrs", "127.0.0.1:8500", "--http-port"),
+        ("HTTPSAddrs", "127.0.0.1:8500", "--http-port; it serves no TLS"),
+        ("DNSAddrs", "127.0.0.1:8600", "--dns-port"),
     ];
 
     /// <summary>Returns one line for each setting that differs, and for each kind of caller that is affected.</summary>
@@ -45,6 +53,15 @@ internal static class ConsulSettings
             where values.Theirs != values.Ours
             select $"{setting.Name} is {Show(values.Theirs)} in Consul and {Show(values.Ours)} here: {setting.Advice}",
         ];
+        foreach (var (field, address, flag) in AgentAddresses)
+        {
+            var used = (theirs?[field] as JsonArray ?? []).Select(url => $"{url}".Split("://")[^1]).Except([address]);
+            if (string.Join(", ", used) is { Length: > 0 } others)
+            {
+                lines.Add($"Consul's agent listens on {others}, and ours on {address}: see its --client and {flag}");
+            }
+        }
+
         if (cluster.UsesTls && !consul.UsesTls)
         {
             lines.Add("programs that call Consul without TLS need an agent on their host, or a certificate");
@@ -61,7 +78,7 @@ internal static class ConsulSettings
         static string Show(string value) => value.Length > 0 ? value : "not set";
     }
 
-    /// <summary>Consul shows no default token, so this compares its answers with those for the anonymous token.</summary>
+    /// <summary>Consul shows no default token, so this compares its answers with the anonymous ones.</summary>
     private static async Task<List<string>> FindCallersWithoutTokenAsync(ConsulHttp consul, JsonNode? settings)
     {
         const string Callers = "DNS and callers without a token";

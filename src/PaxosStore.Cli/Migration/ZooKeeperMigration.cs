@@ -363,10 +363,12 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
                     : [];
             });
 
-            // The destination continues above the pzxid, so fencing tokens never decrease.
-            await WriteBatchesAsync(client, unfinished, report, "set the metadata of", (node, path) =>
+            // The destination continues above the pzxid, so fencing tokens never decrease. Locks may have advanced it,
+            // and the sequence numbers, since an earlier run.
+            await WriteBatchesAsync(client, _nodes, report, "set the metadata of", (node, path) =>
             {
-                var stat = node.Stat with { Pzxid = _lastZxid, Aversion = AclVersion(node, path) };
+                var aclVersion = node.Copy == CopyState.Finished ? node.Stat.Aversion : AclVersion(node, path);
+                var stat = node.Stat with { Pzxid = _lastZxid, Aversion = aclVersion };
                 return [new(OpCode.Restore, path, request => request.Stat(stat))];
             });
 
@@ -589,6 +591,9 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             (stat.Czxid, stat.Mzxid, stat.Version) == (Stat.Czxid, Stat.Mzxid, Stat.Version)
             && (stat.Ctime, stat.Mtime) == (Stat.Ctime, Stat.Mtime);
 
+        /// <summary>Returns twice the number of children that a znode has ever had.</summary>
+        private static int CountCreated(ZnodeStat stat) => stat.Cversion + stat.NumChildren;
+
         /// <summary>Compares the znode with the reply to GetData, and to GetAcl unless that is null.</summary>
         public bool Matches(ZnodeReply data, ZnodeReply? acl)
         {
@@ -601,6 +606,7 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             var stat = data.Body.Stat();
             return hasSameData
                 && HasHistory(stat)
+                && (acl is null || CountCreated(stat) == CountCreated(Stat))
                 && (
                     acl is not { } set || (stat.Aversion == Stat.Aversion && set.Body.Acl().ToHashSet().SetEquals(Acl))
                 );

@@ -72,10 +72,11 @@ internal static class AgentSetup
     private static string FormatEnvironment(Subject node, string[] servers, string[] tls)
     {
         var scheme = tls.Length > 0 ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+        var urls = servers.Select(host => $"{scheme}://{ClusterLayout.Bracket(host)}:{ConsulPort}");
         string[] flags =
         [
             $"--node {node.Name} --advertise {node.Hosts[0]} --config-dir /etc/consul.d",
-            $"--servers {string.Join(',', servers.Select(host => $"{scheme}://{ClusterLayout.Bracket(host)}:{ConsulPort}"))}",
+            $"--servers {string.Join(',', urls)}",
             $"--token-file {ConfigDirectory}/agent.token",
             $"--default-token-file {ConfigDirectory}/default.token",
             .. tls.Zip(["ca-file", "cert-file", "key-file"], (file, flag) => $"--{flag} {ConfigDirectory}/tls/{file}"),

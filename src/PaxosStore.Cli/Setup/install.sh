@@ -20,6 +20,28 @@ fail() {
   exit 1
 }
 
+status() {
+  systemctl show --property StatusText --value $service
+}
+
+# The unit stops Consul's agent. A host must not be left without either.
+start_agent() {
+  consul=$(systemctl is-active consul || true) seconds=0
+  systemctl restart $service || seconds=20
+  until status | grep -q ^serving; do
+    if [ $((seconds += 1)) -gt 20 ]; then
+      reason=$(status)
+      systemctl disable --quiet --now $service
+      [ "$consul" != active ] || systemctl start consul
+      rm -rf $config.failed
+      mv $config $config.failed
+      fail "the agent does not work (${reason:-it did not start}), so it is off; see 'journalctl -u $service'"
+    fi
+    sleep 1
+  done
+  ! systemctl is-enabled --quiet consul 2>/dev/null || systemctl disable --quiet consul
+}
+
 starts=true founds=false archive=
 for argument; do
   case $argument in
@@ -92,9 +114,6 @@ done
 install -m 644 "$folder/$service.service" /etc/systemd/system
 systemctl daemon-reload
 systemctl enable --quiet $service
-if [ $service = paxosstore-agent ] && systemctl is-enabled --quiet consul 2>/dev/null; then
-  systemctl disable --quiet consul
-fi
 if [ $founds = true ]; then
   # A member that was installed without the option is waiting.
   systemctl stop paxosstore
@@ -104,5 +123,8 @@ if [ $starts = false ]; then
   echo "$service is installed; start it with 'systemctl start $service'"
   exit
 fi
+if [ $service = paxosstore-agent ]; then
+  start_agent
+fi
 systemctl start $service || fail "the service did not start; 'journalctl -u $service' shows why"
-echo "$service is running: $(systemctl show --property StatusText --value $service)"
+echo "$service is running: $(status)"

@@ -22,8 +22,8 @@ internal enum RotationPhase
 }
 
 /// <summary>
-/// The state of a CA's replacement, in the subdirectory <c>rotation</c>. It needs no key of the old CA. Every change can
-/// be repeated after an interruption.
+/// The state of a CA's replacement, in the subdirectory <c>rotation</c>. It needs no key of the old CA. Every change
+/// can be repeated after an interruption.
 /// </summary>
 internal readonly struct CaRotation(PemDirectory files)
 {

@@ -163,7 +163,7 @@ internal sealed class CertificateAuthority(string directory)
     /// <param name="days">The days of validity of new certificates.</param>
     /// <param name="keepsMembers">Whether the named members stay in the cluster.</param>
     /// <returns>The new certificates.</returns>
-    /// <exception cref="CtlException">A name is unknown, or the key of its CA is missing. No file has changed.</exception>
+    /// <exception cref="CtlException">A name is unknown, or its CA's key is missing. No file has changed.</exception>
     internal IssuedCertificate[] Revoke(IReadOnlyList<string> names, long days, bool keepsMembers)
     {
         Files.ReadRevocations();

@@ -59,8 +59,8 @@ internal static class RotateCommand
                 case RotationPhase.TrustNew:
                     rotation.Finish();
                     context.Output.Result(
-                        $"The rotation is complete. Give all clients {authority.Files.PathOf(PemDirectory.Authorities)} "
-                            + "once more: until then they also trust the old CA.",
+                        "The rotation is complete. Give all clients ca.crt once more: until then they also trust the "
+                            + "old CA.",
                         new JsonObject { ["done"] = true }
                     );
                     return Ctl.Success;
@@ -109,7 +109,7 @@ internal static class RotateCommand
             """;
     }
 
-    /// <summary>A server can't see which CAs a client trusts, so the client's own certificate is the evidence.</summary>
+    /// <summary>A server can't see which CAs a client trusts, so its certificate is the evidence.</summary>
     private static async Task RequireClientsMovedAsync(
         CommandContext context,
         CertificateAuthority authority,
@@ -161,7 +161,7 @@ internal static class RotateCommand
             );
         }
 
-        // The client is locked out already, or has used a new certificate since, or the rotation itself replaces its files.
+        // The client is locked out already, has used a new certificate since, or gets its files from this command.
         bool IsReplaced(TlsCaller caller) =>
             revoked.Contains(caller.Subject)
             || moved[caller.Subject].Any(later => later.Address == caller.Address && !(later.Idle > caller.Idle))

@@ -64,6 +64,15 @@ internal static class SecurityChecks
         return problems
             .OfType<Finding>()
             .Select(problem => problem with { IsSetup = true })
+            .Concat(
+                from member in cluster.Members
+                where member.Status?.Apis?.LacksDefaultToken == true
+                select Problem(
+                    $"DNS and Consul's callers without a token fail at {member.Name}, whose default token is unknown",
+                    "Create that token, or put another into --consul-default-token-file and restart the member.",
+                    member
+                )
+            )
             .Concat(cluster.NotChecked(status => status.Apis is not null))
             .DefaultIfEmpty(Ok("authentication is enabled, and every published URL uses TLS or loopback"));
 

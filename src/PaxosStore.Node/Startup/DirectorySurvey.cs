@@ -178,6 +178,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         var view = state.View;
         var position = new BackupPosition(new Slot(view.AppliedSlot), view.LogTime, view.Revision, view.Term)
         {
+            FollowsClock = options.RevisionBump is null,
             Lineage = reader.Lineage,
             PeerUrls = reader.PeerUrls,
         };

@@ -18,6 +18,9 @@ internal enum ForeignStore
 /// <summary>The position of the state in a backup. It is equal on all members that restore that backup.</summary>
 internal sealed record BackupPosition(Slot Slot, TimeSpan LogTime, long Revision, ulong Term)
 {
+    /// <summary>Whether the revision has yet to jump to the clock. A member that disagrees would diverge.</summary>
+    public bool FollowsClock { get; init; }
+
     /// <summary>The lineage of the cluster that wrote the backup, or null for the data of etcd.</summary>
     public Lineage? Lineage { get; init; }
 

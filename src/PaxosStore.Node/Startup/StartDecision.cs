@@ -173,7 +173,8 @@ internal static class StartDecision
         if (disk.Backup is { } backup)
         {
             var isAlone = founder.Start.Configurations[^1].Configuration.Members.Length == 1;
-            var founding = DeriveId($"{flags.Founding} {backup.Slot.Number} {backup.Revision} {backup.Term}");
+            var revision = $"{backup.Revision}{(backup.FollowsClock ? "+clock" : "")}";
+            var founding = DeriveId($"{flags.Founding} {backup.Slot.Number} {revision} {backup.Term}");
             return flags.JoinsByUrl || (flags.Joins && isAlone)
                 ? Refusals.RestoreWhileJoining(flags)
                 : Join(founding, disk, flags) with

@@ -92,7 +92,14 @@ internal static class AgentProgram
             return Lifecycle.Success;
         }
 
-        manager.Ready($"serving node {options.NodeName} at {options.HttpEndPoint}");
+        manager.Ready("connecting to the members");
+        ConsulAgent.ObserveLease(app.Services, failure =>
+            manager.Ready(
+                failure is null
+                    ? $"serving node {options.NodeName} at {options.HttpEndPoint}"
+                    : $"no member accepts the node: {failure.ReplaceLineEndings(" ")}"
+            )
+        );
         await app.WaitForShutdownAsync();
         var services = app.Services.GetServices<IHostedService>().OfType<BackgroundService>();
         return services.Any(service => service.ExecuteTask is { IsFaulted: true })

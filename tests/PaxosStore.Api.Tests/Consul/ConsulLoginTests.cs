@@ -123,7 +123,8 @@ public sealed class ConsulLoginTests : IAsyncLifetime
         }
 
         Assert.Equal("[]", (await Root.OkAsync("GET acl/tokens?authmethod=m")).Body);
-        await Anybody.OkAsync(Login(valid));
+        await Anybody.FailsAsync($$"""POST acl/login {"Meta":{"a":"{{new string('<', 3000)}}"} }""", 400, "too large");
+        await Anybody.OkAsync(Login(valid + @"\n"));
         await Anybody.OkAsync(Login(Sign("""{"exp":null,"aud":["other","consul.io"]}""")));
         await Root.OkAsync(Method("""{"BoundAudiences":null}"""));
         await Anybody.FailsAsync(Login(valid), 403, "audience");
@@ -150,6 +151,21 @@ public sealed class ConsulLoginTests : IAsyncLifetime
         );
 
         await Anybody.OkAsync(Login($"{input}.{Base64UrlEncoder.Encode(signature)}"));
+    }
+
+    [Theory]
+    [InlineData("^main$", "main", "main\n")]
+    [InlineData("(?m)^main$", "main\n", "mains")]
+    [InlineData(@"^\w+$", "prod_1", "pr\u043Ed")]
+    [InlineData(@"^[\d.]+$", "1.2", "\u0661")]
+    [InlineData(@"^[^\W]\S\D$", "a\u00A0\u0661", "\u043E--")]
+    [InlineData("^[[:alpha:]]+$", "abc", ":]")]
+    [InlineData(@"^\Q[a.$\E[]$[]\$$", "[a.$]$", "[ab$]$")]
+    [InlineData("^(?P<name>a)$", "a", "b")]
+    public void A_pattern_matches_what_it_matches_in_Go(string pattern, string match, string other)
+    {
+        using var compiled = new GoPattern(pattern, "");
+        Assert.Equal((true, false), (compiled.IsMatch(match), compiled.IsMatch(other)));
     }
 
     [Theory]
@@ -254,6 +270,10 @@ public sealed class ConsulLoginTests : IAsyncLifetime
         published = "<html>";
         time.Advance(JwtVerifier.MaxKeyAge);
         Assert.Equal((200, 500, 4), (await VerifyAsync(rotated), await VerifyAsync(old), downloads));
+
+        published = Jwks();
+        time.Advance(JwtVerifier.MaxKeyAge);
+        Assert.Equal((500, 5), (await VerifyAsync(rotated), downloads));
 
         async Task<int> VerifyAsync(string jwt) =>
             await Record.ExceptionAsync(() => verifier.VerifyAsync(jwt, default)) is { } error

@@ -32,8 +32,14 @@ public partial class OperationsDocumentTests
             }
             service { name = "web", address = "10.1.1.1", token = "{{AdminToken}}" }
             EOF
-            systemd-run --unit consul "$(command -v consul)" agent -dev -node web1 -client 0.0.0.0 -bind {{N4}} \
+            cat >/etc/systemd/system/consul.service <<EOF
+            [Service]
+            ExecStart=$(command -v consul) agent -dev -node web1 -client 0.0.0.0 -bind {{N4}} \
               -config-dir /etc/consul.d -hcl disable_update_check=true
+            [Install]
+            WantedBy=multi-user.target
+            EOF
+            systemctl enable --now consul
             systemd-run java -Xmx128m -Dzookeeper.admin.enableServer=false -cp /usr/share/java/zookeeper.jar \
               org.apache.zookeeper.server.ZooKeeperServerMain 2181 /var/lib/zookeeper 3000
 
@@ -51,20 +57,44 @@ public partial class OperationsDocumentTests
     private static async Task MoveConsulAsync(DocumentRunner runner)
     {
         await runner.ShellAsync(AskDns, N4);
+
+        // The default token of a member must not take the place of root's certificate.
+        await runner.ShellAsync(
+            $"""
+            cd /etc/paxosstore
+            echo {DefaultToken} >default.token
+            echo 'paxosstore.consul-default-token-file = /etc/paxosstore/default.token' >>paxosstore.conf
+            """,
+            N1
+        );
         await runner.FollowAsync("enable-consul");
         await runner.ShellAsync($"export {{PAXOSCTL_SOURCE,AGENT}}_TOKEN={AdminToken} DEFAULT_TOKEN={DefaultToken}");
         await runner.FollowAsync("plan-consul");
         var plan = await runner.ShellAsync($"{runner.TextOf("plan-consul")} 2>&1");
         Assert.Contains("session_ttl_min is 5s in Consul and 10s here", plan, StringComparison.Ordinal);
-        Assert.Contains("without a token would lose the service consul, the service web", plan, StringComparison.Ordinal);
+        Assert.Contains(
+            "without a token would lose the service consul, the service web",
+            plan,
+            StringComparison.Ordinal
+        );
 
         await runner.FollowAsync("migrate-consul");
         await AssertBackedUpAsync(runner, "app/color");
+
+        // The operator has forgotten the token.
+        await AssertFailsAsync(
+            runner,
+            $"(unset AGENT_TOKEN\n{runner.TextOf("install-agent")})",
+            "the agent needs a token"
+        );
+        await runner.ShellAsync("systemctl is-active consul", N4);
+        await runner.ShellAsync("rm -r hosts/agent-web1 tls/agent-web1.*");
         await runner.FollowAsync("install-agent");
         await runner.ShellAsync(
             $"""
             systemctl is-active paxosstore-agent
             [ -z "$(pgrep -x consul)" ]
+            [ "$(systemctl is-enabled consul)" = disabled ]
             {AskDns}
             [ "$(consul kv get app/color)" = blue ]
             (consul kv put app/color red 2>&1 || true) | grep 403
@@ -83,6 +113,16 @@ public partial class OperationsDocumentTests
         Assert.Equal("200", await runner.ShellAsync($"{Put} {SignIn}"));
         await runner.ShellAsync("paxosctl user add agent-web1 --role root --no-password");
         await runner.ShellAsync($"curl -s {SignIn} -X PUT 127.0.0.1:8500/v1/kv/other | grep denied", N4);
+
+        await runner.ShellAsync(
+            $"""
+            export CONSUL_HTTP_TOKEN={AdminToken}
+            id=$(consul acl token read -self -token {DefaultToken} | sed -n 's/^AccessorID: *//p')
+            consul acl token delete -id "$id"
+            """,
+            N4
+        );
+        await runner.ShellAsync("until (paxosctl doctor || true) | grep 'at n1, whose default token'; do :; done");
     }
 
     private static async Task MoveZooKeeperAsync(DocumentRunner runner)

@@ -1,10 +1,14 @@
 using Microsoft.Extensions.Options;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Common;
 
 /// <summary>Adds the APIs, their load and their certificates to this member's status.</summary>
 internal sealed class ApiReporter(
     IOptions<CommonOptions> options,
+    IKvStore store,
     RequestMonitor monitor,
     UserActivity activity,
     CallerCertificates callers,
@@ -58,6 +62,15 @@ internal sealed class ApiReporter(
         );
     }
 
+    private bool LacksDefaultToken() =>
+        options.Value.DefaultToken is { Length: > 0 } secret
+        && store.HasState
+        && !store.View.Auth.IsOpen(ClientApi.Consul)
+        && (
+            new CatalogView(store.View).TokenOf(secret)?.Record.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
+            ?? true
+        );
+
     private ServingStatus Summarize(TimeSpan now)
     {
         var (duration, rows) = monitor.Table.Read();
@@ -69,6 +82,7 @@ internal sealed class ApiReporter(
             [.. blocked.All]
         )
         {
+            LacksDefaultToken = LacksDefaultToken(),
             RequestsPerSecond = Math.Round(rows.Sum(row => row.Counts.Requests) / seconds, 2),
             Requests = monitor.Times.Read(now),
             Clients = [.. clients.OrderByDescending(client => client.Requests).Take(MaxClients)],

@@ -21,6 +21,7 @@ internal sealed class AclLoginEndpoint(
 {
     // Anybody may try a login, and its metadata is stored.
     private const int MaxBodyBytes = 64 << 10;
+    private const int MaxDescriptionLength = 2 << 10;
 
     private static readonly Credentials Anonymous = new() { Api = ClientApi.Consul, Secret = "" };
 
@@ -50,9 +51,17 @@ internal sealed class AclLoginEndpoint(
         );
         await call.ReadBodyAsync(MaxBodyBytes);
         var body = await call.ReadJsonAsync<LoginRequest>();
+        var description = Describe(body.Meta);
+        if (description.Length > MaxDescriptionLength)
+        {
+            throw ConsulException.BadRequest(
+                $"Meta is too large: it may take {MaxDescriptionLength} characters as JSON"
+            );
+        }
+
         var (method, verifier) = await FindMethodAsync(call, body.AuthMethod);
         var claims = await verifier.VerifyAsync(body.BearerToken, call.Aborted);
-        var token = await BindAsync(call, method, verifier.Settings, claims) with { Description = Describe(body.Meta) };
+        var token = await BindAsync(call, method, verifier.Settings, claims) with { Description = description };
         await call.Store.ExecuteVerifiedAsync(new AclTokenCommand(AclTokenMode.Create, [], token), call.Aborted);
         var view = store.View;
         var stored = new CatalogView(view).Token(token.Accessor) ?? throw AclStore.NotFound();

@@ -12,7 +12,10 @@ internal sealed record IssuerKeys(IReadOnlyList<SecurityKey> Keys, string? Probl
 /// <summary>Downloads and keeps the keys at a JWKS address. All logins share one download. Thread-safe.</summary>
 internal sealed class JwksSource(Uri url, X509Certificate2Collection authorities, TimeProvider time)
 {
+    // Clients look for these words.
+    private const string Error = "error checking JWKSURL";
     private const int MaxBytes = 1 << 20;
+
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
@@ -39,13 +42,22 @@ internal sealed class JwksSource(Uri url, X509Certificate2Collection authorities
         IssuerKeys result;
         try
         {
-            result = new IssuerKeys(await DownloadAsync(), Problem: null);
+            // An issuer that lists no usable key has withdrawn the old ones.
+            var keys = await DownloadAsync();
+            result = new IssuerKeys(keys, keys.Length > 0 ? null : $"{Error}: it has no signing key for RSA or ECDSA");
         }
         catch (Exception e) when (e is HttpRequestException or OperationCanceledException or FormatException)
         {
-            // The known keys stay, so that logins outlast a failure of the issuer. Clients look for the first words.
-            var reason = e is OperationCanceledException ? "no reply in time" : e.GetBaseException().Message;
-            result = new IssuerKeys(_last?.Keys ?? [], $"error checking JWKSURL: {reason}");
+            // The known keys stay, so that logins outlast a failure of the issuer.
+            var reason = e switch
+            {
+                OperationCanceledException => "no reply in time",
+
+                // The message quotes the reply, which a client without a token must not see.
+                HttpRequestException { HttpRequestError: HttpRequestError.InvalidResponse } => "the reply is not HTTP",
+                _ => e.GetBaseException().Message,
+            };
+            result = new IssuerKeys(_last?.Keys ?? [], $"{Error}: {reason}");
         }
 
         lock (_gate)
@@ -71,8 +83,7 @@ internal sealed class JwksSource(Uri url, X509Certificate2Collection authorities
 
         using var client = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxBytes };
         var json = await client.GetByteArrayAsync(url);
-        SecurityKey[] keys = [.. ParseKeys(Encoding.UTF8.GetString(json))];
-        return keys.Length > 0 ? keys : throw new FormatException("the reply has no signing key for RSA or ECDSA");
+        return [.. ParseKeys(Encoding.UTF8.GetString(json))];
     }
 
     private static IEnumerable<SecurityKey> ParseKeys(string json)

@@ -88,6 +88,8 @@ internal sealed class JwtVerifier(JwtSettings settings, TimeProvider time)
         value.ValueKind switch
         {
             JsonValueKind.String => value.GetString()!,
+            JsonValueKind.Number when value.TryGetDecimal(out var number) && decimal.IsInteger(number) =>
+                number.ToString("0", CultureInfo.InvariantCulture),
             JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => value.GetRawText(),
             _ => throw Refusal($"the claim '{claim}' has a value that is no string, number or Boolean"),
         };
@@ -112,8 +114,14 @@ internal sealed class JwtVerifier(JwtSettings settings, TimeProvider time)
             ValidateIssuer = false,
         };
 #pragma warning restore CA5404
-        var result = await Handler.ValidateTokenAsync(jwt, parameters);
-        return result.IsValid ? (JsonWebToken)result.SecurityToken : null;
+        var result = await Handler.ValidateTokenAsync(jwt.Trim(), parameters);
+
+        // No extension is understood, so a critical one makes the signature invalid (RFC 7515, section 4.1.11).
+        return
+            result is { IsValid: true, SecurityToken: JsonWebToken token }
+            && !token.TryGetHeaderValue<object>("crit", out _)
+            ? token
+            : null;
     }
 
     /// <summary>As in Consul, a missing start or end follows from the other times.</summary>

@@ -38,7 +38,8 @@ public static class ConsulAgent
             .AddSingleton(provider => ActivatorUtilities.CreateInstance<FileRegistrar>(provider, files))
             .AddHostedService(provider => provider.GetRequiredService<ServerSelector>())
             .AddHostedService(provider => provider.GetRequiredService<FileRegistrar>())
-            .AddHostedService<SyncLoop>();
+            .AddSingleton<SyncLoop>()
+            .AddHostedService(provider => provider.GetRequiredService<SyncLoop>());
         if (options.DnsEndPoint is { } dns)
         {
             builder.Services.AddHostedService(provider =>
@@ -51,6 +52,10 @@ public static class ConsulAgent
         app.Run(app.Services.GetRequiredService<AgentProxy>().ServeAsync);
         return app;
     }
+
+    /// <summary>Reports each renewal of the agent's lease: the reason of its failure, or null.</summary>
+    public static void ObserveLease(IServiceProvider agent, Action<string?> report) =>
+        agent.GetRequiredService<SyncLoop>().Attempted += report;
 
     /// <summary>Makes the agent read its definition files again. The agent logs the outcome.</summary>
     public static void RequestReload(IServiceProvider agent) =>

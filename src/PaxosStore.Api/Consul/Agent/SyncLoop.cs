@@ -23,6 +23,9 @@ internal sealed class SyncLoop(
     private ulong? _incarnation;
     private bool _isInSync;
 
+    /// <summary>Raised after each attempt, with the reason of its failure or null.</summary>
+    public event Action<string?>? Attempted;
+
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         using var timer = new PeriodicTimer(Interval, time);
@@ -47,12 +50,14 @@ internal sealed class SyncLoop(
         {
             await SyncAsync(timeout.Token);
             await client.SendMissedUpdatesAsync(timeout.Token);
+            Attempted?.Invoke(null);
         }
         catch (Exception e) when (ServerClient.IsFailure(e) || e is JsonException)
         {
             stopping.ThrowIfCancellationRequested();
             _isInSync = false;
             var reason = ServerClient.Explain(e) + (e is OperationCanceledException ? client.GetAdvice() : "");
+            Attempted?.Invoke(reason);
             if (_logThrottle.ShouldLog(reason))
             {
                 logger.SyncFailed(reason);

@@ -20,7 +20,7 @@ internal static class AgentProtocol
     /// The option of a DNS query that holds the digest of the agent's default token, from the range for local use. DNS
     /// is not encrypted, so it must not carry the secret. No other API accepts a digest.
     /// </summary>
-    internal const EDnsOptionType DnsTokenOption = (EDnsOptionType)65_001;
+    internal const EDnsOptionType DnsTokenOption = (EDnsOptionType)65_386;
 }
 
 /// <summary>The node of the agent that forwarded a request.</summary>

@@ -93,9 +93,11 @@ internal sealed class DnsResponder(
             ? new CallerView(view, Caller.Guest(ClientApi.Consul))
             : CallerView.Anonymous(view);
         var catalog = new ConsulCatalog(anonymous, store.Status.Members, options.Datacenter);
-        if (FindTokenDigest(query) is { } digest)
+
+        // A token that is gone must not stop the resolution of other names.
+        if (DnsZone.MayAnswer(question.Name, options) && FindTokenDigest(query) is { } digest)
         {
-            catalog = catalog.ForToken(digest, time.GetUtcNow());
+            catalog = catalog.ForToken(digest, time.GetUtcNow(), store.LogTimeEstimate);
         }
 
         var zone = new DnsZone(catalog, options, prepared => queries.Execute(catalog, prepared, client));

@@ -24,6 +24,10 @@ internal sealed class DnsZone(ConsulCatalog catalog, ConsulOptions options, Func
     private readonly int _nodeTtl = (int)options.NodeTtl.TotalSeconds;
     private readonly int _serviceTtl = (int)options.ServiceTtl.TotalSeconds;
 
+    /// <summary>Returns whether the catalog can have a record for a name.</summary>
+    internal static bool MayAnswer(DomainName name, ConsulOptions options) =>
+        name.IsEqualOrSubDomainOf(DomainName.Parse(options.Domain)) || DnsRecords.ParseReverseName(name) is not null;
+
     internal bool Contains(DomainName name) => name.IsEqualOrSubDomainOf(_domain);
 
     /// <summary>Returns null if the name does not exist.</summary>

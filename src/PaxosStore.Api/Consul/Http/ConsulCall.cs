@@ -88,13 +88,13 @@ internal sealed partial class ConsulCall
     internal string Token =>
         Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer ")) switch
         {
-            "" when BasicLogin() is null => Headers[AgentProtocol.DefaultTokenHeader]
+            "" when BasicLogin() is null && CertifiedUser() is null => Headers[AgentProtocol.DefaultTokenHeader]
                 .ToString()
                 .IfEmpty(_options.DefaultToken),
             var token => token,
         };
 
-    /// <summary>An ACL token (a UUID), a user's token, a user's password or certificate, or else the anonymous token.</summary>
+    /// <summary>An ACL token (a UUID), a user's token, password or certificate, or else the anonymous token.</summary>
     internal Credentials Credentials =>
         Token switch
         {

@@ -1,13 +1,14 @@
 using System.Net;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Queries;
 
 /// <summary>Runs prepared queries for the HTTP API and DNS.</summary>
-internal sealed class QueryExecutor(ClientNodes nodes, ConsulOptions options, TimeProvider time)
+internal sealed class QueryExecutor(IKvStore store, ClientNodes nodes, ConsulOptions options, TimeProvider time)
 {
     /// <summary>Finds a query by its ID, by its name, or as the template with the longest matching prefix.</summary>
     internal static QueryInfo? Resolve(CatalogView records, string name)
@@ -23,7 +24,9 @@ internal sealed class QueryExecutor(ClientNodes nodes, ConsulOptions options, Ti
     {
         var lookup = query.Service;
         var visible =
-            query.Token.Length > 0 ? catalog.ForToken(AclToken.DigestOf(query.Token), time.GetUtcNow()) : catalog;
+            query.Token.Length > 0
+                ? catalog.ForToken(AclToken.DigestOf(query.Token), time.GetUtcNow(), store.LogTimeEstimate)
+                : catalog;
         var origin = nodes.ResolveNear(catalog, lookup.Near, client);
         var instances = visible
             .HealthOf(lookup.Service)

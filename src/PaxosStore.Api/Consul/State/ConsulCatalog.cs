@@ -55,14 +55,18 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
 
     /// <summary>Returns the same catalog as another ACL token sees it.</summary>
     /// <exception cref="KvException">The token has been deleted or has expired.</exception>
-    internal ConsulCatalog ForToken(string digest, DateTimeOffset now)
+    internal ConsulCatalog ForToken(string digest, DateTimeOffset now, TimeSpan logTime)
     {
         if (state.View.Auth.IsOpen(ClientApi.Consul))
         {
             return this;
         }
 
-        if (Records.TokenWithDigest(digest)?.Record is not { } token || token.HasExpired(now.ToUnixTimeMilliseconds()))
+        if (
+            Records.TokenWithDigest(digest)?.Record is not { } token
+            || token.HasExpired(now.ToUnixTimeMilliseconds())
+            || Records.IsOverdue(token, logTime)
+        )
         {
             throw new KvException(KvErrorCode.AuthFailed);
         }

@@ -161,7 +161,7 @@ internal sealed class ConsulStore(
     {
         var result = query(state);
 
-        // Revisions never repeat, so a client that names the key's own has its present version.
+        // A cluster repeats no revision, so a client that names the key's own has its present version.
         if (result.ModifyIndex is { } own && (index == 0 || index == (ulong)own))
         {
             return result with { Index = own };
