@@ -76,7 +76,8 @@ public sealed class ZooKeeperSaslTests
         using var client = await Ensemble.RetryAsync(() => ZkClient.ConnectAsync(otherMember));
         Assert.Equal(data, (await client.DoAsync(Sync(), GetData("/large"))).Data);
         Assert.True(client.LastZxid > source.LastZxid);
-        Assert.Equal((await source.DoAsync(Exists("/secured"))).Stat, (await client.DoAsync(Exists("/secured"))).Stat);
+        Assert.Equal((await source.DoAsync(Exists("/large"))).Stat, (await client.DoAsync(Exists("/large"))).Stat);
+        Assert.Equal(ZkError.NoAuth, (await client.AskAsync(Exists("/secured"))).Error);
     }
 
     private static async Task CheckClientsAsync(int port)
