@@ -116,7 +116,11 @@ internal sealed class PeerConnection : AssociationHandle
         }
     }
 
-    /// <summary>Sends a message ahead of the data queue. Returns false if the connection is closed.</summary>
+    /// <summary>Sends a message ahead of the data queue.</summary>
+    /// <returns>
+    /// True, even if the connection is closed. Akka.Remote takes false for "busy", and would retry its handshake on
+    /// this connection until that times out. The reading thread reports the end.
+    /// </returns>
     public override bool Write(ByteString payload)
     {
         lock (_gate)
@@ -128,7 +132,7 @@ internal sealed class PeerConnection : AssociationHandle
         }
 
         Flush();
-        return _open;
+        return true;
     }
 
     /// <summary>Sends a message in pieces, behind all earlier messages.</summary>

@@ -23,8 +23,11 @@ public partial class OperationsDocumentTests
         await writers.StartAsync(N1);
 
         await RevokeAsync(runner);
+        var report = await ReportAsync(writers, "the revocations", N1);
+        Assert.Equal((0, 0), (report.Store.Lost, report.Database.Lost));
+
         await RotateAsync(runner, patroni, writers);
-        var report = await ReportAsync(writers, "revocations and a new CA", N1);
+        report = await ReportAsync(writers, "the rotation", N1);
         Assert.Equal((0, 0, 0), (report.StoreFailures, report.Store.Lost, report.Database.Lost));
 
         await runner.ShellAsync($"for host in {N1} {N2} {N3}; do power_off $host & done; wait");
@@ -72,7 +75,8 @@ public partial class OperationsDocumentTests
 
         await runner.FollowAsync("revoke-host");
         await AssertLockedOutAsync(runner, "stolen/root");
-        await runner.ShellAsync("journalctl -u paxosstore | grep 'connections closed.*CN=n3'; paxosctl status", N1);
+        await runner.ShellAsync("journalctl -u paxosstore | grep 'connections closed.*CN=n3'", N1);
+        await runner.ShellAsync("until paxosctl status; do sleep 0.2; done", N1);
 
         // One host misses a revocation.
         await runner.ShellAsync("paxosctl tls issue guest");
@@ -105,8 +109,8 @@ public partial class OperationsDocumentTests
 
         await AssertLockedOutAsync(runner, "old/root");
         await runner.ShellAsync("[ $(grep -c BEGIN tls/ca.crt) = 1 ]; [ ! -e tls/rotation ]; paxosctl tls issue late");
-        await runner.ShellAsync("paxosctl status; cmp tls/n1.crt hosts/n1/tls/n1.crt");
-        await runner.ShellAsync("paxosctl status", N2);
+        await runner.ShellAsync("cmp tls/n1.crt hosts/n1/tls/n1.crt");
+        await runner.ShellAsync("until paxosctl status; do sleep 0.2; done", N2);
     }
 
     private static Task<string> AssertLockedOutAsync(DocumentRunner runner, string files) =>

@@ -140,7 +140,10 @@ public sealed class PeerConnectionTests : IDisposable
         _receiver.ReadHandlerSource.SetResult(listener);
         _sender.Close();
         await listener.End.WaitAsync(Limit);
-        Assert.False(_sender.Write(ByteString.Empty));
+        Assert.False(_sender.IsOpen);
+
+        // A member whose certificate was refused would otherwise wait five seconds before it dials again.
+        Assert.True(_sender.Write(ByteString.Empty));
         Assert.Same(_sender, await _closed.Task.WaitAsync(Limit));
     }
 
