@@ -3,7 +3,7 @@
 //   Build     compile everything, warnings are errors        Bench    compare with etcd on this machine
 //   Test      run every test project, two at a time          Cluster  start three members on this machine
 //   Simulate  run the simulator (--seeds=N)                  Publish  make both native executables; needs a C compiler
-//   Pack      make the NuGet packages and both tools         Release  Pack, and archives with checksums
+//   Pack      make the NuGet packages and both tools         Release  Pack, archives, a .deb, SBOMs and checksums
 //   Docs      build the site in artifacts/docs; a broken link fails
 //   Ci        run all pre-merge checks; the last line is "N passed, N failed, N skipped"
 
@@ -72,6 +72,8 @@ Task("Release")
     .Does(() =>
     {
         ArchiveRelease();
+        PackDebian();
+        WriteSboms();
         WriteChecksums();
     });
 

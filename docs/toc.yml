@@ -71,5 +71,4 @@
     - { name: Campaigns, href: internals/campaigns.md }
     - { name: Bugs found, href: internals/bugs.md }
     - { name: Benchmarks, href: internals/benchmarks.md }
-    - { name: The cost of replicas, href: internals/replicas.md }
     - { name: Contributing, href: ../CONTRIBUTING.md }

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Checks the output of "dotnet cake --target=Release" and the compose file, without a container engine.
-#   sudo scripts/check-release.sh [archive] [alone] [hosts] [tools] [compose]     (default: all)
+#   sudo scripts/check-release.sh [archive] [alone] [hosts] [package] [tools] [compose]     (default: all)
 # Network namespaces stand in for containers, and /etc/hosts for their DNS. The script runs in namespaces of its own, so
 # it uses no port of the machine and leaves no process behind.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 release=$root/artifacts/release
-[ $# -gt 0 ] || set -- archive alone hosts tools compose
+[ $# -gt 0 ] || set -- archive alone hosts package tools compose
 
 die() { echo "check-release.sh: $*" >&2; exit 1; }
 
@@ -15,6 +15,7 @@ if [ $$ != 1 ]; then
   [ -f "$release/SHA256SUMS" ] || die "there is no release; run 'dotnet cake --target=Release' first"
   programs=(dotnet ip unshare setpriv openssl curl)
   [[ " $* " != *" hosts "* ]] || programs+=(systemctl)
+  [[ " $* " != *" package "* ]] || programs+=(systemctl lintian)
   [[ " $* " != *" compose "* ]] || programs+=(docker-compose jq)
   for program in "${programs[@]}"; do
     command -v "$program" >/dev/null || die "$program is not on the PATH; install it"
@@ -121,6 +122,53 @@ check_hosts() (
   eval "$(sed -n '/<!-- procedure: install -->/,/^```$/p' "$root/docs/operate/install.md" | sed '1,2d; $d')"
   echo "ok: three hosts run as docs/operate/install.md says"
 )
+
+# Installs three hosts from the Debian package. Then one upgrades it, removes it and installs it again.
+check_package() {
+  lintian --allow-root --fail-on error "$release"/paxosstore_*.deb
+  echo "ok: lintian finds no error"
+  timeout 300 unshare --net --mount \
+    bash -euo pipefail -c "$(declare -f use_package); $(declare -p root release work); use_package"
+}
+
+use_package() {
+  . "$root/scripts/machines.sh"
+  mount -t tmpfs tmpfs /run
+  create_network
+  trap 'print_journals >"$work/package.log"; destroy_all' EXIT
+  boot 10.0.0.1 10.0.0.2 10.0.0.3
+  mkdir "$work/package"
+  cd "$work/package"
+  cp "$release"/paxosstore_*.deb .
+  export PATH=$work/install:$PATH PAXOSCTL_CONFIG_FILE=$PWD/paxosctl.conf
+  paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 >/dev/null
+  eval "$(sed -n '/<!-- release check: package -->/,/^```$/p' "$root/docs/operate/install.md" | sed '1,2d; $d')"
+  until paxosctl put kept 1; do sleep 1; done
+  echo "ok: three hosts run from the package"
+
+  # shellcheck disable=SC2016
+  on 10.0.0.1 bash -euo pipefail -c '
+    show() { systemctl show --value --property "$1" paxosstore; }
+    identity=$(cat /var/lib/paxosstore/data/identity) process=$(show MainPID)
+    [[ $(show FragmentPath) == */lib/systemd/system/paxosstore.service ]]
+
+    dpkg-deb --raw-extract paxosstore_*.deb next
+    sed -i "s/^Version: .*/Version: 99/" next/DEBIAN/control
+    dpkg-deb -Znone --build next next.deb
+    dpkg --install next.deb | grep "still runs the former version"
+    [ "$(show MainPID)" = "$process" ]
+    systemctl restart paxosstore
+
+    dpkg --purge paxosstore
+    [ "$(show MainPID)" = 0 ]
+    [ ! -e /usr/bin/paxosstore ]
+    dpkg --install paxosstore_*.deb
+    systemctl enable --now paxosstore
+    until [ "$(paxosctl --endpoints 10.0.0.1:2379 get kept)" = 1 ]; do sleep 1; done
+    [ "$(cat /var/lib/paxosstore/data/identity)" = "$identity" ]
+  '
+  echo "ok: an upgrade restarts nothing, and a purge keeps the member's data"
+}
 
 check_tools() {
   for package in PaxosStore.Server PaxosStore.Cli; do
@@ -276,8 +324,8 @@ echo "ok: checksums; $(env -i "$work/install/paxosstore" --version | sed -n 1p)"
 for check; do
   echo "== $check"
   case $check in
-    archive | alone | hosts | tools | compose) "check_$check" ;;
-    *) die "unknown check '$check'; choose from archive, alone, hosts, tools and compose" ;;
+    archive | alone | hosts | package | tools | compose) "check_$check" ;;
+    *) die "unknown check '$check'; choose from archive, alone, hosts, package, tools and compose" ;;
   esac
 done
 echo "All checks passed."

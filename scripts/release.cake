@@ -78,6 +78,34 @@ void ArchiveRelease()
     }
 }
 
+// Only a system with dpkg makes the package.
+void PackDebian()
+{
+    if (!FileExists("/usr/bin/dpkg-deb"))
+    {
+        Warning("There is no dpkg-deb, so the release has no Debian package.");
+        return;
+    }
+
+    var version = releaseVersion.Value;
+    var archive = $"{releaseOutput}/paxosstore-{version}-{PortableRuntime()}.tar.gz";
+    Script("./scripts/package-deb.sh", $"\"{archive}\" {version} \"{releaseOutput}\"");
+}
+
+// Lists the libraries in each native executable, as its build has resolved them.
+void WriteSboms()
+{
+    foreach (var (project, program) in new[] { ("Server", "paxosstore"), ("Cli", "paxosctl") })
+    {
+        var arguments = $"dotnet-CycloneDX src/PaxosStore.{project}/PaxosStore.{project}.csproj --disable-package-restore "
+            + $"--base-intermediate-output-path \"{releaseWork}\" --exclude-dev --output-format Json "
+            + $"--set-name {program} --set-version {releaseVersion.Value} --output \"{releaseOutput}\" "
+            + $"--filename {program}-{releaseVersion.Value}-{PortableRuntime()}.cdx.json";
+        if (StartProcess("dotnet", arguments) != 0)
+            throw new CakeException($"CycloneDX could not list the libraries of {program}");
+    }
+}
+
 void WriteChecksums()
 {
     var lines = new List<string>();

@@ -24,7 +24,7 @@ jobs:
           global-json-file: global.json
       - run: dotnet tool restore
       - run: dotnet csharpier check .
-      - run: dotnet build -c Release -p:NuGetAudit=true
+      - run: dotnet build -c Release -p:WarningsNotAsErrors=
       # Linux is the supported system. The other two only have to compile.
       - run: dotnet cake --target=Test
         if: runner.os == 'Linux'

@@ -8,7 +8,8 @@
 #                never for a host that replaces a lost one. Without it, a member without data only joins a cluster.
 # --no-start     does not start the service, such as before a restore.
 #
-# Omit the archive if paxosstore and paxosctl are installed already. "paxosctl init" writes the folder.
+# Omit the archive if paxosstore and paxosctl are installed already, such as by the Debian package.
+# "paxosctl init" writes the folder.
 set -eu
 folder=$(dirname "$0")
 service=paxosstore settings="paxosstore.conf paxosctl.conf"
@@ -111,7 +112,8 @@ for file in "$folder"/tls/*; do
   esac
 done
 
-install -m 644 "$folder/$service.service" /etc/systemd/system
+# The Debian package has its own unit, which its upgrades renew.
+[ -e /lib/systemd/system/$service.service ] || install -m 644 "$folder/$service.service" /etc/systemd/system
 systemctl daemon-reload
 systemctl enable --quiet $service
 if [ $founds = true ]; then

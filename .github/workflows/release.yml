@@ -1,0 +1,105 @@
+# Builds, signs and publishes the release of a tag such as v0.1.0. The repository needs:
+#
+#   variables  REGISTRY (the host of an OCI registry), REGISTRY_PATH, NUGET_SOURCE
+#   secrets    REGISTRY_USER, REGISTRY_PASSWORD, NUGET_API_KEY
+name: release
+
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+*"]
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    strategy:
+      matrix:
+        # The programs need the glibc of the machine that builds them, and these have an older one than Debian 12.
+        runner: [ubuntu-22.04, ubuntu-22.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-dotnet@v4
+        with:
+          global-json-file: global.json
+      - run: dotnet tool restore
+      - run: dotnet test
+      - run: dotnet cake --target=Release --release-version="${GITHUB_REF_NAME#v}"
+      - run: sudo --preserve-env=PATH scripts/check-release.sh archive alone tools
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.runner }}
+          path: artifacts/release
+
+  publish:
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    permissions:
+      contents: write
+      # The signatures name this workflow and its tag, so there is no key to lose.
+      id-token: write
+    env:
+      TARGET: ${{ vars.REGISTRY }}/${{ vars.REGISTRY_PATH }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-dotnet@v4
+        with:
+          global-json-file: global.json
+      - uses: actions/download-artifact@v4
+        with:
+          path: builds
+      - uses: sigstore/cosign-installer@v3
+      - uses: azure/setup-helm@v4
+      - uses: docker/setup-qemu-action@v3
+      - uses: docker/setup-buildx-action@v3
+      - uses: docker/login-action@v3
+        with:
+          registry: ${{ vars.REGISTRY }}
+          username: ${{ secrets.REGISTRY_USER }}
+          password: ${{ secrets.REGISTRY_PASSWORD }}
+
+      - name: Collect and sign the files
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          echo "VERSION=$version" >>"$GITHUB_ENV"
+          mkdir release
+          cp builds/*/*.{tar.gz,deb,cdx.json} builds/ubuntu-22.04/packages/*.nupkg release
+          sed -i "s#^  repository: \"\"#  repository: $TARGET/paxosstore#" config/helm/paxosstore/values.yaml
+          helm package config/helm/paxosstore --version "$version" --app-version "$version" --destination release
+          cd release
+          sums=$(sha256sum -- *)
+          echo "$sums" >SHA256SUMS
+          cosign sign-blob --yes --bundle SHA256SUMS.sigstore.json SHA256SUMS
+
+      - name: Push the image
+        id: image
+        uses: docker/build-push-action@v6
+        with:
+          context: release
+          file: config/Dockerfile
+          platforms: linux/amd64,linux/arm64
+          tags: ${{ env.TARGET }}/paxosstore:${{ env.VERSION }}
+          push: true
+
+      - name: Push the chart, and sign both
+        env:
+          DIGEST: ${{ steps.image.outputs.digest }}
+        run: |
+          cosign sign --yes "$TARGET/paxosstore@$DIGEST"
+          helm push "release/paxosstore-$VERSION.tgz" "oci://$TARGET/charts"
+          cosign sign --yes "$TARGET/charts/paxosstore:$VERSION"
+
+      - name: Publish the release
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file CHANGELOG.md release/*
+
+      # A package can't be replaced, so it goes last.
+      - name: Push the .NET packages
+        env:
+          SOURCE: ${{ vars.NUGET_SOURCE }}
+          KEY: ${{ secrets.NUGET_API_KEY }}
+        run: dotnet nuget push 'release/*.nupkg' --source "$SOURCE" --api-key "$KEY" --skip-duplicate
