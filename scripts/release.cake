@@ -92,13 +92,13 @@ void PackDebian()
     Script("./scripts/package-deb.sh", $"\"{archive}\" {version} \"{releaseOutput}\"");
 }
 
-// Lists the libraries in each native executable, as its build has resolved them.
+// Lists the packages of each native executable, as its build has resolved them.
 void WriteSboms()
 {
     foreach (var (project, program) in new[] { ("Server", "paxosstore"), ("Cli", "paxosctl") })
     {
         var arguments = $"dotnet-CycloneDX src/PaxosStore.{project}/PaxosStore.{project}.csproj --disable-package-restore "
-            + $"--base-intermediate-output-path \"{releaseWork}\" --exclude-dev --output-format Json "
+            + $"--base-intermediate-output-path \"{releaseWork}\" --output-format Json "
             + $"--set-name {program} --set-version {releaseVersion.Value} --output \"{releaseOutput}\" "
             + $"--filename {program}-{releaseVersion.Value}-{PortableRuntime()}.cdx.json";
         if (StartProcess("dotnet", arguments) != 0)
