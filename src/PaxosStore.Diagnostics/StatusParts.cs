@@ -241,7 +241,7 @@ public sealed record StateStatus
             MemoryLimitBytes = view.Cluster.Settings.MemoryBytes,
             CompactableBytes = view.Cluster.Settings.Retention.IsAutomatic ? 0 : view.Used.Bytes - view.DataBytes,
             Alarms = [.. view.Alarms],
-            Migration = view.Cluster.Move,
+            Migration = view.Cluster.Migration,
             OpenApis = [.. Enum.GetValues<ClientApi>().Where(api => !view.Auth.Enabled || view.Auth.IsOpen(api))],
         };
 }

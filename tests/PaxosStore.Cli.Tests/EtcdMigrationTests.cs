@@ -42,7 +42,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 
         var rehearsal = (await MigrateAsync("--user=root:secret", "--dry-run")).AssertSuccess();
         Assert.Contains("2 keys from etcd", rehearsal.Error, StringComparison.Ordinal);
-        Assert.Equal(MigrationPhase.None, _cluster.Store.View.Cluster.Move);
+        Assert.Equal(MigrationPhase.None, _cluster.Store.View.Cluster.Migration);
 
         // The failed attempt leaves etcd's users in the cluster.
         (await MigrateAsync("--source-user=root:secret", "--stop-command=exit 3")).AssertFailure(Ctl.Failure, "code 3");
@@ -53,7 +53,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         Assert.Equal("lock"u8.ToArray(), _cluster.Store.View.Lease(LeaseId)!.Keys.Single().ToArray());
         (await Run.Async(_cluster, "put", "key", "3", "--user=root:secret")).AssertSuccess();
         Assert.Equal(5, _cluster.Store.View.Revision);
-        Assert.Equal(ClusterMetadata.ForeignIncarnation, _cluster.Store.View.Cluster.MovedFrom);
+        Assert.Equal(ClusterMetadata.ForeignIncarnation, _cluster.Store.View.Cluster.MigratedFrom);
     }
 
     [SkippableFact]
@@ -122,7 +122,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 
         run.AssertFailure(Ctl.Failure, $"no member that answers takes over {_etcd.Endpoint}");
         Assert.True(await TakesWritesAsync(_theirs));
-        Assert.Equal(MigrationPhase.None, cluster.Store.View.Cluster.Move);
+        Assert.Equal(MigrationPhase.None, cluster.Store.View.Cluster.Migration);
     }
 
     [SkippableFact]
@@ -334,6 +334,6 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         run.AssertFailure(Ctl.Failure, "etcd takes writes as before");
         Assert.True(await TakesWritesAsync(_theirs));
         Assert.False(await TakesWritesAsync(_cluster.Client));
-        Assert.Equal(MigrationPhase.Waiting, _cluster.Store.View.Cluster.Move);
+        Assert.Equal(MigrationPhase.Waiting, _cluster.Store.View.Cluster.Migration);
     }
 }

@@ -150,12 +150,12 @@ public partial class ApplyCostTests
                 new CheckStatusCommand("n", "s0", CheckStatus.Critical, "", definition)
             );
         },
-        ["last piece of a restore"] = (machine, n) => BeginRestore(machine, n, isMove: false).Pieces().Single(),
-        ["commit a restore"] = (machine, n) => Upload(machine, n, isMove: false),
+        ["last piece of a restore"] = (machine, n) => BeginRestore(machine, n, isMigration: false).Pieces().Single(),
+        ["commit a restore"] = (machine, n) => Upload(machine, n, isMigration: false),
         ["switch"] = (machine, n) =>
         {
             machine.Run(new StandbyCommand());
-            machine.Run(Upload(machine, n, isMove: true));
+            machine.Run(Upload(machine, n, isMigration: true));
             return new SwitchCommand(RestoreId: 1);
         },
         ["rename service"] = After(
@@ -226,7 +226,7 @@ public partial class ApplyCostTests
         Assert.InRange(large.Comparisons, 0, 15 * small.Comparisons);
     }
 
-    private static RestoreImage BeginRestore(StateMachineHarness machine, int leases, bool isMove)
+    private static RestoreImage BeginRestore(StateMachineHarness machine, int leases, bool isMigration)
     {
         var source = new StateMachineHarness();
         for (var id = 1; id <= leases; id++)
@@ -235,14 +235,14 @@ public partial class ApplyCostTests
             source.Put($"k{id}", "v", lease: id);
         }
 
-        var image = RestoreTests.ImageOf(source, id: 1, isMove);
+        var image = RestoreTests.ImageOf(source, id: 1, isMigration);
         machine.Run(new RestoreBeginCommand(image.Offer));
         return image;
     }
 
-    private static RestoreCommitCommand Upload(StateMachineHarness machine, int leases, bool isMove)
+    private static RestoreCommitCommand Upload(StateMachineHarness machine, int leases, bool isMigration)
     {
-        machine.RunAll([.. BeginRestore(machine, leases, isMove).Pieces()]);
+        machine.RunAll([.. BeginRestore(machine, leases, isMigration).Pieces()]);
         return new RestoreCommitCommand(1);
     }
 

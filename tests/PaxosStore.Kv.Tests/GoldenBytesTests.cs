@@ -118,7 +118,7 @@ public class GoldenBytesTests
         ("0B01", new AuthSwitchCommand(true)),
         ("0C0201", new ApiSwitchCommand(ClientApi.ZooKeeper, Close: true)),
         ("1D02612F", new ConsulRootCommand("a/")),
-        ("3603000000000000000A0C010000", new RestoreBeginCommand(new RestoreOffer(3, 5, 6, IsMove: true))),
+        ("3603000000000000000A0C010000", new RestoreBeginCommand(new RestoreOffer(3, 5, 6, IsMigration: true))),
         ("3703000000000000000A0176", new RestorePieceCommand(3, 5, Bytes.Of("v"))),
         ("380300000000000000", new RestoreCommitCommand(3)),
         ("390300000000000000", new RestoreCancelCommand(3)),

@@ -9,7 +9,6 @@ var root = new RootCommand("Long runs. The exit code is 0 for success, 1 for a f
 {
     BenchCommand.Create(),
     CampaignCommand.Create(),
-    ConsulScaleCommand.Create(),
     DifferentialCommand.Create(),
 };
 try

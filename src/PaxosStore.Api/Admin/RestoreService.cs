@@ -77,7 +77,7 @@ internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreM
                     request.RestoreId,
                     request.Begin.Length,
                     request.Begin.StateBytes,
-                    request.Begin.IsMove,
+                    request.Begin.IsMigration,
                     request.Begin.MayOpenAccess
                 )
                 {
@@ -98,5 +98,5 @@ internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreM
         };
 
     private static RestoreStatus Describe(KvView view) =>
-        new() { RestoreId = view.Cluster.RestoreId, Move = (RestoreStatus.Types.Move)view.Cluster.Move };
+        new() { RestoreId = view.Cluster.RestoreId, Migration = (RestoreStatus.Types.Phase)view.Cluster.Migration };
 }

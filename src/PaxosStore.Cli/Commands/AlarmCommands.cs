@@ -49,7 +49,7 @@ internal static class AlarmCommands
 
     private static async Task<AlarmRow[]> DescribeAsync(CommandContext context, IEnumerable<Alarm> alarms)
     {
-        var directory = await MemberDirectory.ReadLocalAsync(context, context.Cluster.Endpoints);
+        var directory = await MemberList.ReadLocalAsync(context, context.Cluster.Endpoints);
         return
         [
             .. alarms.Select(alarm => new AlarmRow(

@@ -67,7 +67,7 @@ internal static class MemberCommands
 
     private static async Task<int> ListAsync(CommandContext context)
     {
-        var directory = await MemberDirectory.ReadAsync(context);
+        var directory = await MemberList.ReadAsync(context);
         var rows = directory
             .Members.Select(member => new MemberRow(
                 $"{member.Id:x}",
@@ -161,7 +161,7 @@ internal static class MemberCommands
         Func<string, string> describe
     )
     {
-        var directory = await MemberDirectory.ReadAsync(context);
+        var directory = await MemberList.ReadAsync(context);
         var id = directory.Resolve(context.Get(Member));
         await change(context.Client.Members, id);
         var name = directory.GetName(id);

@@ -22,7 +22,7 @@ internal static class MoveLeaderCommand
             );
         }
 
-        var directory = await MemberDirectory.ReadAsync(context);
+        var directory = await MemberList.ReadAsync(context);
         var target = directory.Resolve(context.Get(MemberCommands.Member));
         var from = directory.GetName(leader);
         var to = directory.GetName(target);
@@ -39,8 +39,8 @@ internal static class MoveLeaderCommand
         return Ctl.Success;
     }
 
-    private static PaxosStoreClient Connect(CommandContext context, MemberDirectory directory, ulong leader) =>
-        directory.Find(leader) is { } member && MemberDirectory.GetEndpoint(member) is { } endpoint
+    private static PaxosStoreClient Connect(CommandContext context, MemberList directory, ulong leader) =>
+        directory.Find(leader) is { } member && MemberList.GetEndpoint(member) is { } endpoint
             ? context.Cluster.Connect(endpoint)
             : throw new CtlException(
                 $"the leader {directory.GetName(leader)} has not published a client URL: specify "

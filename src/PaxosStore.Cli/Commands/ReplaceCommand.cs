@@ -36,7 +36,7 @@ internal static class ReplaceCommand
 
     private static async Task<int> RunAsync(CommandContext context)
     {
-        var directory = await MemberDirectory.ReadAsync(context);
+        var directory = await MemberList.ReadAsync(context);
         var old = directory.Find(context.Get(MemberCommands.Member));
         if (old is { Name: "" })
         {
@@ -101,7 +101,7 @@ internal static class ReplaceCommand
     }
 
     /// <summary>Returns the URL of the member that an earlier run added. It has no name until it starts.</summary>
-    private static string FindPendingUrl(MemberDirectory directory, string name) =>
+    private static string FindPendingUrl(MemberList directory, string name) =>
         directory.Members.Where(member => member.Name.Length == 0).ToArray() is [var pending]
             ? pending.PeerUrls[0]
             : throw new CtlException(
@@ -112,7 +112,7 @@ internal static class ReplaceCommand
     private static async Task RequireDownAsync(CommandContext context, ClusterMember member)
     {
         var serves =
-            MemberDirectory.GetEndpoint(member) is { } endpoint
+            MemberList.GetEndpoint(member) is { } endpoint
             && (await MemberProbe.SendAsync(context, endpoint)).Status is { LeaderId: not 0 } status
             && status.MemberId == member.Id;
         if (serves || await AnswersPeersAsync(context, member))

@@ -129,7 +129,7 @@ internal static class SnapshotCommands
         }
 
         var probe = await MemberProbe.FindServingAsync(context);
-        var member = (await MemberDirectory.ReadNamesAsync(context, [probe])).GetName(probe.Status!.MemberId);
+        var member = (await MemberList.ReadNamesAsync(context, [probe])).GetName(probe.Status!.MemberId);
         var part = file + ".part";
         try
         {

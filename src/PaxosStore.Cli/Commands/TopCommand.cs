@@ -98,7 +98,7 @@ internal static class TopCommand
 
     private static async Task<(string Name, PaxosStoreClient Client)[]> ConnectAsync(CommandContext context)
     {
-        var directory = await MemberDirectory.ReadLocalAsync(context, context.Cluster.Endpoints);
+        var directory = await MemberList.ReadLocalAsync(context, context.Cluster.Endpoints);
         if (directory.Members is [var only])
         {
             // The given address works even where the advertised one does not, such as through a tunnel.
@@ -108,7 +108,7 @@ internal static class TopCommand
         (string, PaxosStoreClient)[] members =
         [
             .. from member in directory.Members
-            let endpoint = MemberDirectory.GetEndpoint(member)
+            let endpoint = MemberList.GetEndpoint(member)
             where endpoint is not null
             select (member.Name, context.Cluster.Connect(endpoint)),
         ];

@@ -9,7 +9,7 @@ using PaxosStore.Formats;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using Paxosstorepb;
-using Move = Paxosstorepb.RestoreStatus.Types.Move;
+using Phase = Paxosstorepb.RestoreStatus.Types.Phase;
 
 namespace PaxosStore.Cli.Migration;
 
@@ -113,7 +113,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
         }
 
         // The cluster has etcd's users from its first copy on.
-        var hasEtcdUsers = status is { Move: Move.Waiting or Move.Copied, RestoreId: not 0 };
+        var hasEtcdUsers = status is { Migration: Phase.Waiting or Phase.Copied, RestoreId: not 0 };
         var client = hasEtcdUsers ? context.Cluster.ConnectAs(etcd.Access.Credentials) : context.Client;
         _cluster = new RestoreCalls(context, client);
         var clusterId = (await client.Maintenance.GetStatusAsync(context.Cancellation)).ClusterId;
@@ -127,7 +127,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
         var summary = await _cluster.GetSummaryAsync();
 
         // The other cluster may be serving, and a failure here would thaw etcd.
-        if (status.Move == Move.None && await etcd.IsFrozenAsync())
+        if (status.Migration == Phase.None && await etcd.IsFrozenAsync())
         {
             throw new CtlException(
                 "a migration into another cluster has frozen etcd: run 'paxosctl migrate thaw' with that cluster's "
@@ -165,13 +165,13 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
 
     private static void RequireUnused(RestoreStatus status, RestoreSummary cluster, long etcdRevision)
     {
-        if (status.Move is Move.Switched or Move.Retired)
+        if (status.Migration is Phase.Switched or Phase.Retired)
         {
             throw new CtlException("this cluster has served already: specify a new cluster with --endpoints");
         }
 
         var hasData = cluster.Keys + cluster.CatalogRecords + cluster.ZnodeRecords + cluster.Leases > 0;
-        if ((status.Move == Move.None && hasData) || cluster.Revision > etcdRevision)
+        if ((status.Migration == Phase.None && hasData) || cluster.Revision > etcdRevision)
         {
             throw new CtlException(
                 $"the cluster has been used (revision {cluster.Revision}, {Units.Count(cluster.Keys, "key")}), "

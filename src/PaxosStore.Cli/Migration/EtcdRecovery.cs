@@ -4,7 +4,7 @@ using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Restores;
 using PaxosStore.Client;
-using Move = Paxosstorepb.RestoreStatus.Types.Move;
+using Phase = Paxosstorepb.RestoreStatus.Types.Phase;
 
 namespace PaxosStore.Cli.Migration;
 
@@ -61,17 +61,17 @@ internal static class EtcdRecovery
     }
 
     private static async Task<bool> HoldsCopyAsync(CommandContext context) =>
-        (await new RestoreCalls(context, context.Client).GetStatusAsync(context.Cancellation)).Move == Move.Copied;
+        (await new RestoreCalls(context, context.Client).GetStatusAsync(context.Cancellation)).Migration == Phase.Copied;
 
     private static async Task WithdrawCopyAsync(CommandContext context, EtcdSource etcd)
     {
         try
         {
             var status = await new RestoreCalls(context, context.Client).GetStatusAsync(context.Cancellation);
-            if (status.Move is Move.Switched or Move.Retired or Move.None)
+            if (status.Migration is Phase.Switched or Phase.Retired or Phase.None)
             {
                 throw new CtlException(
-                    status.Move != Move.None
+                    status.Migration != Phase.None
                         ? "the cluster has taken over, and etcd lacks its writes, so etcd stays frozen. To go back, "
                             + "restore etcd from the file of 'paxosctl migrate back'"
                         : "etcd was not moving into the cluster at --endpoints: specify the one of the migration, "
@@ -97,15 +97,15 @@ internal static class EtcdRecovery
         using var etcd = await EtcdSource.OpenAsync(context);
         var cluster = new RestoreCalls(context, context.Cluster.ConnectAs(etcd.Access.Credentials));
         var status = await cluster.GetStatusAsync(context.Cancellation);
-        var summary = status.Move == Move.Waiting ? null : await cluster.GetSummaryAsync();
-        if (summary is null || (status.Move == Move.None && summary.Keys == 0))
+        var summary = status.Migration == Phase.Waiting ? null : await cluster.GetSummaryAsync();
+        if (summary is null || (status.Migration == Phase.None && summary.Keys == 0))
         {
             throw new CtlException(
                 "the cluster holds no copy of a frozen etcd: start etcd, and run 'paxosctl migrate etcd' again"
             );
         }
 
-        if (status.Move != Move.Switched)
+        if (status.Migration != Phase.Switched)
         {
             await RequireStoppedAsync(context, etcd);
             await Confirmation.RequireAsync(

@@ -110,7 +110,7 @@ internal sealed class EtcdSource(CommandContext context, ClusterAccess access, I
 
             _copy = SnapshotFile.Open(path);
             return _copy.HasHash
-                ? _copy.LoadImage(isMove: true)
+                ? _copy.LoadImage(isMigration: true)
                 : throw new CtlException($"{member.Name} sent an incomplete snapshot");
         }
         finally

@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Doctor;
+using PaxosStore.Cli.Offline;
 using PaxosStore.Cli.Snapshots;
 using PaxosStore.Cli.Tls;
 

@@ -6,6 +6,7 @@ using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Doctor;
 using PaxosStore.Cli.History;
 using PaxosStore.Cli.Migration;
+using PaxosStore.Cli.Offline;
 using PaxosStore.Cli.Restores;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Tls;

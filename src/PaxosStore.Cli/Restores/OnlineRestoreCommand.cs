@@ -56,9 +56,9 @@ internal static class OnlineRestoreCommand
         var savedFile = ChooseSavedFile(context);
         using var file = await BackupSource.OpenAsync(context, context.Get(Backup));
         file.CheckLog();
-        var image = file.LoadImage(isMove: false);
+        var image = file.LoadImage(isMigration: false);
         var calls = new RestoreCalls(context, context.Client);
-        if ((await calls.GetStatusAsync(context.Cancellation)).Move == RestoreStatus.Types.Move.Retired)
+        if ((await calls.GetStatusAsync(context.Cancellation)).Migration == RestoreStatus.Types.Phase.Retired)
         {
             throw new CtlException("the cluster was retired: stop etcd, and run 'paxosctl migrate switch' first");
         }

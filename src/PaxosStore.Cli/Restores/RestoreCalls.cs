@@ -121,13 +121,13 @@ internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient clie
 
     private async Task UploadAsync(RestoreImage image, Action<string> report)
     {
-        var (id, length, stateBytes, isMove, _) = image.Offer;
+        var (id, length, stateBytes, isMigration, _) = image.Offer;
         var begin = new Step.Types.Begin
         {
             Length = length,
             StateBytes = stateBytes,
             LargeBytes = image.Offer.LargeBytes,
-            IsMove = isMove,
+            IsMigration = isMigration,
             MayOpenAccess = context.Get(AccessChange.Allow),
         };
         await SendAsync(new Step { RestoreId = id, Begin = begin }, context.Cancellation);

@@ -127,9 +127,9 @@ internal sealed class SnapshotFile : IDisposable
         });
 
     /// <summary>Loads the state for a restore into a running cluster.</summary>
-    /// <param name="isMove">Whether it keeps its revisions and leases.</param>
+    /// <param name="isMigration">Whether it keeps its revisions and leases.</param>
     /// <exception cref="CtlException">The database is damaged.</exception>
-    internal RestoreImage LoadImage(bool isMove) => Use(reader => reader.CreateImage(isMove));
+    internal RestoreImage LoadImage(bool isMigration) => Use(reader => reader.CreateImage(isMigration));
 
     /// <summary>
     /// Checks that etcd's WAL contains no writes that are missing from its database. Does nothing for snapshots.

@@ -210,7 +210,7 @@ public sealed class KvBackup : IStoreBackup
     /// </summary>
     private static IEnumerable<BoltEntry> Alarms(KvView view)
     {
-        if (view.Cluster.Move == MigrationPhase.Switched)
+        if (view.Cluster.Migration == MigrationPhase.Switched)
         {
             var freeze = Message(writer =>
             {

@@ -159,13 +159,13 @@ public sealed class KvBackupReader
     }
 
     /// <summary>Prepares the state for a restore into a running cluster, under a new ID.</summary>
-    /// <param name="isMove">See <see cref="RestoreOffer.IsMove"/>.</param>
+    /// <param name="isMigration">See <see cref="RestoreOffer.IsMigration"/>.</param>
     /// <exception cref="FormatException">The file is damaged.</exception>
-    public RestoreImage CreateImage(bool isMove)
+    public RestoreImage CreateImage(bool isMigration)
     {
-        var state = Restore(isMove ? new RestoreOptions(RevisionBump: 0) : RestoreOptions.ForRunningCluster);
+        var state = Restore(isMigration ? new RestoreOptions(RevisionBump: 0) : RestoreOptions.ForRunningCluster);
         var id = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
-        return new RestoreImage(state.View, id, isMove);
+        return new RestoreImage(state.View, id, isMigration);
     }
 
     /// <summary>Decodes every record that <see cref="Restore"/> reads, without keeping the keys in memory.</summary>

@@ -84,10 +84,10 @@ public sealed record ClusterMetadata
     public ulong Incarnation { get; internal init; }
 
     /// <summary>The incarnation that this store was moved from, whose signed tokens stay valid; or 0.</summary>
-    public ulong MovedFrom { get; internal init; }
+    public ulong MigratedFrom { get; internal init; }
 
     /// <summary>The incarnation that a move of this store hands on.</summary>
-    internal ulong LastIncarnation => Incarnation != 0 ? Incarnation : MovedFrom;
+    internal ulong LastIncarnation => Incarnation != 0 ? Incarnation : MigratedFrom;
 
     /// <summary>The ID of the last restore that replaced the data of the running store; or 0.</summary>
     public ulong RestoreId { get; internal init; }
@@ -112,10 +112,10 @@ public sealed record ClusterMetadata
     public ulong HistoryId => BitMixer.Mix(Incarnation ^ BitMixer.Mix((ulong)ErasedAtSlot));
 
     /// <summary>How far this store is in taking the place of another one.</summary>
-    public MigrationPhase Move { get; internal init; }
+    public MigrationPhase Migration { get; internal init; }
 
     /// <summary>Whether the store leaves the clients to another one; see <see cref="MigrationPhase"/>.</summary>
-    public bool IsStandby => Move is MigrationPhase.Waiting or MigrationPhase.Copied or MigrationPhase.Retired;
+    public bool IsStandby => Migration is MigrationPhase.Waiting or MigrationPhase.Copied or MigrationPhase.Retired;
 
     /// <summary>The newest membership changes, restores and alarms, oldest first.</summary>
     public ImmutableArray<ClusterEvent> Timeline { get; internal init; } = [];
@@ -147,7 +147,7 @@ public sealed record ClusterMetadata
         && !IsFull
         && !AwaitsRevisionJump
         && Timeline.IsEmpty
-        && (RestoreId, IndexFloor, HistoryStart, ErasedAtSlot, Move) is (0, 0, 0, 0, MigrationPhase.None);
+        && (RestoreId, IndexFloor, HistoryStart, ErasedAtSlot, Migration) is (0, 0, 0, 0, MigrationPhase.None);
 
     /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
     public int SupportedLevel(IEnumerable<ulong> members) => CommonLevel(members, member => member.SupportedLevel);
@@ -187,17 +187,17 @@ public sealed record ClusterMetadata
     internal ClusterMetadata ForNewCluster() => new() { Settings = new() { FeatureLevel = Settings.FeatureLevel } };
 
     /// <summary>Returns the metadata after a restore into the running store, with a new incarnation.</summary>
-    internal ClusterMetadata AfterRestore(RestoreOffer offer, ulong movedFrom) =>
+    internal ClusterMetadata AfterRestore(RestoreOffer offer, ulong migratedFrom) =>
         this with
         {
             Incarnation = BitMixer.Mix(Incarnation ^ BitMixer.Mix(offer.Id)) | 1,
-            MovedFrom = offer.IsMove ? movedFrom : 0,
+            MigratedFrom = offer.IsMigration ? migratedFrom : 0,
             RestoreId = offer.Id,
-            Move = (offer.IsMove, IsStandby) switch
+            Migration = (offer.IsMigration, IsStandby) switch
             {
                 (true, _) => MigrationPhase.Copied,
                 (false, true) => MigrationPhase.None,
-                (false, false) => Move,
+                (false, false) => Migration,
             },
         };
 
@@ -215,11 +215,11 @@ public sealed record ClusterMetadata
         return new ClusterMetadata
         {
             Incarnation = incarnation,
-            MovedFrom = reader.Fixed64(),
+            MigratedFrom = reader.Fixed64(),
             AwaitsRevisionJump = reader.Flag(),
             RestoreId = reader.Fixed64(),
             IndexFloor = reader.Signed(),
-            Move = reader.Enum<MigrationPhase>(),
+            Migration = reader.Enum<MigrationPhase>(),
             HistoryStart = reader.Signed(),
             ErasedAtSlot = reader.Signed(),
             Timeline = reader.List(ClusterEvent.Read),
@@ -238,7 +238,7 @@ public sealed record ClusterMetadata
             member.Write(writer.Fixed64(id));
         }
 
-        writer.Fixed64(MovedFrom).Flag(AwaitsRevisionJump).Fixed64(RestoreId).Signed(IndexFloor).Byte((byte)Move);
+        writer.Fixed64(MigratedFrom).Flag(AwaitsRevisionJump).Fixed64(RestoreId).Signed(IndexFloor).Byte((byte)Migration);
         writer.Signed(HistoryStart).Signed(ErasedAtSlot);
         writer.List(Timeline, static (writer, happened) => happened.Write(writer));
     }

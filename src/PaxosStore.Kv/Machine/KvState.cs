@@ -145,11 +145,11 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         Store.Succeed(replaced);
         Store.Leases.Restart(LogTime);
         Budget.Record(Store.Leases.Table.Count);
-        Cluster = Cluster.AfterRestore(offer, restored.Cluster.MovedFrom) with
+        Cluster = Cluster.AfterRestore(offer, restored.Cluster.MigratedFrom) with
         {
             HistoryStart = Math.Max(0, Store.CompactRevision),
         };
-        if (offer.IsMove)
+        if (offer.IsMigration)
         {
             Auth = restored.Auth with { Work = Auth.Work };
             return;
@@ -185,7 +185,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             Store = Store,
             Cluster = Cluster.ForNewCluster() with
             {
-                MovedFrom = keepsSignedTokens ? Cluster.LastIncarnation : 0,
+                MigratedFrom = keepsSignedTokens ? Cluster.LastIncarnation : 0,
                 AwaitsRevisionJump = options.RevisionBump is null,
                 IndexFloor = bump > 0 ? Store.Revision : 0,
                 HistoryStart = Math.Max(0, Store.CompactRevision),

@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="Id">A random number other than 0, which all commands of the restore carry.</param>
 /// <param name="Length">The size of the snapshot in bytes.</param>
 /// <param name="StateBytes">The size of the state in it, as the quota counts.</param>
-/// <param name="IsMove">
+/// <param name="IsMigration">
 /// Whether the state comes from a frozen store, and keeps its revisions and leases. See <see cref="MigrationPhase"/>.
 /// </param>
 /// <param name="MayOpenAccess">
@@ -17,7 +17,7 @@ public readonly record struct RestoreOffer(
     ulong Id,
     long Length,
     long StateBytes,
-    bool IsMove,
+    bool IsMigration,
     bool MayOpenAccess = false
 )
 {
@@ -49,7 +49,7 @@ public readonly record struct RestoreOffer(
         };
 
     internal ByteWriter Write(ByteWriter writer) =>
-        writer.Fixed64(Id).Signed(Length).Signed(StateBytes).Flag(IsMove).Flag(MayOpenAccess).Signed(LargeBytes);
+        writer.Fixed64(Id).Signed(Length).Signed(StateBytes).Flag(IsMigration).Flag(MayOpenAccess).Signed(LargeBytes);
 }
 
 /// <summary>

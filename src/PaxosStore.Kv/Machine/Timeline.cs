@@ -83,7 +83,7 @@ internal readonly struct TimelineRecorder(KvState state)
             RecordAlarm("CORRUPT", AlarmKind.Corrupt);
         }
 
-        if (cluster.RestoreId != _cluster.RestoreId && cluster.Move != MigrationPhase.Copied)
+        if (cluster.RestoreId != _cluster.RestoreId && cluster.Migration != MigrationPhase.Copied)
         {
             Add(ClusterEventKind.Restored, "", author);
         }
@@ -93,10 +93,10 @@ internal readonly struct TimelineRecorder(KvState state)
             Add(ClusterEventKind.HistoryErased, "", author);
         }
 
-        if (cluster.Move != _cluster.Move && cluster.Move is MigrationPhase.Switched or MigrationPhase.Retired)
+        if (cluster.Migration != _cluster.Migration && cluster.Migration is MigrationPhase.Switched or MigrationPhase.Retired)
         {
             Add(
-                cluster.Move == MigrationPhase.Retired ? ClusterEventKind.Retired : ClusterEventKind.Switched,
+                cluster.Migration == MigrationPhase.Retired ? ClusterEventKind.Retired : ClusterEventKind.Switched,
                 "",
                 author
             );

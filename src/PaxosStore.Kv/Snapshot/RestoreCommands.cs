@@ -41,12 +41,12 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepComman
             return new DoneResult();
         }
 
-        if (state.Cluster.Move == MigrationPhase.Retired)
+        if (state.Cluster.Migration == MigrationPhase.Retired)
         {
             return new RefusedResult(KvErrorCode.Standby);
         }
 
-        if (Offer.IsMove && state.Cluster.Move != MigrationPhase.Waiting)
+        if (Offer.IsMigration && state.Cluster.Migration != MigrationPhase.Waiting)
         {
             return new RefusedResult(KvErrorCode.StoreInUse);
         }
@@ -164,7 +164,7 @@ public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
         }
 
         // A move keeps its revisions, and the revision of a store never decreases.
-        if (restore.Offer.IsMove && restored.Store.Revision < state.Store.Revision)
+        if (restore.Offer.IsMigration && restored.Store.Revision < state.Store.Revision)
         {
             return new RefusedResult(KvErrorCode.StoreInUse);
         }

@@ -9,9 +9,9 @@ public sealed class RestoreImage
     /// <summary>Writes the state once, to measure it and to verify that the members can load it.</summary>
     /// <param name="view">The state of a new cluster, as the reader of a backup returns it.</param>
     /// <param name="id">A random number other than 0.</param>
-    /// <param name="isMove">See <see cref="RestoreOffer.IsMove"/>.</param>
+    /// <param name="isMigration">See <see cref="RestoreOffer.IsMigration"/>.</param>
     /// <exception cref="FormatException">The members could not load the state.</exception>
-    public RestoreImage(KvView view, ulong id, bool isMove)
+    public RestoreImage(KvView view, ulong id, bool isMigration)
     {
         ArgumentNullException.ThrowIfNull(view);
         ArgumentOutOfRangeException.ThrowIfZero(id);
@@ -29,7 +29,7 @@ public sealed class RestoreImage
 
         // A member holds one record at a time in memory.
         var largest = versions.Select(version => version.Size.LargeBytes).DefaultIfEmpty().Max();
-        Offer = new RestoreOffer(id, length, size.Bytes, isMove) { LargeBytes = size.LargeBytes - largest };
+        Offer = new RestoreOffer(id, length, size.Bytes, isMigration) { LargeBytes = size.LargeBytes - largest };
 
         IEnumerable<ReadOnlyMemory<byte>> Measured()
         {

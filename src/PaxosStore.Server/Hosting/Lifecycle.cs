@@ -197,7 +197,7 @@ internal static class Lifecycle
             return services.Any(service => service.ExecuteTask is { IsFaulted: true }) ? Failure : Success;
         }
 
-        logger.NodeFailed(await member.Failed);
+        logger.MemberFailed(await member.Failed);
         return member.IsOutdated ? Restart : Failure;
     }
 

@@ -52,7 +52,7 @@ internal static partial class Log
     internal static partial void CannotStart(this ILogger logger, string reason);
 
     [LoggerMessage(7, LogLevel.Error, "the member must stop: {Reason}")]
-    internal static partial void NodeFailed(this ILogger logger, string reason);
+    internal static partial void MemberFailed(this ILogger logger, string reason);
 
     [LoggerMessage(8, LogLevel.Information, "stopping")]
     internal static partial void Stopping(this ILogger logger);

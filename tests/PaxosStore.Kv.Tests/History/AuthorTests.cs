@@ -31,7 +31,7 @@ public class AuthorTests
 
         var backup = BackupTests.Read(BackupTests.Write(_machine.State)).View;
         var moved = new StateMachineHarness();
-        var image = new RestoreImage(backup, id: 1, isMove: true);
+        var image = new RestoreImage(backup, id: 1, isMigration: true);
         KvCommand[] move =
         [
             new StandbyCommand(),

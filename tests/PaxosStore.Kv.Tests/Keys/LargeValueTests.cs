@@ -142,7 +142,7 @@ public sealed class LargeValueTests
             (offset, into) => file.AsSpan((int)offset, into.Length).CopyTo(into),
             file.Length
         );
-        var image = reader.CreateImage(isMove: false);
+        var image = reader.CreateImage(isMigration: false);
         _machine.Configure(quotaBytes: 100 * MiB, Retention.Default, memoryBytes: 100_000);
         _machine.Delete("7");
 

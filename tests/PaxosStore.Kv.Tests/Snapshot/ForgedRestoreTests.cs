@@ -69,7 +69,7 @@ public class ForgedRestoreTests
         );
         var target = new StateMachineHarness();
 
-        Assert.Throws<FormatException>(() => new RestoreImage(forged.View, id: 1, isMove: false));
+        Assert.Throws<FormatException>(() => new RestoreImage(forged.View, id: 1, isMigration: false));
         Assert.Equal(KvErrorCode.RestoreInvalid, Send(Bytes.Snapshot(forged.View), stateBytes: 1 << 20, target));
         target.Tick(5);
         Assert.Empty(target.View.Leases);
@@ -127,7 +127,7 @@ public class ForgedRestoreTests
 
     private static KvErrorCode Send(byte[] snapshot, long stateBytes, StateMachineHarness target)
     {
-        target.Run(new RestoreBeginCommand(new RestoreOffer(1, snapshot.Length, stateBytes, IsMove: false)));
+        target.Run(new RestoreBeginCommand(new RestoreOffer(1, snapshot.Length, stateBytes, IsMigration: false)));
         return (target.Run(new RestorePieceCommand(1, 0, snapshot)) as RefusedResult)?.Code ?? KvErrorCode.None;
     }
 

@@ -149,7 +149,7 @@ public class RestoreTests
                 _store.Tick(_store.View.NextLeaseDeadline!.Value.TotalSeconds);
                 break;
             default:
-                Accept(new RestoreBeginCommand(new RestoreOffer(Id + 1, 1, 0, IsMove: false)));
+                Accept(new RestoreBeginCommand(new RestoreOffer(Id + 1, 1, 0, IsMigration: false)));
                 break;
         }
 
@@ -197,7 +197,7 @@ public class RestoreTests
     public void A_restore_that_exceeds_the_quota_is_refused_beforehand_and_raises_no_alarm()
     {
         SetQuota(64 << 20);
-        var offer = new RestoreOffer(Id, Length: 1, _store.View.MaxRestore.Bytes + 1, IsMove: false);
+        var offer = new RestoreOffer(Id, Length: 1, _store.View.MaxRestore.Bytes + 1, IsMigration: false);
 
         Assert.Equal(72 << 20, _store.View.MaxRestore.Bytes);
         Assert.Equal(KvErrorCode.NoSpace, Refusal(new RestoreBeginCommand(offer)));
@@ -376,7 +376,7 @@ public class RestoreTests
     [Fact]
     public void The_snapshot_of_a_running_cluster_is_no_restore()
     {
-        var image = new RestoreImage(_source.View, Id, isMove: false);
+        var image = new RestoreImage(_source.View, Id, isMigration: false);
         Accept(new RestoreBeginCommand(image.Offer));
 
         Assert.Equal(KvErrorCode.RestoreInvalid, Refusal(image.Pieces().Single()));
@@ -387,7 +387,7 @@ public class RestoreTests
     {
         _source.Run(new UserAddCommand("u", "hash"));
         _source.Run(new RoleAddCommand("r"));
-        var image = ImageOf(_source, isMove: true);
+        var image = ImageOf(_source, isMigration: true);
         var good = image.Pieces().Single().Bytes;
         const int endRecordBytes = 5 + SHA256.HashSizeInBytes;
         var refusals = 0;
@@ -398,7 +398,7 @@ public class RestoreTests
             SHA256.HashData(bytes.AsSpan(..^endRecordBytes)).CopyTo(bytes.AsSpan(^SHA256.HashSizeInBytes..));
             var store = new StateMachineHarness();
 
-            store.Run(new RestoreBeginCommand(image.Offer with { IsMove = false }));
+            store.Run(new RestoreBeginCommand(image.Offer with { IsMigration = false }));
             store.Run(new RestorePieceCommand(Id, 0, bytes));
             refusals += store.Run(new RestoreCommitCommand(Id)) is RefusedResult ? 1 : 0;
             store.Tick(100);
@@ -533,7 +533,7 @@ public class RestoreTests
     [Fact]
     public void A_move_replaces_no_data_and_lowers_no_revision()
     {
-        var image = ImageOf(_source, isMove: true);
+        var image = ImageOf(_source, isMigration: true);
         for (var i = 0; i < 5; i++)
         {
             _store.Put("old", "1");
@@ -549,10 +549,10 @@ public class RestoreTests
     }
 
     /// <summary>Makes the image as paxosctl does, from a backup.</summary>
-    internal static RestoreImage ImageOf(StateMachineHarness source, ulong id = Id, bool isMove = false)
+    internal static RestoreImage ImageOf(StateMachineHarness source, ulong id = Id, bool isMigration = false)
     {
-        var options = isMove ? new RestoreOptions(RevisionBump: 0) : RestoreOptions.ForRunningCluster;
-        return new RestoreImage(BackupTests.Read(BackupTests.Write(source.State), options).View, id, isMove);
+        var options = isMigration ? new RestoreOptions(RevisionBump: 0) : RestoreOptions.ForRunningCluster;
+        return new RestoreImage(BackupTests.Read(BackupTests.Write(source.State), options).View, id, isMigration);
     }
 
     private static string[] Keys(StateMachineHarness store) => [.. store.All().Kvs.Select(kv => Bytes.Text(kv.Key))];
@@ -567,7 +567,7 @@ public class RestoreTests
     private void Move(ulong id = Id)
     {
         Accept(new StandbyCommand());
-        Upload(ImageOf(_source, id, isMove: true));
+        Upload(ImageOf(_source, id, isMigration: true));
         Accept(new RestoreCommitCommand(id));
     }
 

@@ -147,7 +147,7 @@ internal sealed class CommandGenerator
                 IgnoreLease = OneIn(8),
             },
             DeleteRangeOp delete => delete with { PreviousKvs = OneIn(2) },
-            RestoreOffer when !IsExtreme() => new RestoreOffer(Pick(1UL, 2UL), 100, 100, IsMove: false),
+            RestoreOffer when !IsExtreme() => new RestoreOffer(Pick(1UL, 2UL), 100, 100, IsMigration: false),
             RangeOp range => range with
             {
                 Limit = NextNumber(),

@@ -103,7 +103,7 @@ internal sealed class ValueLog
         var image = new RestoreImage(
             reader.Complete(RestoreOptions.ForRunningCluster).View,
             _random.Next() | 1,
-            isMove: false
+            isMigration: false
         );
         foreach (var piece in image.Pieces(1 + (int)(image.Offer.Length / 8)))
         {

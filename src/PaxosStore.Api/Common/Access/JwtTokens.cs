@@ -169,11 +169,11 @@ internal sealed class JwtTokens
     {
         if (token.TryGetPayloadValue<string>(IncarnationClaim, out var issuer))
         {
-            return issuer != "0" && (issuer == $"{cluster.Incarnation:x}" || issuer == $"{cluster.MovedFrom:x}");
+            return issuer != "0" && (issuer == $"{cluster.Incarnation:x}" || issuer == $"{cluster.MigratedFrom:x}");
         }
 
         // etcd issued the token before a move, or the private key belongs to an external issuer.
-        return cluster.MovedFrom == ClusterMetadata.ForeignIncarnation || _signingCredentials is null;
+        return cluster.MigratedFrom == ClusterMetadata.ForeignIncarnation || _signingCredentials is null;
     }
 
     /// <summary>Returns whether the two keys form a pair.</summary>

@@ -52,7 +52,7 @@ internal sealed class TakeoverListener(
     /// <inheritdoc/>
     public EndPoint EndPoint => endpoint.Port;
 
-    private bool IsDue => store.HasState && store.View.Cluster.Move == MigrationPhase.Switched;
+    private bool IsDue => store.HasState && store.View.Cluster.Migration == MigrationPhase.Switched;
 
     private Task<IConnectionListener?> Binding
     {

@@ -72,7 +72,7 @@ internal sealed class AclAuthMethodEndpoint(AclStore acl, TimeProvider time) : I
         var verifier = new JwtVerifier(JwtSettings.Parse(method.Config), time);
 
         // The issuer may be stopped during a move.
-        if (!AclStore.IsMove(call) && await verifier.FindKeyProblemAsync(call.Aborted) is { } problem)
+        if (!AclStore.IsMigration(call) && await verifier.FindKeyProblemAsync(call.Aborted) is { } problem)
         {
             throw JwtSettings.Invalid(problem);
         }

@@ -30,12 +30,12 @@ internal sealed class AclStore(ConsulStore store)
         state.View.Auth.Check(state.Caller, Access.Write, AclRule.KeyOf(AclResource.Acl, "")) == KvErrorCode.None;
 
     /// <summary>Whether <c>paxosctl migrate</c> sends a record with the IDs that it had in Consul.</summary>
-    internal static bool IsMove(ConsulCall call) => call.Has("keep-id");
+    internal static bool IsMigration(ConsulCall call) => call.Has("keep-id");
 
     /// <summary>Returns the ID under which a request writes a policy, a role or a binding rule.</summary>
     internal static string ChooseId(ConsulCall call, string kind, string idInBody, bool isNew)
     {
-        var newId = IsMove(call) && ConsulIds.IsUuid(idInBody) ? idInBody : ConsulIds.NewUuid();
+        var newId = IsMigration(call) && ConsulIds.IsUuid(idInBody) ? idInBody : ConsulIds.NewUuid();
         var id = isNew ? newId : call.Argument;
         return ConsulNames.AreEqual(idInBody.IfEmpty(id), id)
             ? id.ToLowerInvariant()

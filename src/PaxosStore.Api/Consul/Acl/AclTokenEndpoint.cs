@@ -106,14 +106,14 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
     {
         var (view, _) = await acl.ReadAsync(call, Access.Write);
         var body = await call.ReadJsonAsync<TokenInfo>();
-        var isMove = AclStore.IsMove(call);
-        if (body.AuthMethod.Length > 0 && !isMove)
+        var isMigration = AclStore.IsMigration(call);
+        if (body.AuthMethod.Length > 0 && !isMigration)
         {
             throw ConsulException.ServerError("AuthMethod field is disallowed outside of Login");
         }
 
         // Consul takes any text as the secret of the first token in its configuration.
-        var secret = isMove && IsSecret(body.SecretID) ? body.SecretID : UuidOrNew(body.SecretID, "SecretID");
+        var secret = isMigration && IsSecret(body.SecretID) ? body.SecretID : UuidOrNew(body.SecretID, "SecretID");
         await SaveAsync(call, ToCommand(view, AclTokenMode.Create, NewToken(body, secret), body));
     }
 

@@ -85,7 +85,7 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
             await RequestScheduler.BeginFullScanAsync(call.Aborted);
             ReadAt read = (offset, into) => file.AsSpan((int)offset, into.Length).CopyTo(into);
             KvBackupReader.CheckHash(read, file.Length);
-            return new KvBackupReader(read, file.Length - SHA256.HashSizeInBytes).CreateImage(isMove: false);
+            return new KvBackupReader(read, file.Length - SHA256.HashSizeInBytes).CreateImage(isMigration: false);
         }
         catch (Exception e) when (e is FormatException or InvalidDataException or EndOfStreamException)
         {

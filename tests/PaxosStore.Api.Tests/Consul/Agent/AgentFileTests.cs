@@ -38,7 +38,7 @@ public sealed class AgentFileTests : AgentTestBase
 
         using var backup = new KvSnapshotReader();
         backup.Add([.. KvSnapshot.Write(Host.Store.View).SelectMany(chunk => chunk.ToArray())]);
-        var image = new RestoreImage(backup.Complete(RestoreOptions.ForRunningCluster).View, id: 1, isMove: false);
+        var image = new RestoreImage(backup.Complete(RestoreOptions.ForRunningCluster).View, id: 1, isMigration: false);
         WriteFile("a.json", """{"service":{"name":"later"}}""");
         await agent.OkAsync("PUT agent/reload");
         KvCommand[] restore = [new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(1)];

@@ -112,7 +112,7 @@ internal static class RestoreFaults
             (offset, into) => file.AsSpan((int)offset, into.Length).CopyTo(into),
             file.Length - SHA256.HashSizeInBytes
         );
-        var view = reader.CreateImage(isMove: false).View;
+        var view = reader.CreateImage(isMigration: false).View;
         var keys = view.Range(new RangeOp(KeyRange.Prefix(default)))
             .Kvs.Select(kv => new SeenEvent(
                 kv.ModRevision,

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Setup;
 
-namespace PaxosStore.Cli.Commands;
+namespace PaxosStore.Cli.Offline;
 
 /// <summary>Lets an empty directory found a cluster, once.</summary>
 internal static class FoundCommand

@@ -20,7 +20,7 @@ public sealed record StandbyCommand(bool Retires = false) : KvCommand
     internal override KvResult Apply(KvState state)
     {
         var isUnused = state.Store.Data.Bytes == 0 && state.Store.Leases.Table.IsEmpty;
-        var refusal = (Retires, state.Cluster.Move) switch
+        var refusal = (Retires, state.Cluster.Migration) switch
         {
             // A switch would later serve a copy that was never completed, or was withdrawn.
             (true, MigrationPhase.Waiting or MigrationPhase.Copied) => KvErrorCode.Standby,
@@ -34,7 +34,7 @@ public sealed record StandbyCommand(bool Retires = false) : KvCommand
         }
 
         state.DropRestore();
-        state.Cluster = state.Cluster with { Move = Retires ? MigrationPhase.Retired : MigrationPhase.Waiting };
+        state.Cluster = state.Cluster with { Migration = Retires ? MigrationPhase.Retired : MigrationPhase.Waiting };
         return new DoneResult();
     }
 }
@@ -60,9 +60,9 @@ public sealed record SwitchCommand(ulong RestoreId) : KvCommand
     internal override KvResult Apply(KvState state)
     {
         var hasCopy =
-            state.Cluster.Move == MigrationPhase.None
+            state.Cluster.Migration == MigrationPhase.None
                 ? state.Store.Data.Bytes > 0
-                : state.Cluster.Move != MigrationPhase.Waiting;
+                : state.Cluster.Migration != MigrationPhase.Waiting;
         if (state.Cluster.RestoreId != RestoreId || !hasCopy)
         {
             return new RefusedResult(KvErrorCode.RestoreNotFound);
@@ -74,7 +74,7 @@ public sealed record SwitchCommand(ulong RestoreId) : KvCommand
             state.Store.Leases.Restart(state.LogTime + LeaseGrace);
         }
 
-        state.Cluster = state.Cluster with { Move = MigrationPhase.Switched };
+        state.Cluster = state.Cluster with { Migration = MigrationPhase.Switched };
         return new DoneResult();
     }
 }

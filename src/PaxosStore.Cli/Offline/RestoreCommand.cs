@@ -5,7 +5,7 @@ using PaxosStore.Cli.Restores;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Snapshots;
 
-namespace PaxosStore.Cli.Commands;
+namespace PaxosStore.Cli.Offline;
 
 /// <summary>Creates the data directory of a new cluster's member from a backup.</summary>
 internal static class RestoreCommand

@@ -9,7 +9,7 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Cli.Tests;
 
-public sealed class TreeCopyTests
+public sealed class ZooKeeperMigrationTests
 {
     private const string Ann = "ann:secret";
 

@@ -6,24 +6,24 @@ using PaxosStore.Platform.Options;
 namespace PaxosStore.Cli.Connections;
 
 /// <summary>Translates between the names and the IDs of members.</summary>
-internal sealed class MemberDirectory(IReadOnlyList<ClusterMember> members)
+internal sealed class MemberList(IReadOnlyList<ClusterMember> members)
 {
     internal IReadOnlyList<ClusterMember> Members { get; } =
     [.. members.OrderBy(member => member.Name.Length == 0).ThenBy(member => member.Name, StringComparer.Ordinal)];
 
     /// <summary>Reads the current members. This needs a quorum.</summary>
-    internal static async Task<MemberDirectory> ReadAsync(CommandContext context) =>
+    internal static async Task<MemberList> ReadAsync(CommandContext context) =>
         new(await context.Client.Members.ListAsync(serializable: false, context.Cancellation));
 
     /// <summary>Reads the members that one of the endpoints knows. This needs neither a quorum nor a user.</summary>
-    internal static async Task<MemberDirectory> ReadLocalAsync(CommandContext context, IEnumerable<Uri> endpoints)
+    internal static async Task<MemberList> ReadLocalAsync(CommandContext context, IEnumerable<Uri> endpoints)
     {
         var client = context.Cluster.ConnectAnonymously(endpoints);
         return new(await client.Members.ListAsync(serializable: true, context.Cancellation));
     }
 
     /// <summary>Reads the members for their names. If only learners answered, all members show as IDs.</summary>
-    internal static async Task<MemberDirectory> ReadNamesAsync(CommandContext context, IEnumerable<MemberProbe> probes)
+    internal static async Task<MemberList> ReadNamesAsync(CommandContext context, IEnumerable<MemberProbe> probes)
     {
         Uri[] serving =
         [

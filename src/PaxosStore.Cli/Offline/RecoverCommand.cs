@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Setup;
 
-namespace PaxosStore.Cli.Commands;
+namespace PaxosStore.Cli.Offline;
 
 /// <summary>Marks a directory for a new cluster, after the loss of a majority.</summary>
 internal static class RecoverCommand

@@ -7,7 +7,7 @@ using PaxosStore.Formats;
 using PaxosStore.Node;
 using PaxosStore.Node.Startup;
 
-namespace PaxosStore.Cli.Commands;
+namespace PaxosStore.Cli.Offline;
 
 /// <summary>Commands that read the log of a stopped member.</summary>
 internal static class LogCommands

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Setup;
 
-namespace PaxosStore.Cli.Commands;
+namespace PaxosStore.Cli.Offline;
 
 /// <summary>Restores access after root's password is lost.</summary>
 internal static class AuthOffCommand
