@@ -61,7 +61,8 @@ internal static class EtcdRecovery
     }
 
     private static async Task<bool> HoldsCopyAsync(CommandContext context) =>
-        (await new RestoreCalls(context, context.Client).GetStatusAsync(context.Cancellation)).Migration == Phase.Copied;
+        (await new RestoreCalls(context, context.Client).GetStatusAsync(context.Cancellation)).Migration
+        == Phase.Copied;
 
     private static async Task WithdrawCopyAsync(CommandContext context, EtcdSource etcd)
     {

@@ -238,7 +238,12 @@ public sealed record ClusterMetadata
             member.Write(writer.Fixed64(id));
         }
 
-        writer.Fixed64(MigratedFrom).Flag(AwaitsRevisionJump).Fixed64(RestoreId).Signed(IndexFloor).Byte((byte)Migration);
+        writer
+            .Fixed64(MigratedFrom)
+            .Flag(AwaitsRevisionJump)
+            .Fixed64(RestoreId)
+            .Signed(IndexFloor)
+            .Byte((byte)Migration);
         writer.Signed(HistoryStart).Signed(ErasedAtSlot);
         writer.List(Timeline, static (writer, happened) => happened.Write(writer));
     }

@@ -93,7 +93,10 @@ internal readonly struct TimelineRecorder(KvState state)
             Add(ClusterEventKind.HistoryErased, "", author);
         }
 
-        if (cluster.Migration != _cluster.Migration && cluster.Migration is MigrationPhase.Switched or MigrationPhase.Retired)
+        if (
+            cluster.Migration != _cluster.Migration
+            && cluster.Migration is MigrationPhase.Switched or MigrationPhase.Retired
+        )
         {
             Add(
                 cluster.Migration == MigrationPhase.Retired ? ClusterEventKind.Retired : ClusterEventKind.Switched,
