@@ -149,7 +149,10 @@ use_package() {
   # shellcheck disable=SC2016
   on 10.0.0.1 bash -euo pipefail -c '
     show() { systemctl show --value --property "$1" paxosstore; }
-    identity=$(cat /var/lib/paxosstore/data/identity) process=$(show MainPID)
+
+    # The machine may have a policy from this one that lets no package stop a service.
+    rm -f /usr/sbin/policy-rc.d
+    members=$(paxosctl member list) process=$(show MainPID)
     [[ $(show FragmentPath) == */lib/systemd/system/paxosstore.service ]]
 
     dpkg-deb --raw-extract paxosstore_*.deb next
@@ -165,7 +168,9 @@ use_package() {
     dpkg --install paxosstore_*.deb
     systemctl enable --now paxosstore
     until [ "$(paxosctl --endpoints 10.0.0.1:2379 get kept)" = 1 ]; do sleep 1; done
-    [ "$(cat /var/lib/paxosstore/data/identity)" = "$identity" ]
+
+    # A member that had lost its data would have a new ID.
+    [ "$(paxosctl member list)" = "$members" ]
   '
   echo "ok: an upgrade restarts nothing, and a purge keeps the member's data"
 }

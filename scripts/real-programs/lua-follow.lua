@@ -5,8 +5,10 @@ local cjson = require("cjson")
 -- consul/color
 local key = "Y29uc3VsL2NvbG9y"
 
+-- Returns the output of curl, and its process ID.
 local function curl(arguments)
-  return io.popen("curl --silent --fail --no-buffer --connect-timeout 2 " .. arguments)
+  local command = io.popen("echo $$; exec curl --silent --fail --no-buffer --connect-timeout 2 " .. arguments)
+  return command, command:read("*l")
 end
 
 local function read_all(command)
@@ -27,9 +29,15 @@ local function follow_etcd(host)
   local reply = cjson.decode(read_all(post(host, "kv/range", { key = key })))
   print("read " .. decode_base64(reply.kvs[1].value))
   local request = { key = key, start_revision = tonumber(reply.header.revision) + 1 }
-  for line in post(host, "watch", { create_request = request }):lines() do
+  local watch, process = post(host, "watch", { create_request = request })
+  for line in watch:lines() do
     local result = cjson.decode(line).result
-    assert(not result.canceled)
+    if result.canceled then
+      -- The stream stays open, and the garbage collector would wait for its curl.
+      os.execute("kill " .. process)
+      watch:close()
+      error("the watch was canceled")
+    end
     for _, event in ipairs(result.events or {}) do
       print("event " .. decode_base64(event.kv.value))
     end
