@@ -101,7 +101,8 @@ internal sealed class ClusterAccess(CommandContext context, bool isSource = fals
     {
         Dispose();
         _clients.Clear();
-        (_client, _tls) = (null, null);
+        _client = null;
+        _tls = null;
     }
 
     public void Dispose() => _clients.ForEach(client => client.Dispose());
