@@ -2,26 +2,12 @@ using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
-using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.History;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Facade;
-
-/// <summary>
-/// Asks the facade to execute a command, such as a put. The sender gets <see cref="Executed"/> or
-/// <see cref="ExecuteFailed"/>.
-/// </summary>
-internal sealed record Execute(KvCommand Command) : INoSerializationVerificationNeeded;
-
-/// <summary>The command is chosen and applied.</summary>
-internal sealed record Executed(KvResult Result) : INoSerializationVerificationNeeded;
-
-/// <summary>The command has failed. A <see cref="KvException"/> says whether it may have happened.</summary>
-internal sealed record ExecuteFailed(Exception Cause) : INoSerializationVerificationNeeded;
 
 /// <summary>
 /// The facade of a member as an actor: takes the requests of the APIs, talks to the leader, and completes requests once
@@ -68,13 +54,6 @@ internal sealed class KvFacadeActor : UntypedActor
         _requests.RefusesData = _context.Facts.Value.QuorumDiskLevel >= DiskLevel.RefusesData;
         switch (message)
         {
-            case Execute m:
-                // The store checks the command and bounds the queue, as it does for the APIs.
-                _store
-                    .ExecuteAsync(m.Command, CancellationToken.None)
-                    .AsTask()
-                    .PipeTo(Sender, Self, result => new Executed(result), cause => new ExecuteFailed(cause));
-                break;
             case Submitted:
                 _store.ResetSignal();
                 break;

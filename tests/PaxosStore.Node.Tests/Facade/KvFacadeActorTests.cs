@@ -48,20 +48,6 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
     }
 
     [Fact]
-    public void The_facade_answers_a_put_that_it_is_told()
-    {
-        _facade.Tell(new Execute(Put("key", "value")), TestActor);
-        ChooseNext();
-        ChooseNext();
-        Assert.Equal(_state.View.Revision, ExpectMsg<Executed>().Result.Revision);
-        Assert.Equal("value", Text(_state.View.Range(Range("key"))));
-
-        _facade.Tell(new Execute(new LeaseRevokeCommand(99)), TestActor);
-        ChooseNext();
-        Assert.Equal(KvErrorCode.LeaseNotFound, Assert.IsType<KvException>(ExpectMsg<ExecuteFailed>().Cause).Code);
-    }
-
-    [Fact]
     public async Task A_rejected_write_returns_its_error_code()
     {
         var write = ExecuteAsync(new LeaseRevokeCommand(99));
