@@ -21,7 +21,6 @@ public sealed class ArgumentTests
             "tls issue",
             "tls revoke",
             "tls rotate-ca",
-            "member replace",
             "offline log",
             "migrate etcd",
             "migrate consul",

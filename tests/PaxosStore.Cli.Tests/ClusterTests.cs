@@ -101,10 +101,6 @@ public sealed class ClusterTests : IAsyncLifetime
             Ctl.Failure,
             "cannot promote a read replica: remove it"
         );
-        (await Run.Async(_api, "member", "replace", "one", "--replica")).AssertFailure(
-            Ctl.Failure,
-            "one is not a read replica"
-        );
     }
 
     [Theory]

@@ -14,14 +14,13 @@ internal static class MemberCommands
         "The member's name or hexadecimal ID."
     );
 
-    internal static readonly Option<bool> Replica = Symbols.Switch(
+    private static readonly Option<bool> Replica = Symbols.Switch(
         "--replica",
         "Make the new member a read replica, which serves all requests and never votes."
     );
 
     private static readonly Argument<string?> PeerUrl = Symbols.PeerUrl(
-        "The URL at which other members reach the member.",
-        ArgumentArity.ExactlyOne
+        "The URL at which other members reach the member."
     );
     private static readonly Option<bool> Learner = Symbols.Switch(
         "--learner",
@@ -31,7 +30,7 @@ internal static class MemberCommands
     internal static Command Create() =>
         CtlCommand.Group(
             "member",
-            "List, add, replace and remove members.",
+            "List, add and remove members.",
             CtlCommand.Online("list", "List the members.", ListAsync, []),
             CtlCommand.Online(
                 "add",
@@ -42,7 +41,6 @@ internal static class MemberCommands
                     + "--learner it waits for 'member promote', and with --replica it never votes. A member with "
                     + "'join' that nobody has added adds itself as with --learner."
             ),
-            ReplaceCommand.Create(),
             CtlCommand.Online("promote", "Promote a non-voting member to a voting member.", PromoteAsync, [Member]),
             CtlCommand.Online("update", "Change the peer URL of a member.", UpdateAsync, [Member, PeerUrl]),
             CtlCommand.Online(
@@ -54,16 +52,6 @@ internal static class MemberCommands
                     + "reused."
             )
         );
-
-    /// <summary>Returns a clause that states whether a member that was just added votes.</summary>
-    internal static string DescribeRole(ClusterMember added) =>
-        added.IsReplica ? "it is a read replica" : "it is not a voting member yet";
-
-    /// <summary>Returns a sentence that states the effect of that member's start.</summary>
-    internal static string DescribePromotion(ClusterMember added) =>
-        added.IsReplica
-            ? "It serves clients once it has caught up, and never votes; see 'paxosctl status'."
-            : "It is promoted to a voting member automatically once it has caught up; see 'paxosctl member list'.";
 
     private static async Task<int> ListAsync(CommandContext context)
     {
@@ -102,12 +90,14 @@ internal static class MemberCommands
         var added = context.Get(Replica)
             ? await context.Client.Members.AddReplicaAsync(url, context.Cancellation)
             : await context.Client.Members.AddAsync(url, isVoting: !context.Get(Learner), context.Cancellation);
-        var promotion = context.Get(Learner)
-            ? $"It stays non-voting until you run: paxosctl member promote {added.Id:x}"
-            : DescribePromotion(added);
+        var role = added.IsReplica ? "it is a read replica" : "it is not a voting member yet";
+        var promotion =
+            added.IsReplica ? "It serves clients once it has caught up, and never votes; see 'paxosctl status'."
+            : context.Get(Learner) ? $"It stays non-voting until you run: paxosctl member promote {added.Id:x}"
+            : "It is promoted to a voting member automatically once it has caught up; see 'paxosctl member list'.";
         context.Output.Result(
             $"""
-            added member {added.Id:x} at {url}; {DescribeRole(added)}
+            added member {added.Id:x} at {url}; {role}
 
             Start it with an empty data directory. Its configuration must name a running member, in
             'initial-cluster' or in 'join'; 'paxosctl init --join' writes the folder of a new member.

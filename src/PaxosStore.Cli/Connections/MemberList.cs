@@ -53,7 +53,7 @@ internal sealed class MemberList(IReadOnlyList<ClusterMember> members)
 
     /// <summary>Returns the member with this name or hexadecimal ID, or null.</summary>
     /// <exception cref="CtlException">Several members have the name.</exception>
-    internal ClusterMember? Find(string nameOrId) =>
+    private ClusterMember? Find(string nameOrId) =>
         Members.Where(member => member.Name == nameOrId).ToArray() switch
         {
             [] => ParseId(nameOrId) is { } id ? Find(id) : null,
@@ -68,7 +68,7 @@ internal sealed class MemberList(IReadOnlyList<ClusterMember> members)
     internal ulong Resolve(string nameOrId) =>
         Find(nameOrId)?.Id ?? ParseId(nameOrId) ?? throw new CtlException(DescribeUnknown(nameOrId));
 
-    internal string DescribeUnknown(string name) =>
+    private string DescribeUnknown(string name) =>
         $"no member is named {name}; the members are {string.Join(", ", Members.Select(m => GetName(m.Id)))}";
 
     private static ulong? ParseId(string text)

@@ -44,11 +44,11 @@ internal static class Symbols
             CustomParser = result => ParseInteger(result, name, min, long.MaxValue),
         };
 
-    internal static Argument<string?> PeerUrl(string description, ArgumentArity arity) =>
+    internal static Argument<string?> PeerUrl(string description) =>
         new("PEER-URL")
         {
             Description = description,
-            Arity = arity,
+            Arity = ArgumentArity.ExactlyOne,
             CustomParser = result => ParseUrl(result, "PEER-URL", "http://10.0.0.4:2380"),
         };
 

@@ -211,11 +211,17 @@ internal sealed record JoinPolicy
         var who = $"member {old.Id} ('{request.Name}')";
         if (!request.AllowsChange || !AllowsChange)
         {
-            var remedy = name is null ? $"remove {old.Id}' and 'paxosctl member add" : $"replace {name}";
+            var kind = old.Kind switch
+            {
+                MemberKind.ReadReplica => "--replica ",
+                MemberKind.NonVoting => "--learner ",
+                _ => "",
+            };
             return (
                 JoinVerdict.Refused,
                 $"{who} belongs to another data directory, and --auto-join is off: restore that directory, or run "
-                    + $"'paxosctl member {remedy} {request.PeerUrl}' and start this member again"
+                    + $"'paxosctl member remove {old.Id}' and 'paxosctl member add {kind}{request.PeerUrl}', and start "
+                    + "this member again"
             );
         }
 

@@ -58,7 +58,8 @@ public sealed class ReadReplicaTests : IDisposable
 
             // Two of five members run, and they still change the membership.
             cluster.Nodes[await cluster.LeaderAsync(Timeout) == 2 ? 1 : 2].Kill();
-            var output = await PaxosctlAsync(cluster.Nodes[0], "member", "replace", second.Name);
+            await PaxosctlAsync(cluster.Nodes[0], "member", "remove", second.Name);
+            var output = await PaxosctlAsync(cluster.Nodes[0], "member", "add", "--replica", second.PeerUrl);
             Assert.Contains("it is a read replica", output, StringComparison.Ordinal);
 
             replica.Start();

@@ -17,7 +17,7 @@ public sealed class HealingScenarios
         await cluster.FillUntilTruncatedAsync("a");
         var old = await WipeAsync(cluster, "c");
         cluster.Start("c", Three, adjust: settings => settings with { AutoJoin = false });
-        Assert.Contains("paxosctl member replace c", await cluster.FailureAsync("c"), StringComparison.Ordinal);
+        Assert.Contains($"'paxosctl member remove {old:x}'", await cluster.FailureAsync("c"), StringComparison.Ordinal);
         await cluster.StopAsync("c");
         Assert.Contains(cluster["a"].Store.Status.Members, member => member.Id == old);
 
