@@ -3,7 +3,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Restore;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 

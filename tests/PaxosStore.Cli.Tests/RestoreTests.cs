@@ -5,7 +5,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Restore;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;

@@ -24,6 +24,7 @@ public class ArchitectureTests
         $"{Root}.History",
         Root,
         $"{Root}.Snapshot",
+        $"{Root}.Restore",
     ];
 
     private static readonly Assembly Library = typeof(KvStateMachine).Assembly;

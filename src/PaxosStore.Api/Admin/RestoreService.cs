@@ -6,7 +6,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Restore;
 using Paxosstorepb;
 using StepKind = Paxosstorepb.RestoreStepRequest.StepOneofCase;
 

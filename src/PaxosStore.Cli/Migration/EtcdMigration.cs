@@ -7,7 +7,7 @@ using PaxosStore.Cli.Restores;
 using PaxosStore.Client;
 using PaxosStore.Formats;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Restore;
 using Paxosstorepb;
 using Phase = Paxosstorepb.RestoreStatus.Types.Phase;
 

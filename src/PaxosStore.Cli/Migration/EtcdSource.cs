@@ -8,7 +8,7 @@ using PaxosStore.Client;
 using PaxosStore.Client.Administration;
 using PaxosStore.Client.Transport;
 using PaxosStore.Formats.Etcd;
-using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Restore;
 
 namespace PaxosStore.Cli.Migration;
 

@@ -3,7 +3,7 @@ using PaxosStore.Cli.Output;
 using PaxosStore.Client;
 using PaxosStore.Client.Transport;
 using PaxosStore.Formats;
-using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Restore;
 using Paxosstorepb;
 using Step = Paxosstorepb.RestoreStepRequest;
 
@@ -39,7 +39,7 @@ internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient clie
             context.Cancellation
         );
 
-    /// <inheritdoc cref="Kv.Machine.StandbyCommand"/>
+    /// <inheritdoc cref="StandbyCommand"/>
     internal Task StandbyAsync(CancellationToken cancellation) => SendAsync(new Step { Standby = new() }, cancellation);
 
     /// <summary>Ends the standby. Ctrl-C does not interrupt it, so that its outcome becomes known.</summary>

@@ -4,6 +4,7 @@ using PaxosStore.Formats;
 using PaxosStore.Formats.Age;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Cli.Snapshots;

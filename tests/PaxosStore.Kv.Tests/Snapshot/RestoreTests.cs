@@ -4,7 +4,7 @@ using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Kv.Znodes;

@@ -1,5 +1,6 @@
 using System.Numerics;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Restore;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;

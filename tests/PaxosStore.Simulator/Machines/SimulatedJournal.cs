@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Restore;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Storage;
 

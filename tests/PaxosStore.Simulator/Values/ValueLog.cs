@@ -4,6 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Simulator.Values;

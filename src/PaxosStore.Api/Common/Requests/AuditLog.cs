@@ -10,7 +10,7 @@ using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Users;
 
 namespace PaxosStore.Api.Common;

@@ -8,7 +8,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Restore;
 
 namespace PaxosStore.Api.Consul.Endpoints;
 

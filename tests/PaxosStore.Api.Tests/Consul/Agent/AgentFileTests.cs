@@ -1,6 +1,7 @@
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Api.Tests.Consul.Agent;

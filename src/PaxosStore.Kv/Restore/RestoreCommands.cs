@@ -1,8 +1,9 @@
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 
-namespace PaxosStore.Kv.Snapshot;
+namespace PaxosStore.Kv.Restore;
 
 /// <summary>
 /// A step of a restore into the running store. Each step is idempotent, so a sender may repeat it through any member.

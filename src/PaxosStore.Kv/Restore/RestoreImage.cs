@@ -1,7 +1,8 @@
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 
-namespace PaxosStore.Kv.Snapshot;
+namespace PaxosStore.Kv.Restore;
 
 /// <summary>The sender's side of a restore: a state that has been checked and measured, and its commands.</summary>
 public sealed class RestoreImage

@@ -1,6 +1,7 @@
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv.Machine;
+namespace PaxosStore.Kv.Restore;
 
 /// <summary>
 /// Puts an unused store on standby, or withdraws the copy of one that is on standby. After this command no
