@@ -285,12 +285,12 @@ public sealed class PaxosMember : IAsyncDisposable
     /// </summary>
     private Task BeginAuthOff()
     {
-        if (!_directory.Has(DataDirectory.AuthOffFileName))
+        if (!_directory.Has(DataFileNames.AuthOff))
         {
             return Task.CompletedTask;
         }
 
-        _directory.DeleteMarkerFiles(DataDirectory.AuthOffFileName);
+        _directory.DeleteMarkerFiles(DataFileNames.AuthOff);
         return new AuthOffRequest(_context, _store, _log).RunAsync(_stopping.Token);
     }
 

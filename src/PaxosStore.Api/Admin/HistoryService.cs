@@ -106,7 +106,7 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
         }
 
         var command = new RevertCommand(
-            HistoryWire.SpaceOf(request.Znodes),
+            EntryWire.SpaceOf(request.Znodes),
             [.. request.Entries.Select(entry => entry.ToStep())]
         )
         {

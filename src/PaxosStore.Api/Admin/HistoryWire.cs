@@ -1,18 +1,14 @@
-using Google.Protobuf;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Znodes;
 using Paxosstorepb;
 
 namespace PaxosStore.Api.Admin;
 
-/// <summary>Converts the messages of <c>history.proto</c>.</summary>
+/// <summary>Converts the server's side of the messages of <c>history.proto</c>.</summary>
 internal static class HistoryWire
 {
-    internal static KeySpace SpaceOf(bool znodes) => znodes ? KeySpace.Znodes : KeySpace.User;
-
     internal static EntryFilter ToFilter(this Selection wire) =>
-        new(SpaceOf(wire.Znodes), wire.Name.Memory, wire.IsPrefix);
+        new(EntryWire.SpaceOf(wire.Znodes), wire.Name.Memory, wire.IsPrefix);
 
     internal static WireAuthor ToWire(this Author author) =>
         new()
@@ -21,8 +17,6 @@ internal static class HistoryWire
             User = author.User,
             Address = author.Address,
         };
-
-    internal static Author ToAuthor(this WireAuthor wire) => new((ChangeSource)wire.Source, wire.User, wire.Address);
 
     internal static WireStamp ToWire(this Stamp stamp) =>
         new() { UnixMs = stamp.UnixMs, Author = stamp.Author?.ToWire() };
@@ -33,7 +27,7 @@ internal static class HistoryWire
         {
             Revision = change.Revision,
             Stamp = change.Stamp.ToWire(),
-            Prefix = Wrap(change.Prefix),
+            Prefix = EntryWire.Wrap(change.Prefix),
             Created = change.Created,
             Changed = change.Changed,
             Deleted = change.Deleted,
@@ -49,52 +43,13 @@ internal static class HistoryWire
     internal static WireEntry ToWire(this EntryState entry) =>
         new()
         {
-            Name = Wrap(entry.Name),
+            Name = EntryWire.Wrap(entry.Name),
             Revision = entry.Revision,
-            Content = ToWire(entry.Content),
+            Content = entry.Content.ToWire(),
             IsTemporary = entry.IsTemporary,
             Children = entry.Children,
         };
 
     internal static RevertStep ToStep(this WireEntry wire) =>
-        new(wire.Name.Memory, wire.Revision, wire.Content is { } content ? ToContent(content) : null);
-
-    private static WireContent ToWire(EntryContent content)
-    {
-        var wire = new WireContent
-        {
-            Flags = content.Flags,
-            IsContainer = content.IsContainer,
-            NextSequence = content.NextSequence,
-        };
-        foreach (var (rights, (scheme, id)) in content.Acl)
-        {
-            wire.Acl.Add(
-                new WireAcl
-                {
-                    Rights = (int)rights,
-                    Scheme = scheme,
-                    Id = id,
-                }
-            );
-        }
-
-        if (content.Value is { } value)
-        {
-            wire.Value = Wrap(value);
-        }
-
-        return wire;
-    }
-
-    private static EntryContent ToContent(WireContent wire) =>
-        new(wire.HasValue ? wire.Value.Memory : default(ReadOnlyMemory<byte>?))
-        {
-            Flags = wire.Flags,
-            Acl = [.. wire.Acl.Select(entry => new AclEntry((ZnodeRights)entry.Rights, new(entry.Scheme, entry.Id)))],
-            IsContainer = wire.IsContainer,
-            NextSequence = wire.NextSequence,
-        };
-
-    private static ByteString Wrap(ReadOnlyMemory<byte> bytes) => UnsafeByteOperations.UnsafeWrap(bytes);
+        new(wire.Name.Memory, wire.Revision, wire.Content?.ToContent());
 }

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text;
+using PaxosStore.Api.Admin;
 using PaxosStore.Cli.History;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
@@ -100,7 +101,7 @@ internal static class ChangeCommands
     {
         var limit = (int)(context.Get(Limit) ?? DefaultLimit);
         var filter = new EntryFilter(
-            HistoryWire.SpaceOf(context.Get(KeySelection.Znodes)),
+            EntryWire.SpaceOf(context.Get(KeySelection.Znodes)),
             Encoding.UTF8.GetBytes(KeySelection.GetName(context)),
             context.Get(KeySelection.Prefix)
         );

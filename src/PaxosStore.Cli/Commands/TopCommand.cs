@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using PaxosStore.Api.Admin;
 using PaxosStore.Cli.Connections;
-using PaxosStore.Cli.History;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
+using PaxosStore.Api.Admin;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;
@@ -55,7 +56,7 @@ internal static class RevertCommands
     {
         var prefix = context.Get(Prefix);
         var znodes = context.Get(KeySelection.Znodes);
-        var filter = new EntryFilter(HistoryWire.SpaceOf(znodes), Encoding.UTF8.GetBytes(prefix));
+        var filter = new EntryFilter(EntryWire.SpaceOf(znodes), Encoding.UTF8.GetBytes(prefix));
         var (source, target) = await ReadTargetAsync(context, filter);
         var (revision, present) = await context.ListAsync(new ListRequest { Selection = filter.ToWire() });
         var plan = new RevertPlan(filter.Space!.Value, target, present);

@@ -22,7 +22,7 @@ internal static class AuthOffCommand
     {
         var directory = MemberDirectory.FindExisting(context);
         using var directoryLock = directory.Lock();
-        var marker = directory.WriteMarker("auth-off.json", """{"version":1}""");
+        var marker = directory.WriteMarker(DataFileNames.AuthOff, """{"version":1}""");
         context.Output.Result(
             $"""
             {directory.Path} is marked. Now {directory.HowToStart}.

@@ -32,7 +32,7 @@ internal static class FoundCommand
         using var directoryLock = directory.LockEmpty(
             "a member with data needs no founding, so start it as it is, or move the directory away to give its data up"
         );
-        var marker = directory.WriteMarker(MemberDirectory.FoundName, """{"version":1}""");
+        var marker = directory.WriteMarker(DataFileNames.Found, """{"version":1}""");
         context.Output.Result(
             $"""
             {directory.Path} is marked. Now {directory.HowToStart}.

@@ -54,7 +54,7 @@ internal static class RecoverCommand
         }
 
         var request = new JsonObject { ["revisionBump"] = context.Get(RevisionBump) };
-        var marker = directory.WriteMarker("recover.json", request.ToJsonString());
+        var marker = directory.WriteMarker(DataFileNames.Recover, request.ToJsonString());
         context.Output.Result(FormatNextSteps(directory, marker), new JsonObject { ["marker"] = marker });
         return Ctl.Success;
     }

@@ -9,11 +9,15 @@ namespace PaxosStore.Cli.Setup;
 /// <param name="Config">The server's configuration, if that has named the directory.</param>
 internal sealed record MemberDirectory(string Path, ConfigFile? Config)
 {
-    /// <summary>The request file of <c>offline found</c>.</summary>
-    internal const string FoundName = "found.json";
-
     // A member that has only waited for a cluster leaves these entries, and no data.
-    private static readonly string[] EmptyEntries = ["lost+found", "LOCK", "joining", "fixtures", FoundName];
+    private static readonly string[] EmptyEntries =
+    [
+        "lost+found",
+        DataFileNames.Lock,
+        DataFileNames.Joining,
+        "fixtures",
+        DataFileNames.Found,
+    ];
 
     private static readonly Option<string> DataDirectory = Symbols.Text(
         "--data-dir",
@@ -69,7 +73,7 @@ internal sealed record MemberDirectory(string Path, ConfigFile? Config)
     /// <exception cref="CtlException">A member is running.</exception>
     internal FileStream? Lock()
     {
-        var path = PathOf("LOCK");
+        var path = PathOf(DataFileNames.Lock);
         if (!File.Exists(path))
         {
             return null;

@@ -10,9 +10,6 @@ namespace PaxosStore.Cli.Snapshots;
 /// </summary>
 internal static class RestoredDirectory
 {
-    private const string SnapshotName = "restore.snapshot";
-    private const string MarkerName = "restore.json";
-
     /// <summary>Creates the directory. A new one belongs to the owner of its parent.</summary>
     /// <exception cref="CtlException">The directory is not empty.</exception>
     internal static async Task WriteAsync(
@@ -28,10 +25,13 @@ internal static class RestoredDirectory
         );
         try
         {
-            await snapshot.CopyAsync(target.PathOf(SnapshotName), cancellation);
-            Ownership.Inherit(target.PathOf(SnapshotName));
+            await snapshot.CopyAsync(target.PathOf(DataFileNames.Backup), cancellation);
+            Ownership.Inherit(target.PathOf(DataFileNames.Backup));
             Durable.FlushDirectory(directory);
-            target.WriteMarker(MarkerName, new JsonObject { ["revisionBump"] = revisionBump }.ToJsonString());
+            target.WriteMarker(
+                DataFileNames.Restore,
+                new JsonObject { ["revisionBump"] = revisionBump }.ToJsonString()
+            );
         }
         catch
         {

@@ -37,17 +37,17 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             NestedStore = FindNestedStore(directory.Path),
             HasSnapshotFiles = files.PathsExcept([]).Count > 0,
             Displacement = directory.ReadDisplacement(),
-            FoundingRequested = directory.Has(DataDirectory.FoundName),
-            RecoverRequested = directory.Has(DataDirectory.RecoverName),
+            FoundingRequested = directory.Has(DataFileNames.Found),
+            RecoverRequested = directory.Has(DataFileNames.Recover),
         };
         directory.Values.IsRescuing = facts.RecoverRequested;
         directory.Values.Open();
         var snapshots = SnapshotSurvey.None;
         RestoreOptions? recovery = null;
-        var reading = DataDirectory.RecoverName;
+        var reading = DataFileNames.Recover;
         try
         {
-            recovery = facts.RecoverRequested ? ReadRequest(directory, DataDirectory.RecoverName) : null;
+            recovery = facts.RecoverRequested ? ReadRequest(directory, DataFileNames.Recover) : null;
             reading = "the identity file";
             facts = facts with { Identity = directory.ReadIdentity(), Joining = directory.ReadJoining() };
             if (facts.Identity?.FeatureLevel > flags.MaxFeatureLevel)
@@ -112,7 +112,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private static bool HoldsStore(string directory) =>
         Has(directory, DataDirectory.IdentityName)
-        || Has(directory, DataDirectory.BackupName)
+        || Has(directory, DataFileNames.Backup)
         || FindForeignStore(directory) != ForeignStore.None;
 
     private static bool Has(string directory, string entry) => Path.Exists(Path.Combine(directory, entry));
@@ -154,7 +154,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             long? bump = value.ValueKind == JsonValueKind.Null ? null : value.GetInt64();
 
             // A recovery without a bump would keep locks that the lost members have given to others.
-            return bump < (name == DataDirectory.RecoverName ? 1 : 0)
+            return bump < (name == DataFileNames.Recover ? 1 : 0)
                 ? throw new FormatException("the revision bump is too small")
                 : new RestoreOptions(bump);
         }
@@ -169,7 +169,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         SafeFileHandle file
     )
     {
-        var options = ReadRequest(directory, DataDirectory.RestoreName);
+        var options = ReadRequest(directory, DataFileNames.Restore);
         ReadAt read = (offset, into) => FileReads.ReadExactly(file, into, offset);
         var length = RandomAccess.GetLength(file);
         KvBackupReader.CheckHash(read, length);
@@ -187,7 +187,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private DirectorySurvey WithBackup(DataDirectory directory)
     {
-        if (!directory.Has(DataDirectory.RestoreName) && !directory.Has(DataDirectory.BackupName))
+        if (!directory.Has(DataFileNames.Restore) && !directory.Has(DataFileNames.Backup))
         {
             return this;
         }
@@ -195,7 +195,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         SafeFileHandle? file = null;
         try
         {
-            file = File.OpenHandle(directory.PathOf(DataDirectory.BackupName));
+            file = File.OpenHandle(directory.PathOf(DataFileNames.Backup));
             var (backup, position) = ReadBackup(directory, file);
             return this with { Facts = Facts with { Backup = position }, Backup = backup, BackupFile = file };
         }

@@ -225,11 +225,11 @@ internal sealed class MemberStart
         SetAsideUnused(plan, survey.Facts, snapshots);
         _directory.DeleteMarkerFiles(
             DataDirectory.DisplacedName,
-            DataDirectory.RestoreName,
-            DataDirectory.BackupName,
-            DataDirectory.RecoverName,
-            DataDirectory.FoundName,
-            DataDirectory.JoiningName
+            DataFileNames.Restore,
+            DataFileNames.Backup,
+            DataFileNames.Recover,
+            DataFileNames.Found,
+            DataFileNames.Joining
         );
 
         context.SetIdentity(plan.Identity.Owner);

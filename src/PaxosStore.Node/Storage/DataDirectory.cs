@@ -12,32 +12,13 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>The file that identifies the member that owns the directory.</summary>
     public const string IdentityName = "identity";
 
-    /// <summary>The file that holds the directory's ID until a cluster names it.</summary>
-    public const string JoiningName = "joining";
-
     /// <summary>The file that keeps a member stopped after it has met another cluster. It holds the reason.</summary>
     public const string DisplacedName = "displaced";
-
-    /// <summary>The copy of a backup written by <c>paxosctl offline restore</c>.</summary>
-    public const string BackupName = "restore.snapshot";
-
-    /// <summary>The request file that <c>paxosctl offline restore</c> writes after the backup.</summary>
-    public const string RestoreName = "restore.json";
-
-    /// <summary>The request file written by <c>paxosctl offline recover</c>.</summary>
-    public const string RecoverName = "recover.json";
-
-    /// <summary>The request file written by <c>paxosctl offline found</c>.</summary>
-    public const string FoundName = "found.json";
-
-    /// <summary>The request file written by <c>paxosctl offline auth-off</c>.</summary>
-    public const string AuthOffFileName = "auth-off.json";
 
     private const string Journal = "journal";
     private const string Snapshots = "snapshots";
     private const string History = "history";
     private const string ValuesName = "values";
-    private const string LockName = "LOCK";
     private const string Damaged = ".damaged-";
     private const string Replaced = ".replaced-";
 
@@ -93,7 +74,7 @@ internal sealed class DataDirectory : IDisposable
     public static DataDirectory Open(string path)
     {
         var directory = new DataDirectory(path);
-        if (directory.Has(LockName))
+        if (directory.Has(DataFileNames.Lock))
         {
             directory._lock = TakeLock(path, FileMode.Open);
         }
@@ -122,18 +103,18 @@ internal sealed class DataDirectory : IDisposable
         return _identity;
     }
 
-    /// <summary>Reads the file <see cref="JoiningName"/>. Returns null if it is missing or damaged.</summary>
+    /// <summary>Reads the file <see cref="DataFileNames.Joining"/>. Returns null if it is missing or damaged.</summary>
     /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
     public JoiningDirectory? ReadJoining() =>
-        Has(JoiningName) ? IdentityFile.DecodeJoining(File.ReadAllText(PathOf(JoiningName))) : null;
+        Has(DataFileNames.Joining) ? IdentityFile.DecodeJoining(File.ReadAllText(PathOf(DataFileNames.Joining))) : null;
 
-    /// <summary>Replaces the file <see cref="JoiningName"/> durably.</summary>
+    /// <summary>Replaces the file <see cref="DataFileNames.Joining"/> durably.</summary>
     public void WriteJoining(JoiningDirectory joining)
     {
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_lock is null, this);
-            Durable.WriteFile(PathOf(JoiningName), IdentityFile.Encode(joining));
+            Durable.WriteFile(PathOf(DataFileNames.Joining), IdentityFile.Encode(joining));
         }
     }
 
@@ -301,7 +282,7 @@ internal sealed class DataDirectory : IDisposable
         try
         {
             Durable.CreateDirectory(path);
-            return Durable.OpenPrivate(System.IO.Path.Combine(path, LockName), mode, FileShare.None);
+            return Durable.OpenPrivate(System.IO.Path.Combine(path, DataFileNames.Lock), mode, FileShare.None);
         }
         catch (UnauthorizedAccessException e)
         {

@@ -164,7 +164,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     public void RequestFounding(string name)
     {
         Directory.CreateDirectory(DirectoryOf(name));
-        File.WriteAllText(Path.Combine(DirectoryOf(name), DataDirectory.FoundName), "{}");
+        File.WriteAllText(Path.Combine(DirectoryOf(name), DataFileNames.Found), "{}");
     }
 
     public void Wipe(string name) => Directory.Delete(DirectoryOf(name), recursive: true);

@@ -1,0 +1,26 @@
+namespace PaxosStore.Platform;
+
+/// <summary>The files of a data directory that both the member and <c>paxosctl offline</c> know.</summary>
+public static class DataFileNames
+{
+    /// <summary>The file that a running member keeps locked.</summary>
+    public const string Lock = "LOCK";
+
+    /// <summary>The file that holds the directory's ID until a cluster names it.</summary>
+    public const string Joining = "joining";
+
+    /// <summary>The copy of a backup written by <c>paxosctl offline restore</c>.</summary>
+    public const string Backup = "restore.snapshot";
+
+    /// <summary>The request file that <c>paxosctl offline restore</c> writes after the backup.</summary>
+    public const string Restore = "restore.json";
+
+    /// <summary>The request file written by <c>paxosctl offline recover</c>.</summary>
+    public const string Recover = "recover.json";
+
+    /// <summary>The request file written by <c>paxosctl offline found</c>.</summary>
+    public const string Found = "found.json";
+
+    /// <summary>The request file written by <c>paxosctl offline auth-off</c>.</summary>
+    public const string AuthOff = "auth-off.json";
+}
