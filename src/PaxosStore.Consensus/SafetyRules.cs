@@ -38,7 +38,7 @@ internal class SafetyRules
     public virtual bool VoteIsRecorded => true;
 
     /// <summary>A promise reports every vote after the proposer's chosen watermark.</summary>
-    public virtual bool PromiseReports(Slot slot, Slot held) => slot > held;
+    public virtual bool PromiseReports(Slot slot, Slot chosenThrough) => slot > chosenThrough;
 
     /// <summary>
     /// The acceptor marks slots as chosen only if its learner reported every one. A gap may hide a vote that lost.
@@ -203,7 +203,7 @@ internal class SafetyRules
     /// A promise must report all requested slots. An acceptor that has truncated or evicted any of them rejects the
     /// request.
     /// </summary>
-    public virtual bool ReportsAll(Slot held, Slot truncatedThrough) => held >= truncatedThrough;
+    public virtual bool ReportsAll(Slot chosenThrough, Slot truncatedThrough) => chosenThrough >= truncatedThrough;
 
     /// <summary>An acceptor that lags stops voting when the votes that it can't evict fill its memory.</summary>
     public virtual bool IsLogFull(long unchosenBytes, long maxBytes) => unchosenBytes >= maxBytes;

@@ -258,17 +258,17 @@ public sealed partial class Acceptor
         RelayElection(from, m.Ballot);
         var outbox = _rules.PromiseWaitsForDisk ? _effects.AfterDurable : _effects.ImmediateMessages;
         var configurations = Configurations;
-        var held = m.ChosenThrough == Slot.End ? _log.Chosen : m.ChosenThrough;
-        var first = held.Next;
+        var chosenThrough = m.ChosenThrough == Slot.End ? _log.Chosen : m.ChosenThrough;
+        var first = chosenThrough.Next;
         var part = ImmutableArray.CreateBuilder<AcceptedEntry>();
         var size = 0;
         var sent = 0L;
 
         // The local promise crosses no link.
         var window = from == _self ? long.MaxValue : _options.PipelineBytes;
-        foreach (var (slot, ballot, value) in _log.GetVotesAfter(held))
+        foreach (var (slot, ballot, value) in _log.GetVotesAfter(chosenThrough))
         {
-            if (!_rules.PromiseReports(slot, held))
+            if (!_rules.PromiseReports(slot, chosenThrough))
             {
                 continue;
             }

@@ -134,7 +134,7 @@ internal sealed partial record Mutant
 
     private sealed class FirstVoteKept : SafetyRules
     {
-        public override bool PromiseReports(Slot slot, Slot held) => slot > held.Next;
+        public override bool PromiseReports(Slot slot, Slot chosenThrough) => slot > chosenThrough.Next;
     }
 
     private sealed class AcceptsAnything : SafetyRules
@@ -164,7 +164,7 @@ internal sealed partial record Mutant
 
     private sealed class ReportsCutLog : SafetyRules
     {
-        public override bool ReportsAll(Slot held, Slot cut) => true;
+        public override bool ReportsAll(Slot chosenThrough, Slot cut) => true;
     }
 
     private sealed class GovernsAtOnce : SafetyRules

@@ -14,7 +14,7 @@ internal sealed class PeerNetwork : IDisposable
 {
     private readonly CancellationTokenSource _end = new();
     private readonly List<TcpListener> _listeners = [];
-    private readonly ConcurrentDictionary<PeerConnection, bool> _connections = [];
+    private readonly ConcurrentDictionary<ProxiedConnection, bool> _connections = [];
     private readonly Lock _gate = new();
     private readonly FaultCounts _counts;
     private Func<IReadOnlyList<MemberProcess>> _nodes = () => [];
@@ -147,7 +147,7 @@ internal sealed class PeerNetwork : IDisposable
             return; // the node is down; the caller sees its connection end
         }
 
-        using var connection = new PeerConnection(this, _counts, caller, callee, incoming, outgoing);
+        using var connection = new ProxiedConnection(this, _counts, caller, callee, incoming, outgoing);
         _connections[connection] = true;
         await connection.RunAsync();
         _connections.TryRemove(connection, out _);

@@ -64,14 +64,14 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
     {
         // The request keeps its view while it waits.
         var connection = RequestAccount.Current?.Connection;
-        connection?.OnWaitingForClient(true);
+        connection?.OnWaiting(true);
         try
         {
             await _queue.WaitAsync(connection?.Caller ?? "", cancellation).ConfigureAwait(false);
         }
         finally
         {
-            connection?.OnWaitingForClient(false);
+            connection?.OnWaiting(false);
         }
 
         var result = work();

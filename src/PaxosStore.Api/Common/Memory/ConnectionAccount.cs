@@ -248,8 +248,11 @@ internal sealed class ConnectionAccount : MemoryHolder
         }
     }
 
-    /// <summary>Reports that a request starts or stops waiting for its client. It may keep a view meanwhile.</summary>
-    public void OnWaitingForClient(bool isWaiting)
+    /// <summary>
+    /// Reports that a request starts or stops waiting: for its client, its write or a thread that checks passwords. It
+    /// may keep a view meanwhile.
+    /// </summary>
+    public void OnWaiting(bool isWaiting)
     {
         lock (_gate)
         {

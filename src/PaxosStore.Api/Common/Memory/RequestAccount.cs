@@ -204,7 +204,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         if (!IsSending && _reply.ChargedBytes > 0)
         {
             IsSending = true;
-            connection.OnWaitingForClient(true);
+            connection.OnWaiting(true);
         }
     }
 
@@ -215,7 +215,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         if (IsSending)
         {
             IsSending = false;
-            connection.OnWaitingForClient(false);
+            connection.OnWaiting(false);
         }
     }
 

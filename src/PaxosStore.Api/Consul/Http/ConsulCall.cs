@@ -159,14 +159,14 @@ internal sealed partial class ConsulCall
     internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes)
     {
         // A handler that has authorized its caller keeps that view while the body arrives.
-        Account?.Connection.OnWaitingForClient(true);
+        Account?.Connection.OnWaiting(true);
         try
         {
             return _body ??= await ReceiveBodyAsync(maxBytes);
         }
         finally
         {
-            Account?.Connection.OnWaitingForClient(false);
+            Account?.Connection.OnWaiting(false);
         }
     }
 

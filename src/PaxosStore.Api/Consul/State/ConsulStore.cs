@@ -49,14 +49,14 @@ internal sealed class ConsulStore(
     {
         // A request that has read keeps its view while its write waits, so its connection is charged for that.
         var connection = call.HasRead ? call.Account?.Connection : null;
-        connection?.OnWaitingForClient(true);
+        connection?.OnWaiting(true);
         try
         {
             return await ForCaller(call).ExecuteAsync(command, call.Aborted);
         }
         finally
         {
-            connection?.OnWaitingForClient(false);
+            connection?.OnWaiting(false);
         }
     }
 

@@ -15,7 +15,7 @@ internal sealed class QueueCall(CallerStore caller, TimeProvider time, Cancellat
         Func<KeyQueue, QueueEntry, Task<T>> serve
     )
     {
-        await using var session = await SessionLease.OpenAsync(caller, lease, time, cancellation);
+        await using var session = await QueueLease.OpenAsync(caller, lease, time, cancellation);
         var queue = new KeyQueue(caller);
         QueueEntry? entry = null;
         try

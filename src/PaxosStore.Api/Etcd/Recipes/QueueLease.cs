@@ -7,7 +7,7 @@ namespace PaxosStore.Api.Etcd.Recipes;
 /// The lease of a queue entry. If the client supplies no lease, this class grants one, keeps it alive while the call
 /// waits, and revokes it if the call fails. After the call succeeds, the client must renew the lease.
 /// </summary>
-internal sealed class SessionLease : IAsyncDisposable
+internal sealed class QueueLease : IAsyncDisposable
 {
     private const long TtlSeconds = 60;
 
@@ -15,7 +15,7 @@ internal sealed class SessionLease : IAsyncDisposable
     private readonly CancellationTokenSource? _done;
     private readonly Task _keepAliveTask = Task.CompletedTask;
 
-    private SessionLease(CallerStore store, long id, TimeProvider? time)
+    private QueueLease(CallerStore store, long id, TimeProvider? time)
     {
         _store = store;
         Id = id;
@@ -36,7 +36,7 @@ internal sealed class SessionLease : IAsyncDisposable
     /// <param name="lease">The client's lease, or 0 to grant a new lease.</param>
     /// <param name="time">The clock for renewals.</param>
     /// <param name="cancellation">Cancelled when the call ends.</param>
-    internal static async ValueTask<SessionLease> OpenAsync(
+    internal static async ValueTask<QueueLease> OpenAsync(
         CallerStore store,
         long lease,
         TimeProvider time,
@@ -45,11 +45,11 @@ internal sealed class SessionLease : IAsyncDisposable
     {
         if (lease != 0)
         {
-            return new SessionLease(store, lease, time: null);
+            return new QueueLease(store, lease, time: null);
         }
 
         var granted = (LeaseGrantResult)await store.ExecuteAsync(new LeaseGrantCommand(0, TtlSeconds), cancellation);
-        return new SessionLease(store, granted.Id, time);
+        return new QueueLease(store, granted.Id, time);
     }
 
     /// <summary>Revokes the lease if it was granted for this call.</summary>

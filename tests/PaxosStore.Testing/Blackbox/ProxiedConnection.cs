@@ -8,7 +8,7 @@ namespace PaxosStore.Testing.Blackbox;
 /// <summary>
 /// Proxies one connection between two nodes. Each direction has a short queue of data that is waiting to be forwarded.
 /// </summary>
-internal sealed class PeerConnection(
+internal sealed class ProxiedConnection(
     PeerNetwork network,
     FaultCounts counts,
     MemberProcess caller,
