@@ -87,7 +87,8 @@ public sealed record ZnodeWriteCommand(
         }
         catch (WriteLimitException)
         {
-            // The caller may write, so the log decides.
+            // Only operations that passed their ACLs stage bytes, so this caller may write. The command goes to the
+            // log, where the state machine enforces the limit.
             return null;
         }
     }

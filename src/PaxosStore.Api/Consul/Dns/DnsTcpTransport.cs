@@ -63,7 +63,8 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
 
     private sealed class Connection(DnsTcpTransport transport, Socket socket, int timeoutMs) : IServerConnection
     {
-        // A message also exists as objects, and a compressed name has two bytes.
+        // The parsed message is much larger than its bytes: a compressed name takes two bytes on the wire, and becomes
+        // an object with all its labels.
         private const int MemoryPerByte = 16;
 
         private readonly NetworkStream _stream = new(socket, ownsSocket: true);

@@ -31,10 +31,12 @@ internal sealed class WatchStream(
     private const int MaxPendingRequests = 1;
     private const int MaxProgressRounds = 8;
 
-    // One large delete wakes many watchers. They first wait for each other, but nobody can hold them up for long.
+    // One large delete wakes many watchers, whose reads together can fill the memory. So a large read first waits for
+    // room. After this many attempts it displaces other clients instead, so that they can't hold it up for ever.
     private const int YieldingAttempts = 40;
 
-    // The collections of a stream do not shrink, so this part of a watcher stays charged for their largest size.
+    // What a watcher takes in the collections below. They keep their capacity when it ends, so the stream stays charged
+    // for the most watchers that it has had at once.
     private const int SlotBytes = 128;
 
     private readonly Dictionary<long, StreamWatcher> _watchers = new(IdEquality.Instance);
