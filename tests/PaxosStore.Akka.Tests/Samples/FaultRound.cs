@@ -3,7 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.AkkaNet.Tests.Samples;
 
-internal enum Fault
+public enum Fault
 {
     Kill,
     Pause,

@@ -6,28 +6,21 @@ namespace PaxosStore.AkkaNet.Tests.Samples;
 
 /// <summary>Runs the Akka samples in separate processes. scripts/akka-faults.sh runs all twenty faults.</summary>
 [Trait("Suite", "Long")]
-public sealed class SampleTests(ITestOutputHelper output)
+public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) : IClassFixture<SharedSample>
 {
-    private static readonly (Fault Fault, bool KillsLeader)[] CommonFaults =
-    [
-        (Fault.Kill, true),
-        (Fault.Kill, false),
-        (Fault.Partition, false),
-        (Fault.Partition, true),
-        (Fault.TwoCrashes, false),
-        (Fault.TwoCrashes, true),
-        (Fault.Pause, false),
-        (Fault.Pause, true),
-    ];
-
-    private static readonly (Fault Fault, bool KillsLeader)[] ServerFaults =
-    [
-        .. CommonFaults,
-        (Fault.Leave, false),
-        (Fault.OneLinkCut, false),
-        (Fault.StoreOutage, false),
-        (Fault.AllKilled, false),
-    ];
+    /// <summary>Gets the faults that both samples must survive, and whether each hits the store's leader too.</summary>
+    public static TheoryData<Fault, bool> CommonFaults { get; } =
+        new()
+        {
+            { Fault.Kill, true },
+            { Fault.Kill, false },
+            { Fault.Partition, false },
+            { Fault.Partition, true },
+            { Fault.TwoCrashes, false },
+            { Fault.TwoCrashes, true },
+            { Fault.Pause, false },
+            { Fault.Pause, true },
+        };
 
     [Theory]
     [InlineData("Shop")]
@@ -65,32 +58,28 @@ public sealed class SampleTests(ITestOutputHelper output)
         }
     }
 
-    [Fact]
-    public async Task One_cluster_survives_each_fault_and_the_ledger_accepts_no_old_holder()
+    [SkippableTheory]
+    [MemberData(nameof(CommonFaults))]
+    public async Task One_cluster_survives_each_fault_with_embedded_members(Fault fault, bool killsLeader)
     {
-        await using var embedded = new SampleCluster(servers: null);
-        if (!Profile.IsFull)
-        {
-            await RunAsync(embedded, CommonFaults[..1]);
-            return;
-        }
-
-        await using var withServers = new SampleCluster(await TestCluster.StartAsync("shop"));
-        await Task.WhenAll(RunAsync(embedded, CommonFaults), RunAsync(withServers, ServerFaults));
+        Skip.IfNot(Profile.IsFull || (fault == Fault.Kill && killsLeader), "scripts/akka-faults.sh runs it");
+        output.WriteLine(await shared.SurviveAsync(fault, killsLeader, usesServers: false));
     }
+}
 
-    private async Task RunAsync(SampleCluster cluster, (Fault Fault, bool KillsLeader)[] faults)
+/// <summary>Runs the sample that uses servers. As a class of its own, it runs beside the embedded one.</summary>
+[Trait("Suite", "Long")]
+public sealed class ServerSampleTests(SharedSample shared, ITestOutputHelper output) : IClassFixture<SharedSample>
+{
+    [SkippableTheory]
+    [MemberData(nameof(SampleTests.CommonFaults), MemberType = typeof(SampleTests))]
+    [InlineData(Fault.Leave, false)]
+    [InlineData(Fault.OneLinkCut, false)]
+    [InlineData(Fault.StoreOutage, false)]
+    [InlineData(Fault.AllKilled, false)]
+    public async Task One_cluster_survives_each_fault_with_servers(Fault fault, bool killsLeader)
     {
-        await cluster.RecoverAsync();
-        foreach (var (fault, killsLeader) in faults)
-        {
-            output.WriteLine(await new FaultRound(cluster, fault, killsLeader).RunAsync());
-        }
-
-        output.WriteLine(
-            $"{cluster.Sample}: {faults.Length} faults, {cluster.Writes} writes in token order, "
-                + $"{cluster.Handovers} changes of holder"
-        );
-        cluster.DeleteFiles();
+        Skip.IfNot(Profile.IsFull, "scripts/akka-faults.sh runs it");
+        output.WriteLine(await shared.SurviveAsync(fault, killsLeader, usesServers: true));
     }
 }

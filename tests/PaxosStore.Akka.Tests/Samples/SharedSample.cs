@@ -1,0 +1,52 @@
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.AkkaNet.Tests.Samples;
+
+/// <summary>
+/// Keeps one cluster for all faults of a test class, so that each fault meets what the earlier ones have left.
+/// </summary>
+public sealed class SharedSample : IAsyncLifetime
+{
+    private SampleCluster? _cluster;
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    /// <summary>
+    /// Injects a fault, checks that the cluster recovers and that its ledger has accepted no old holder, and returns a
+    /// line for the report.
+    /// </summary>
+    public async Task<string> SurviveAsync(Fault fault, bool killsLeader, bool usesServers)
+    {
+        try
+        {
+            if (_cluster is null)
+            {
+                _cluster = new SampleCluster(usesServers ? await TestCluster.StartAsync("shop") : null);
+                await _cluster.RecoverAsync();
+            }
+
+            var report = await new FaultRound(_cluster, fault, killsLeader).RunAsync();
+            return $"{report}; so far {_cluster.Writes} writes in token order, {_cluster.Handovers} changes of holder";
+        }
+        catch
+        {
+            // The logs stay, and the next fault gets a new cluster.
+            await StopAsync();
+            throw;
+        }
+    }
+
+    public Task DisposeAsync()
+    {
+        _cluster?.DeleteFiles();
+        return StopAsync();
+    }
+
+    private async Task StopAsync()
+    {
+        if (Interlocked.Exchange(ref _cluster, null) is { } cluster)
+        {
+            await cluster.DisposeAsync();
+        }
+    }
+}
