@@ -131,7 +131,7 @@ active [BALLOTS] proctype Leader()
     bit leads;
 
     atomic {
-        /* The node has fetched some chosen values. */
+        /* The member has fetched some chosen values. */
         do
         :: slot < SLOTS - 1 && chosen[slot] != 0 ->
             voters = VOTERS(chosen[slot]);

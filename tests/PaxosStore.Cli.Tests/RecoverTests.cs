@@ -81,7 +81,7 @@ public sealed class RecoverTests : IDisposable
     }
 
     [Fact]
-    public async Task The_directory_of_a_running_node_is_rejected()
+    public async Task The_directory_of_a_running_member_is_rejected()
     {
         AddJournal();
         using var held = new FileStream(

@@ -253,7 +253,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         );
     }
 
-    /// <summary>A node that started from a partial restore would be empty.</summary>
+    /// <summary>A member that started from a partial restore would be empty.</summary>
     [Fact]
     public async Task An_interrupted_restore_leaves_an_empty_directory()
     {

@@ -202,7 +202,7 @@ public sealed class UserTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Auth_off_marks_the_data_directory_of_a_stopped_node()
+    public async Task Auth_off_marks_the_data_directory_of_a_stopped_member()
     {
         using var folder = new TemporaryFolder();
         (await Run.Async("offline", "auth-off")).AssertFailure(Ctl.Usage, "--data-dir is required");

@@ -346,7 +346,7 @@ public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLi
         protected override async Task<RunningStore> StartServerAsync()
         {
             var server = await TestCluster.StartAsync("client-contract", size: 1);
-            return new RunningStore(server, server.Nodes[0].ClientUrl);
+            return new RunningStore(server, server.Members[0].ClientUrl);
         }
     }
 

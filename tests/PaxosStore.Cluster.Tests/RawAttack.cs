@@ -37,7 +37,7 @@ internal static class RawAttack
         return SendAsync(port, [prefix, header, .. Enumerable.Repeat(zeros, HugeLength >> 20)]);
     }
 
-    /// <summary>Connects, sends the data and disconnects. The node may close the connection or not respond.</summary>
+    /// <summary>Connects, sends the data and disconnects. The member may close the connection or not respond.</summary>
     private static async Task SendAsync(int port, IEnumerable<byte[]> parts)
     {
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);

@@ -4,31 +4,31 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests;
 
-/// <summary>Measures how fast killed nodes serve again.</summary>
+/// <summary>Measures how fast killed members serve again.</summary>
 internal static class Restarts
 {
     /// <summary>
-    /// Kills each node in turn and asserts that it serves again within the limit. Then kills all nodes together
-    /// and only reports the restart time, because the nodes compete for the same processors.
+    /// Kills each member in turn and asserts that it serves again within the limit. Then kills all members together
+    /// and only reports the restart time, because the members compete for the same processors.
     /// </summary>
     public static async Task MeasureAsync(TestCluster cluster, TimeSpan limit, ITestOutputHelper output)
     {
         var stopwatch = new Stopwatch();
-        foreach (var node in cluster.Nodes)
+        foreach (var member in cluster.Members)
         {
-            node.Kill();
+            member.Kill();
             stopwatch.Restart();
             await cluster.StartAllAsync();
             Measurements.Report(
                 output,
-                $"{node.Name} killed, serves again after {stopwatch.Elapsed.TotalSeconds:F1} s"
+                $"{member.Name} killed, serves again after {stopwatch.Elapsed.TotalSeconds:F1} s"
             );
             Assert.InRange(stopwatch.Elapsed, TimeSpan.Zero, limit);
         }
 
-        foreach (var node in cluster.Nodes)
+        foreach (var member in cluster.Members)
         {
-            node.Kill();
+            member.Kill();
         }
 
         stopwatch.Restart();

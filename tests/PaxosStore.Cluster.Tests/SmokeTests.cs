@@ -10,7 +10,7 @@ public class SmokeTests
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [SkippableFact]
-    public async Task Three_nodes_keep_their_writes_when_the_leader_is_killed()
+    public async Task Three_members_keep_their_writes_when_the_leader_is_killed()
     {
         await using var cluster = await TestCluster.StartAsync("smoke");
         await cluster.RunAsync(async () =>
@@ -18,7 +18,7 @@ public class SmokeTests
             var leader = await cluster.LeaderAsync(Timeout);
             await PutAsync(cluster.Clients[leader], "a");
 
-            cluster.Nodes[leader].Kill();
+            cluster.Members[leader].Kill();
             await PutAsync(cluster.Clients[await cluster.LeaderAsync(Timeout)], "b");
             await cluster.StartAllAsync();
 

@@ -6,7 +6,7 @@ namespace PaxosStore.Consensus.Tests;
 internal sealed class PureCluster
 {
     private readonly PaxosOptions _options;
-    private readonly Dictionary<int, Node> _nodes = [];
+    private readonly Dictionary<int, Host> _hosts = [];
     private readonly Queue<(MemberId From, Outgoing Message)> _messages = new();
     private readonly Queue<(MemberId From, Outgoing Message)> _delayed = new();
     private Instant _now;
@@ -20,7 +20,7 @@ internal sealed class PureCluster
         int[] founders = [.. Enumerable.Range(1, size)];
         foreach (var id in founders)
         {
-            _nodes[id] = new Node(LogBase.Initial(new Configuration(founders.Select(Id))));
+            _hosts[id] = new Host(LogBase.Initial(new Configuration(founders.Select(Id))));
         }
 
         Start(founders);
@@ -41,7 +41,7 @@ internal sealed class PureCluster
     public List<(MemberId From, Outgoing Message)> Sent { get; } = [];
 
     public int? Leader =>
-        _nodes.Keys.Cast<int?>().FirstOrDefault(id => this[id!.Value].Roles?.Proposer.Phase == ProposerPhase.Leading);
+        _hosts.Keys.Cast<int?>().FirstOrDefault(id => this[id!.Value].Roles?.Proposer.Phase == ProposerPhase.Leading);
 
     /// <summary>Gets the newest configuration that the leader has applied.</summary>
     public Configuration Members => Leading.Learner.ActiveConfigurations[^1].Configuration;
@@ -51,7 +51,7 @@ internal sealed class PureCluster
 
     public Roles Leading => this[Leader!.Value].Roles!;
 
-    public Node this[int id] => _nodes[id];
+    public Host this[int id] => _hosts[id];
 
     public static MemberId Id(int id) => new((ulong)id);
 
@@ -59,18 +59,18 @@ internal sealed class PureCluster
     {
         foreach (var id in ids)
         {
-            var node = this[id];
-            var start = new RolesStart(Id(id), node.Start)
+            var host = this[id];
+            var start = new RolesStart(Id(id), host.Start)
             {
-                Journal = JournalSummary.From(node.Journal),
-                JoinedAt = node.Start.Configurations[^1].Configuration.Version,
+                Journal = JournalSummary.From(host.Journal),
+                JoinedAt = host.Start.Configurations[^1].Configuration.Version,
                 Run = ++_runs,
                 Seed = _runs,
             };
-            node.Applied.Clear();
-            node.Roles = new Roles(start, _options);
-            Perform(id, node.Roles.Begin());
-            foreach (var output in node.Roles.BeginLearner(_now))
+            host.Applied.Clear();
+            host.Roles = new Roles(start, _options);
+            Perform(id, host.Roles.Begin());
+            foreach (var output in host.Roles.BeginLearner(_now))
             {
                 Perform(id, output);
             }
@@ -104,7 +104,7 @@ internal sealed class PureCluster
     public void Add(int id)
     {
         Assert.Null(Change([.. Members.Members, new Member(Id(id), MemberKind.Candidate)]));
-        _nodes[id] = new Node(new LogBase(Slot.Zero, default, Leading.Learner.ActiveConfigurations));
+        _hosts[id] = new Host(new LogBase(Slot.Zero, default, Leading.Learner.ActiveConfigurations));
         Start(id);
         Assert.True(Members.IsVoter(Id(id)));
     }
@@ -128,11 +128,11 @@ internal sealed class PureCluster
         for (var end = _now.Elapsed + (20 * _options.ElectionTimeout); _now.Elapsed < end; )
         {
             _now = _now with { Elapsed = _now.Elapsed + (_options.HeartbeatInterval / 2) };
-            foreach (var (id, node) in _nodes)
+            foreach (var (id, host) in _hosts)
             {
                 foreach (var role in (Role[])[Role.Proposer, Role.Acceptor, Role.Learner])
                 {
-                    Perform(id, node.Roles?.Tick(role, _now));
+                    Perform(id, host.Roles?.Tick(role, _now));
                 }
 
                 Deliver();
@@ -167,7 +167,7 @@ internal sealed class PureCluster
             }
             else if (role != Role.Facade && (to == next.From || !IsLost(next.From, next.Message)))
             {
-                var roles = _nodes.GetValueOrDefault((int)to.Value)?.Roles;
+                var roles = _hosts.GetValueOrDefault((int)to.Value)?.Roles;
                 Perform((int)to.Value, roles?.Step(role, next.From, message, _now));
             }
         }
@@ -183,8 +183,8 @@ internal sealed class PureCluster
             return;
         }
 
-        var node = this[id];
-        node.Applied.AddRange(output.ValuesToApply.SelectMany(chosen => Node.Commands(chosen.Value)));
+        var host = this[id];
+        host.Applied.AddRange(output.ValuesToApply.SelectMany(chosen => Host.Commands(chosen.Value)));
         foreach (var message in output.MessagesToSend)
         {
             _messages.Enqueue((Id(id), message));
@@ -193,7 +193,7 @@ internal sealed class PureCluster
 
         if (output.EntriesToServe is { } read)
         {
-            node.Journal.Where(w => w.Number >= read.FirstWrite && w.Number <= read.LastWrite)
+            host.Journal.Where(w => w.Number >= read.FirstWrite && w.Number <= read.LastWrite)
                 .ToList()
                 .ForEach(read.Add);
             _messages.Enqueue((Id(id), read.Complete()!.Value));
@@ -201,17 +201,17 @@ internal sealed class PureCluster
 
         if (output.Stop != StopReason.None)
         {
-            node.Stop = output.Stop;
-            node.Roles = null;
+            host.Stop = output.Stop;
+            host.Roles = null;
         }
-        else if (!output.RecordsToWrite.IsEmpty && !node.IsDiskStalled)
+        else if (!output.RecordsToWrite.IsEmpty && !host.IsDiskStalled)
         {
-            node.Journal.Add(new JournalWrite(node.Journal.Count + 1, output.RecordsToWrite));
-            Perform(id, node.Roles!.OnWritten());
+            host.Journal.Add(new JournalWrite(host.Journal.Count + 1, output.RecordsToWrite));
+            Perform(id, host.Roles!.OnWritten());
         }
     }
 
-    internal sealed class Node(LogBase start)
+    internal sealed class Host(LogBase start)
     {
         public LogBase Start => start;
 

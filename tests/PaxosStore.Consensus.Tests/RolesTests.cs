@@ -157,7 +157,7 @@ public class RolesTests
     }
 
     [Fact]
-    public void A_node_stops_when_it_detects_journal_loss()
+    public void A_member_stops_when_it_detects_journal_loss()
     {
         var fresh = new Roles(new RolesStart(Self, Beginning), new PaxosOptions());
         fresh.Begin();

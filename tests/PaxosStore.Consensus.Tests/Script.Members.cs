@@ -16,7 +16,7 @@ internal sealed partial class Script
     /// Requests a change of the members, in the form <c>n4:candidate</c>. It follows the newest configuration of the
     /// asked member.
     /// </summary>
-    private void Change(Node asked, string[] members)
+    private void Change(Host asked, string[] members)
     {
         var newest = asked.Roles.Learner.ActiveConfigurations[^1].Configuration;
         var next = newest.With(
@@ -30,31 +30,31 @@ internal sealed partial class Script
 
     private static MemberId IdOf(string name) => new(ulong.Parse(name[1..], CultureInfo.InvariantCulture));
 
-    private void Join(string name, Node sourceNode)
+    private void Join(string name, Host sourceHost)
     {
-        var joinBase = new LogBase(Slot.Zero, default, sourceNode.Roles.Learner.ActiveConfigurations);
+        var joinBase = new LogBase(Slot.Zero, default, sourceHost.Roles.Learner.ActiveConfigurations);
         Start(
-            _nodes[IdOf(name).Value] = new Node(IdOf(name), joinBase, joinBase.Configurations[^1].Configuration.Version)
+            _hosts[IdOf(name).Value] = new Host(IdOf(name), joinBase, joinBase.Configurations[^1].Configuration.Version)
         );
     }
 
-    private void TakeSnapshot(Node node)
+    private void TakeSnapshot(Host host)
     {
-        node.Snapshot = node.Roles.Learner.Base;
-        _out.AppendLine($"    n{node.Id} has a snapshot of {node.Snapshot.Through}");
-        Into(node, node.Id, Role.Acceptor, new Truncate(node.Snapshot));
+        host.Snapshot = host.Roles.Learner.Base;
+        _out.AppendLine($"    n{host.Id} has a snapshot of {host.Snapshot.Through}");
+        Into(host, host.Id, Role.Acceptor, new Truncate(host.Snapshot));
     }
 
     /// <summary>Snapshots have two pieces, and members store them at once.</summary>
-    private void MoveSnapshots(Node node, RoleOutput ready)
+    private void MoveSnapshots(Host host, RoleOutput ready)
     {
         if (ready.PieceToServe is var (to, request))
         {
             Message answer =
-                node.Snapshot is { } snapshot && snapshot.Through > request.Above
+                host.Snapshot is { } snapshot && snapshot.Through > request.Above
                     ? new SnapshotPiece(snapshot, 2, request.Index, default, default)
                     : new SnapshotGone(request.Slot);
-            _waiting.Add((node.Id, new Outgoing(to, Role.Learner, answer)));
+            _waiting.Add((host.Id, new Outgoing(to, Role.Learner, answer)));
         }
 
         if (ready.PieceToStore is not { } piece)
@@ -62,15 +62,15 @@ internal sealed partial class Script
             return;
         }
 
-        Perform(node, node.Roles.OnPieceStored(_now));
+        Perform(host, host.Roles.OnPieceStored(_now));
         if (piece.Index + 1 < piece.Count)
         {
             return;
         }
 
-        node.Snapshot = piece.Base;
-        _out.AppendLine($"    n{node.Id} has a snapshot of {piece.Base.Through} and installs it");
-        Perform(node, node.Roles.Install(piece.Base, _now));
+        host.Snapshot = piece.Base;
+        _out.AppendLine($"    n{host.Id} has a snapshot of {piece.Base.Through} and installs it");
+        Perform(host, host.Roles.Install(piece.Base, _now));
     }
 
     private static string Text(Value value) =>

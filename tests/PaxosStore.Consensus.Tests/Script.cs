@@ -7,16 +7,15 @@ namespace PaxosStore.Consensus.Tests;
 /// Runs a small cluster from a script with one step per line, and prints the effects of each step. Messages are queued
 /// in send order until delivered or dropped. Steps: <c>members 3 [option value]…</c>; <c>time +ms</c>; <c>tick n1</c>;
 /// <c>deliver [n1&gt;n2] [Type]</c> (the first match), <c>deliver all</c> (until no match is left), <c>deliver all
-/// within</c> (within members only); <c>drop …</c>, <c>drop all …</c>; <c>propose n1 words…</c>; <c>read n1 from n2</c>;
-/// <c>crash n1</c>, <c>start n1</c>; <c>state</c>; <c>change n1
-/// n2:voter…</c> (requests this membership from n1), <c>handover n1 [n2]</c>, <c>join n4 from n1</c>; <c>snapshot
-/// n1</c> (takes a snapshot and truncates the log).
+/// within</c> (within members only); <c>drop …</c>, <c>drop all …</c>; <c>propose n1 words…</c>; <c>read n1 from
+/// n2</c>; <c>crash n1</c>, <c>start n1</c>; <c>state</c>; <c>change n1 n2:voter…</c> (requests this membership from
+/// n1), <c>handover n1 [n2]</c>, <c>join n4 from n1</c>; <c>snapshot n1</c> (takes a snapshot and truncates the log).
 /// </summary>
 internal sealed partial class Script
 {
     private readonly StringBuilder _out = new();
     private readonly List<(MemberId From, Outgoing Message)> _waiting = [];
-    private readonly SortedDictionary<ulong, Node> _nodes = [];
+    private readonly SortedDictionary<ulong, Host> _hosts = [];
     private PaxosOptions _options = new() { AnnounceDelay = TimeSpan.Zero };
     private int _alpha = Configuration.DefaultAlpha;
     private TimeSpan _now;
@@ -41,7 +40,7 @@ internal sealed partial class Script
     {
         switch (words[0])
         {
-            case "nodes":
+            case "members":
                 Create(words);
                 break;
             case "time":
@@ -102,7 +101,7 @@ internal sealed partial class Script
 
     private Instant Now => new(_now, 0);
 
-    private Node Of(string name) => _nodes[ulong.Parse(name[1..], CultureInfo.InvariantCulture)];
+    private Host Of(string name) => _hosts[ulong.Parse(name[1..], CultureInfo.InvariantCulture)];
 
     private void Create(string[] words)
     {
@@ -125,25 +124,25 @@ internal sealed partial class Script
         var first = LogBase.Initial(new Configuration(0, _alpha, voters));
         foreach (var voter in first.Configurations[0].Configuration.Voters)
         {
-            Start(_nodes[voter.Value] = new Node(voter, first, joinedAt: 0));
+            Start(_hosts[voter.Value] = new Host(voter, first, joinedAt: 0));
         }
     }
 
-    private void Start(Node node)
+    private void Start(Host host)
     {
-        node.Start(_options);
-        Perform(node, node.Roles.Begin());
-        foreach (var ready in node.Roles.BeginLearner(Now))
+        host.Start(_options);
+        Perform(host, host.Roles.Begin());
+        foreach (var ready in host.Roles.BeginLearner(Now))
         {
-            Perform(node, ready);
+            Perform(host, ready);
         }
     }
 
-    private void Tick(Node node)
+    private void Tick(Host host)
     {
         foreach (var role in new[] { Role.Proposer, Role.Acceptor, Role.Learner })
         {
-            Perform(node, node.Roles.Tick(role, Now));
+            Perform(host, host.Roles.Tick(role, Now));
         }
     }
 
@@ -205,9 +204,9 @@ internal sealed partial class Script
     {
         var (from, outgoing) = _waiting[index];
         _waiting.RemoveAt(index);
-        if (_nodes.TryGetValue(outgoing.To.Value, out var node))
+        if (_hosts.TryGetValue(outgoing.To.Value, out var host))
         {
-            Into(node, from, outgoing.Role, outgoing.Message);
+            Into(host, from, outgoing.Role, outgoing.Message);
         }
         else
         {
@@ -215,21 +214,21 @@ internal sealed partial class Script
         }
     }
 
-    private void Into(Node node, MemberId from, Role role, Message message)
+    private void Into(Host host, MemberId from, Role role, Message message)
     {
-        _out.AppendLine($"  n{from} > n{node.Id}.{role} {Text(message)}{(node.Up ? "" : " (down)")}");
-        if (node.Up && role != Role.Facade)
+        _out.AppendLine($"  n{from} > n{host.Id}.{role} {Text(message)}{(host.Up ? "" : " (down)")}");
+        if (host.Up && role != Role.Facade)
         {
-            Perform(node, node.Roles.Step(role, from, message, Now));
+            Perform(host, host.Roles.Step(role, from, message, Now));
         }
     }
 
     /// <summary>
     /// Executes the effects of the roles. Writes are durable immediately; the simulator covers faulty disks.
     /// </summary>
-    private void Perform(Node node, RoleOutput ready)
+    private void Perform(Host host, RoleOutput ready)
     {
-        if (!node.Up)
+        if (!host.Up)
         {
             return;
         }
@@ -243,21 +242,21 @@ internal sealed partial class Script
         // The reports of journal positions would bury the story of each script. JournalPositionsTests covers them.
         foreach (var message in ready.MessagesToSend.Where(o => o.Message is not JournalReport))
         {
-            _waiting.Add((node.Id, message));
+            _waiting.Add((host.Id, message));
         }
 
         foreach (var chosen in ready.ValuesToApply)
         {
             var isVoid = chosen.Value.Next is not null && chosen.Next is null;
-            _out.AppendLine($"    n{node.Id} applies {chosen.Slot} {Text(chosen.Value)}{(isVoid ? " (void)" : "")}");
+            _out.AppendLine($"    n{host.Id} applies {chosen.Slot} {Text(chosen.Value)}{(isVoid ? " (void)" : "")}");
         }
 
-        MoveSnapshots(node, ready);
-        node.Journal.RemoveAll(w => w.Number <= ready.DeleteThroughWrite);
+        MoveSnapshots(host, ready);
+        host.Journal.RemoveAll(w => w.Number <= ready.DeleteThroughWrite);
         if (ready.Stop != StopReason.None)
         {
-            _out.AppendLine($"    n{node.Id} stops for good: {ready.Stop}");
-            node.Crash();
+            _out.AppendLine($"    n{host.Id} stops for good: {ready.Stop}");
+            host.Crash();
         }
 
         if (write.IsEmpty)
@@ -265,28 +264,28 @@ internal sealed partial class Script
             return;
         }
 
-        node.Journal.Add(new JournalWrite(++node.Written, write));
-        Perform(node, node.Roles.OnWritten());
+        host.Journal.Add(new JournalWrite(++host.Written, write));
+        Perform(host, host.Roles.OnWritten());
     }
 
     private void State()
     {
-        foreach (var node in _nodes.Values)
+        foreach (var host in _hosts.Values)
         {
-            var proposer = node.Roles.Proposer;
-            var acceptor = node.Roles.Acceptor;
+            var proposer = host.Roles.Proposer;
+            var acceptor = host.Roles.Acceptor;
             _out.AppendLine(
-                node.Up
-                    ? $"  n{node.Id} {proposer.Phase} {proposer.Ballot} promised {acceptor.Promised} chosen "
-                        + $"{acceptor.Chosen} applied {node.Roles.Learner.LastDeliveredSlot}"
-                    : $"  n{node.Id} down"
+                host.Up
+                    ? $"  n{host.Id} {proposer.Phase} {proposer.Ballot} promised {acceptor.Promised} chosen "
+                        + $"{acceptor.Chosen} applied {host.Roles.Learner.LastDeliveredSlot}"
+                    : $"  n{host.Id} down"
             );
         }
 
         _out.AppendLine($"  {_waiting.Count} messages wait");
     }
 
-    private sealed class Node(MemberId id, LogBase first, long joinedAt)
+    private sealed class Host(MemberId id, LogBase first, long joinedAt)
     {
         private ulong _run;
 

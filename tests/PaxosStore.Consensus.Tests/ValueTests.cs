@@ -82,7 +82,7 @@ public class ValueTests
     }
 
     [Fact]
-    public void Nodes_ballots_and_slots_are_ordered()
+    public void Members_ballots_and_slots_are_ordered()
     {
         var low = new MemberId(1);
         var high = new MemberId(2);

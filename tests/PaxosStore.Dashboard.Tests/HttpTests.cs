@@ -58,7 +58,7 @@ public class HttpTests
         await auth.UserGrantRoleAsync(new() { User = "root", Role = "root" });
         await auth.AuthEnableAsync(new());
 
-        var origin = cluster.Nodes[0].ClientUrl;
+        var origin = cluster.Members[0].ClientUrl;
         using var http = new HttpClient(new SocketsHttpHandler { SslOptions = certificates.Client });
         http.BaseAddress = new Uri(origin);
         Assert.Equal(HttpStatusCode.SwitchingProtocols, await TryConnectAsync(http, origin));

@@ -25,7 +25,7 @@ public sealed class DataDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void Only_one_of_two_nodes_can_claim_an_empty_directory()
+    public void Only_one_of_two_members_can_claim_an_empty_directory()
     {
         using var late = DataDirectory.Open(_path);
         using (var early = DataDirectory.Open(_path))

@@ -8,7 +8,7 @@ public sealed class MemberSettingsTests
     private const string Three = "a=http://127.0.0.1:1,b=http://127.0.0.1:2,c=http://127.0.0.1:3";
 
     [Fact]
-    public void The_defaults_configure_a_single_node_cluster()
+    public void The_defaults_configure_a_single_member_cluster()
     {
         var settings = MemberSettings.FromConfig(Config.Empty);
         Assert.Equal("default", settings.Name);

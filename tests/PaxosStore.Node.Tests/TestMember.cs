@@ -6,7 +6,7 @@ using PaxosStore.Sql;
 
 namespace PaxosStore.Node.Tests;
 
-/// <summary>Creates the settings and context of a single-node cluster for actor tests.</summary>
+/// <summary>Creates the settings and context of a single-member cluster for actor tests.</summary>
 internal static class TestMember
 {
     public static MemberSettings Settings(string extraHocon = "") =>
@@ -27,8 +27,8 @@ internal static class TestMember
     public static MemberContext Context(string extraHocon = "") => new(Settings(extraHocon), TimeProvider.System);
 
     /// <summary>Creates a message from the member to one of its own roles.</summary>
-    public static PeerMessage MessageToSelf(MemberContext node, Message message) =>
-        new(node.ClusterId, node.Self, message);
+    public static PeerMessage MessageToSelf(MemberContext member, Message message) =>
+        new(member.ClusterId, member.Self, message);
 
     public static Value Value(params byte[][] commands) =>
         new(new Ballot(1, default), TimeSpan.FromSeconds(1), 1_000, [.. commands.Select(c => (ReadOnlyMemory<byte>)c)]);

@@ -5,7 +5,7 @@ namespace PaxosStore.Testing;
 
 /// <summary>
 /// Allocates free loopback ports. The ports are below the ephemeral range, so outgoing connections cannot take a port
-/// before a test listens on it or while a node restarts. Concurrent test processes use different ranges.
+/// before a test listens on it or while a member restarts. Concurrent test processes use different ranges.
 /// </summary>
 public static class FreePorts
 {

@@ -14,7 +14,7 @@ public sealed partial class InMemoryKvStore
 {
     private ulong _nextId = 0x100;
 
-    /// <summary>Gets or sets the members that this node reports.</summary>
+    /// <summary>Gets or sets the members that this member reports.</summary>
     public IReadOnlyList<MemberInfo> Members { get; set; } =
     [new MemberInfo(Self, "one", ["http://127.0.0.1:2380"], ["http://127.0.0.1:2379"], false)];
 
@@ -36,7 +36,7 @@ public sealed partial class InMemoryKvStore
     /// <summary>Gets or sets the changes that this store reports. It has no log to read them from.</summary>
     public IReadOnlyList<MemberChange> MemberChanges { get; set; } = [];
 
-    /// <summary>If set, provides the backup instead of the node.</summary>
+    /// <summary>If set, provides the backup instead of the member.</summary>
     public Func<IStoreBackup>? Backup { get; set; }
 
     /// <inheritdoc/>

@@ -13,7 +13,7 @@ namespace PaxosStore.Testing;
 /// </summary>
 public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
 {
-    /// <summary>The ID of this node.</summary>
+    /// <summary>The ID of this member.</summary>
     public const ulong Self = 0x22;
 
     private readonly Lock _gate = new();
@@ -38,7 +38,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
         _ticks = new Timer(_ => Tick(), null, TimeSpan.FromMilliseconds(100), TimeSpan.FromMilliseconds(100));
     }
 
-    /// <summary>Gets or sets the leader that this node reports, or 0 for none.</summary>
+    /// <summary>Gets or sets the leader that this member reports, or 0 for none.</summary>
     public ulong LeaderId { get; set; } = Self;
 
     /// <summary>If set, every write and linearizable read fails with this error.</summary>
@@ -50,16 +50,16 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <summary>Completes when the first request waits for <see cref="Stall"/>.</summary>
     public TaskCompletionSource Stalled { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Gets or sets a value indicating whether this node reports that it is a non-voting member.</summary>
+    /// <summary>Gets or sets a value indicating whether this member reports that it has no vote.</summary>
     public bool IsNonVoting { get; set; }
 
     public bool LacksVote { get; set; }
 
-    /// <summary>Gets or sets the bytes of live data that this node reports.</summary>
+    /// <summary>Gets or sets the bytes of live data that this member reports.</summary>
     public long StorageBytesInUse { get; set; } = 1024;
 
     /// <summary>
-    /// Gets or sets a value indicating whether this node reports that it is still reading its journal, and so has
+    /// Gets or sets a value indicating whether this member reports that it is still reading its journal, and so has
     /// applied nothing.
     /// </summary>
     public bool IsReading { get; set; }

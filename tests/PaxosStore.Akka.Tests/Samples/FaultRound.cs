@@ -56,7 +56,7 @@ internal sealed class FaultRound(SampleCluster cluster, Fault fault, bool killsL
     {
         if (killsLeader && cluster.Servers is { } servers)
         {
-            var leader = servers.Nodes[await servers.LeaderAsync(LongFault)];
+            var leader = servers.Members[await servers.LeaderAsync(LongFault)];
             await AwaitRollCallAsync();
             leader.Kill();
         }
@@ -132,7 +132,7 @@ internal sealed class FaultRound(SampleCluster cluster, Fault fault, bool killsL
     private async Task StopStoreAsync()
     {
         cluster.Healthy = cluster.Nodes;
-        Array.ForEach([.. cluster.Servers!.Nodes], server => server.Kill());
+        Array.ForEach([.. cluster.Servers!.Members], server => server.Kill());
         await HoldUntilAsync(Outage);
         await cluster.Servers.StartAllAsync();
         _clock.Restart();

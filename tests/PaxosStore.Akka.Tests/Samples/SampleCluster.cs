@@ -25,7 +25,7 @@ internal sealed class SampleCluster : IAsyncDisposable
         Servers = servers;
         Sample = servers is null ? "Shop.Embedded" : "Shop";
         Nodes = [.. "abc".Select(name => new SampleNode(Sample, $"{name}", _directory.FullName))];
-        var endpoints = servers?.Nodes.Select(server => server.ClientUrl) ?? Nodes.Select(node => node.ClientUrl);
+        var endpoints = servers?.Members.Select(server => server.ClientUrl) ?? Nodes.Select(node => node.ClientUrl);
         _client = new PaxosStoreClient([.. endpoints]);
         foreach (var node in Nodes)
         {

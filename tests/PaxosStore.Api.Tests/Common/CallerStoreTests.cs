@@ -44,7 +44,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
         ];
         foreach (var command in setup)
         {
-            await AsNodeAsync(command);
+            await AsMemberAsync(command);
         }
     }
 
@@ -73,8 +73,8 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     {
         const string Known = "11111111-1111-4111-8111-111111111111";
         const string Unknown = "22222222-2222-4222-8222-222222222222";
-        await AsNodeAsync(new AclTokenCommand(AclTokenMode.Create, [], new("web", Known, "", [], false, 0, 0)));
-        await AsNodeAsync(new AuthSwitchCommand(isAuthEnabled));
+        await AsMemberAsync(new AclTokenCommand(AclTokenMode.Create, [], new("web", Known, "", [], false, 0, 0)));
+        await AsMemberAsync(new AuthSwitchCommand(isAuthEnabled));
         Credentials[] clients =
         [
             new(CertifiedUser: "kube"),
@@ -131,12 +131,12 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
             default
         );
         await connection.AdmitAsync(AccessRule.ByContent);
-        await AsNodeAsync(new UserPasswordCommand("ann", await HashAsync("changed")));
+        await AsMemberAsync(new UserPasswordCommand("ann", await HashAsync("changed")));
 
         Assert.Equal(KvErrorCode.None, await PutAsync(connection, "a"));
         Assert.Equal(KvErrorCode.AuthFailed, await PutAsync(StoreFor(credentials), "a"));
 
-        await AsNodeAsync(new UserRoleCommand("ann", "a-only", Grant: false));
+        await AsMemberAsync(new UserRoleCommand("ann", "a-only", Grant: false));
         Assert.Equal(KvErrorCode.PermissionDenied, await PutAsync(connection, "a"));
     }
 
@@ -192,7 +192,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     private Task<string> HashAsync(string password) =>
         _services.GetRequiredService<Passwords>().HashAsync(password, default);
 
-    private async Task AsNodeAsync(KvCommand command) =>
+    private async Task AsMemberAsync(KvCommand command) =>
         await _store.ExecuteAsync(command with { Caller = Caller.Member }, default);
 
     private static Task<KvErrorCode> PutAsync(CallerStore store, string key) =>

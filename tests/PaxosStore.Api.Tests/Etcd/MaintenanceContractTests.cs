@@ -24,7 +24,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     public async Task DisposeAsync() => await _api.DisposeAsync();
 
     [Fact]
-    public async Task Status_reports_the_state_of_the_node()
+    public async Task Status_reports_the_state_of_the_member()
     {
         _api.Store.QuotaBytes = 1 << 20;
         _api.Store.StorageBytesInUse = 50_000;
@@ -206,7 +206,7 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Defragmentation_reaches_the_node()
+    public async Task Defragmentation_reaches_the_member()
     {
         Assert.Null((await Maintenance.DefragmentAsync(new DefragmentRequest())).Header);
         Assert.Equal(1, _api.Store.Defragmentations);

@@ -90,13 +90,13 @@ public sealed class ConsulAgentTests(ITestOutputHelper output)
         var stateA = await GetStateAsync(a, "web", "a");
         var stateB = await GetStateAsync(b, "db", "b");
 
-        cluster.Nodes.ToList().ForEach(node => node.Pause());
+        cluster.Members.ToList().ForEach(member => member.Pause());
         await Task.Delay(TimeSpan.FromSeconds(PauseSeconds), stop);
-        cluster.Nodes.ToList().ForEach(node => node.Resume());
+        cluster.Members.ToList().ForEach(member => member.Resume());
         await AssertNothingLostAsync($"the store paused for {PauseSeconds} s");
 
         var waiting = a.Client.GetStringAsync(new Uri("kv/signal?raw&index=1000000", UriKind.Relative), stop);
-        cluster.Nodes[Array.IndexOf(_servers, a.Server)].Kill();
+        cluster.Members[Array.IndexOf(_servers, a.Server)].Kill();
         Assert.Equal("127.0.1.1", await ResolveAsync("web.service.consul"));
         await AssertNothingLostAsync("the agent's member died");
         await PutAsync(a, "kv/signal", "go");

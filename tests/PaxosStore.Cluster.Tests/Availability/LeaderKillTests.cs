@@ -69,7 +69,7 @@ public class LeaderKillTests(ITestOutputHelper output)
     }
 
     [SkippableFact]
-    public async Task Killing_all_nodes_together_loses_no_writes()
+    public async Task Killing_all_members_together_loses_no_writes()
     {
         var kills = Profile.Choose(ci: 2, full: 30);
         var recorder = new HistoryRecorder();
@@ -83,9 +83,9 @@ public class LeaderKillTests(ITestOutputHelper output)
                 for (var i = 0; i < kills; i++)
                 {
                     await load.WaitAcknowledgedAsync(300, LoadBound);
-                    foreach (var node in cluster.Nodes)
+                    foreach (var member in cluster.Members)
                     {
-                        node.Kill();
+                        member.Kill();
                     }
 
                     var stopwatch = Stopwatch.StartNew();
@@ -97,7 +97,7 @@ public class LeaderKillTests(ITestOutputHelper output)
                 await load.WaitAcknowledgedAsync(300, LoadBound);
             }
 
-            Report("all killed -> every node serves", recoveries);
+            Report("all killed -> every member serves", recoveries);
             var log = await cluster.DumpAsync();
             HistoryAssert.IsConsistent(recorder, log, minAcknowledged: kills * 300);
             await watches.AssertCompleteAsync(log, RecoveryBound);
@@ -112,7 +112,7 @@ public class LeaderKillTests(ITestOutputHelper output)
     {
         var leader = await cluster.LeaderAsync(RecoveryBound);
         var survivors = cluster.Clients.Where((_, i) => i != leader).ToArray();
-        cluster.Nodes[leader].Kill();
+        cluster.Members[leader].Kill();
         var stopwatch = Stopwatch.StartNew();
         var resumed = new TaskCompletionSource<double>(TaskCreationOptions.RunContinuationsAsynchronously);
         for (var i = 0; !resumed.Task.IsCompleted && stopwatch.Elapsed < RecoveryBound; i++)
@@ -129,13 +129,13 @@ public class LeaderKillTests(ITestOutputHelper output)
     }
 
     private static async Task ProbeAsync(
-        MemberClient node,
+        MemberClient member,
         HistoryRecorder recorder,
         Stopwatch stopwatch,
         TaskCompletionSource<double> resumed
     )
     {
-        var done = await new RecordingClient(recorder).PutAsync(node, "probe", RecoveryBound);
+        var done = await new RecordingClient(recorder).PutAsync(member, "probe", RecoveryBound);
         if (done.Outcome == Outcome.Ok)
         {
             resumed.TrySetResult(stopwatch.Elapsed.TotalMilliseconds);

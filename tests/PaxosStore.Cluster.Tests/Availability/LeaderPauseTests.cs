@@ -36,7 +36,10 @@ public class LeaderPauseTests
                 }
             }
 
-            Assert.True(afterPause > 0, "the other nodes wrote no value during any pause: the scenario tested nothing");
+            Assert.True(
+                afterPause > 0,
+                "the other members wrote no value during any pause: the scenario tested nothing"
+            );
             HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 1_200);
         });
     }
@@ -49,22 +52,22 @@ public class LeaderPauseTests
     {
         const string Key = "pause";
         var leader = await cluster.LeaderAsync(Timeout);
-        var node = cluster.Clients[leader];
-        await node.ReadRevisionAsync(Timeout);
+        var member = cluster.Clients[leader];
+        await member.ReadRevisionAsync(Timeout);
         var start = HistoryRecorder.Now;
-        cluster.Nodes[leader].Pause();
+        cluster.Members[leader].Pause();
         var writer = WriteDuringAsync(cluster, recorder, leader, Key, start + (long)pause.TotalNanoseconds);
         await Task.Delay(pause);
         var written = await writer;
         var reads = Enumerable
             .Range(0, 5)
-            .Select(_ => new RecordingClient(recorder).GetAsync(node, Key, Timeout))
+            .Select(_ => new RecordingClient(recorder).GetAsync(member, Key, Timeout))
             .ToList();
         await Task.Delay(30);
-        cluster.Nodes[leader].Resume();
+        cluster.Members[leader].Resume();
         for (var i = 0; i < 20; i++)
         {
-            reads.Add(new RecordingClient(recorder).GetAsync(node, Key, Timeout));
+            reads.Add(new RecordingClient(recorder).GetAsync(member, Key, Timeout));
             await Task.Delay(5);
         }
 
@@ -74,7 +77,7 @@ public class LeaderPauseTests
             var stale = read.Outcome == Outcome.Ok && read.Revision < newest;
             Assert.False(
                 stale,
-                $"{node.Name}, stopped for {pause.TotalSeconds} s, answered {read.Seen} at revision "
+                $"{member.Name}, stopped for {pause.TotalSeconds} s, answered {read.Seen} at revision "
                     + $"{read.Revision}; {newest} was acknowledged before"
             );
         }

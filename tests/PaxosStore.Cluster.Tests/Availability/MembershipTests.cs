@@ -41,9 +41,9 @@ public class MembershipTests(ITestOutputHelper output)
     /// <summary>Adds members one at a time. Every second member joins as a learner and is then promoted.</summary>
     private static async Task GrowAsync(TestCluster cluster, Membership membership, Func<Task> step, int size)
     {
-        while (cluster.Nodes.Length < size)
+        while (cluster.Members.Length < size)
         {
-            await membership.AddAsync(learner: cluster.Nodes.Length % 2 == 1);
+            await membership.AddAsync(learner: cluster.Members.Length % 2 == 1);
             await step();
         }
     }
@@ -51,7 +51,7 @@ public class MembershipTests(ITestOutputHelper output)
     /// <summary>Replaces every member, including the leader, with a new member whose data directory is empty.</summary>
     private static async Task ReplaceEachAsync(TestCluster cluster, Membership membership, Func<Task> step)
     {
-        foreach (var old in cluster.Nodes)
+        foreach (var old in cluster.Members)
         {
             await RemoveAsync(membership, old, cluster);
             await membership.AddAsync();
@@ -62,17 +62,17 @@ public class MembershipTests(ITestOutputHelper output)
     /// <summary>Removes the leader repeatedly until one member is left.</summary>
     private static async Task ShrinkAsync(TestCluster cluster, Membership membership, Func<Task> step)
     {
-        while (cluster.Nodes.Length > 1)
+        while (cluster.Members.Length > 1)
         {
-            await RemoveAsync(membership, cluster.Nodes[await cluster.LeaderAsync(Timeout)], cluster);
+            await RemoveAsync(membership, cluster.Members[await cluster.LeaderAsync(Timeout)], cluster);
             await step();
         }
     }
 
-    private static async Task RemoveAsync(Membership membership, MemberProcess node, TestCluster cluster)
+    private static async Task RemoveAsync(Membership membership, MemberProcess member, TestCluster cluster)
     {
-        var code = await membership.RemoveAsync(node);
-        Assert.Contains("removed", node.LogSinceStart, StringComparison.Ordinal);
+        var code = await membership.RemoveAsync(member);
+        Assert.Contains("removed", member.LogSinceStart, StringComparison.Ordinal);
         if (!cluster.Target.IsEtcd)
         {
             Assert.NotEqual(0, code);
@@ -95,7 +95,7 @@ public class MembershipTests(ITestOutputHelper output)
             outage = await probe.StopAsync();
         }
 
-        Measurements.Report(output, $"members changed ({cluster.Nodes.Length} now): {outage}");
+        Measurements.Report(output, $"members changed ({cluster.Members.Length} now): {outage}");
         HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 400);
         Assert.InRange(outage.Milliseconds, 0, Profile.Choose(ci: 10_000, full: 1_800));
     }

@@ -7,7 +7,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>
-/// Verifies that a node without a quorum fails writes and linearizable reads within the request timeout, and still
+/// Verifies that a member without a quorum fails writes and linearizable reads within the request timeout, and still
 /// serves serializable reads.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
@@ -21,48 +21,48 @@ public class MinorityTests
     [SkippableTheory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_node_without_a_quorum_is_unavailable_and_recovers_automatically(bool leaderRemains)
+    public async Task A_member_without_a_quorum_is_unavailable_and_recovers_automatically(bool leaderRemains)
     {
         await using var cluster = await TestCluster.StartAsync("minority");
         await cluster.RunAsync(async () =>
         {
             var leader = await cluster.LeaderAsync(Slack);
             var remaining = leaderRemains ? leader : (leader + 1) % 3;
-            var node = cluster.Clients[remaining];
-            await node.Kv.PutAsync(new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8("before") });
-            await node.ReadRevisionAsync(Slack);
-            foreach (var other in cluster.Nodes.Where((_, i) => i != remaining))
+            var member = cluster.Clients[remaining];
+            await member.Kv.PutAsync(new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8("before") });
+            await member.ReadRevisionAsync(Slack);
+            foreach (var other in cluster.Members.Where((_, i) => i != remaining))
             {
                 await other.StopAsync(TimeSpan.FromSeconds(10));
             }
 
             await Task.WhenAll(
                 AssertUnavailableAsync("put", d =>
-                    node.Kv.PutAsync(
+                    member.Kv.PutAsync(
                         new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8("during") },
                         deadline: d
                     )
                 ),
-                AssertUnavailableAsync("range", d => node.Kv.RangeAsync(new RangeRequest { Key = Key }, deadline: d)),
+                AssertUnavailableAsync("range", d => member.Kv.RangeAsync(new RangeRequest { Key = Key }, deadline: d)),
                 AssertUnavailableAsync("delete", d =>
-                    node.Kv.DeleteRangeAsync(
+                    member.Kv.DeleteRangeAsync(
                         new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("other") },
                         deadline: d
                     )
                 ),
                 AssertUnavailableAsync("grant", d =>
-                    node.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 }, deadline: d)
+                    member.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 }, deadline: d)
                 )
             );
-            Assert.Equal("before", await ReadLocallyAsync(node));
+            Assert.Equal("before", await ReadLocallyAsync(member));
 
             await cluster.StartAllAsync();
-            var reply = await node.Kv.RangeAsync(
+            var reply = await member.Kv.RangeAsync(
                 new RangeRequest { Key = Key },
                 deadline: MemberClient.Within(RequestTimeout)
             );
             Assert.Contains(reply.Kvs[0].Value.ToStringUtf8(), (string[])["before", "during"]);
-            await node.Kv.PutAsync(
+            await member.Kv.PutAsync(
                 new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8("after") },
                 deadline: MemberClient.Within(RequestTimeout)
             );
@@ -82,9 +82,9 @@ public class MinorityTests
         );
     }
 
-    private static async Task<string> ReadLocallyAsync(MemberClient node)
+    private static async Task<string> ReadLocallyAsync(MemberClient member)
     {
-        var reply = await node.Kv.RangeAsync(
+        var reply = await member.Kv.RangeAsync(
             new RangeRequest { Key = Key, Serializable = true },
             deadline: MemberClient.Within(Slack)
         );

@@ -57,9 +57,9 @@ public sealed class ReadReplicaTests : IDisposable
             await AssertLossDisturbsNoWriteAsync(cluster, [replica, second]);
 
             // Two of five members run, and they still change the membership.
-            cluster.Nodes[await cluster.LeaderAsync(Timeout) == 2 ? 1 : 2].Kill();
-            await PaxosctlAsync(cluster.Nodes[0], "member", "remove", second.Name);
-            var output = await PaxosctlAsync(cluster.Nodes[0], "member", "add", "--replica", second.PeerUrl);
+            cluster.Members[await cluster.LeaderAsync(Timeout) == 2 ? 1 : 2].Kill();
+            await PaxosctlAsync(cluster.Members[0], "member", "remove", second.Name);
+            var output = await PaxosctlAsync(cluster.Members[0], "member", "add", "--replica", second.PeerUrl);
             Assert.Contains("it is a read replica", output, StringComparison.Ordinal);
 
             replica.Start();
@@ -77,7 +77,7 @@ public sealed class ReadReplicaTests : IDisposable
                 await PutAsync(cluster.Clients[0], "filler");
             }
 
-            return cluster.Nodes.All(node => node.LogSinceStart.AsSpan().Count("snapshot written") >= 3);
+            return cluster.Members.All(member => member.LogSinceStart.AsSpan().Count("snapshot written") >= 3);
         });
 
     private async Task AssertServesAsync(TestCluster cluster, MemberProcess replica, string name)

@@ -8,7 +8,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>
-/// Verifies that a rolling restart loses no writes and that clients need at most one retry on another node.
+/// Verifies that a rolling restart loses no writes and that clients need at most one retry on another member.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
@@ -33,11 +33,11 @@ public class RollingRestartTests(ITestOutputHelper output)
 
             // The leader restarts first, so that it hands leadership over.
             var leader = await cluster.LeaderAsync(Timeout);
-            for (var i = 0; i < rounds * cluster.Nodes.Length; i++)
+            for (var i = 0; i < rounds * cluster.Members.Length; i++)
             {
-                var node = cluster.Nodes[(leader + i) % cluster.Nodes.Length];
-                Assert.Equal(0, await node.StopAsync(Timeout));
-                Assert.Equal(2, cluster.Nodes.Count(member => member.IsRunning));
+                var member = cluster.Members[(leader + i) % cluster.Members.Length];
+                Assert.Equal(0, await member.StopAsync(Timeout));
+                Assert.Equal(2, cluster.Members.Count(other => other.IsRunning));
                 await cluster.StartAllAsync();
                 await load.WaitAcknowledgedAsync(200, Timeout);
             }
@@ -50,11 +50,11 @@ public class RollingRestartTests(ITestOutputHelper output)
                 $"rolling restart: {load.Failed.Count} failed requests; slowest answer {slowest:F0} ms; {outage}"
             );
             var log = await cluster.DumpAsync();
-            HistoryAssert.IsConsistent(recorder, log, minAcknowledged: 200 * (1 + rounds * cluster.Nodes.Length));
+            HistoryAssert.IsConsistent(recorder, log, minAcknowledged: 200 * (1 + rounds * cluster.Members.Length));
             await watches.AssertCompleteAsync(log, Timeout);
             Assert.True(
                 load.Failed.Count == 0,
-                $"{load.Failed.Count} requests failed at two nodes:\n{string.Join('\n', load.Failed.Take(10))}"
+                $"{load.Failed.Count} requests failed at two members:\n{string.Join('\n', load.Failed.Take(10))}"
             );
         });
     }

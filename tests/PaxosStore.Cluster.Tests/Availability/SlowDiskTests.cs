@@ -21,10 +21,10 @@ public sealed class SlowDiskTests
         await cluster.RunAsync(async () =>
         {
             var leader = await cluster.LeaderAsync(Timeout);
-            MemberProcess[] survivors = [cluster.Nodes[(leader + 1) % 3], cluster.Nodes[(leader + 2) % 3]];
+            MemberProcess[] survivors = [cluster.Members[(leader + 1) % 3], cluster.Members[(leader + 2) % 3]];
             await using var disks = await SlowDisks.StartAsync(survivors[..slow], TimeSpan.FromMilliseconds(flushMs));
 
-            cluster.Nodes[leader].Kill();
+            cluster.Members[leader].Kill();
 
             var client = cluster.Clients[(leader + 2) % 3];
             Assert.True(await Poll.TryUntilAsync(() => TryPutAsync(client), Timeout), "no write");
@@ -45,12 +45,12 @@ public sealed class SlowDiskTests
             var id = (await cluster.Clients[target].Maintenance.StatusAsync(new StatusRequest())).Header.MemberId;
             var term = (await maintenance.StatusAsync(new StatusRequest())).RaftTerm;
 
-            await using (await SlowDisks.StartAsync([cluster.Nodes[target]], TimeSpan.FromSeconds(20)))
+            await using (await SlowDisks.StartAsync([cluster.Members[target]], TimeSpan.FromSeconds(20)))
             {
                 await ExpectRefusalAsync();
             }
 
-            cluster.Nodes[target].Kill();
+            cluster.Members[target].Kill();
             await ExpectRefusalAsync();
 
             async Task ExpectRefusalAsync()

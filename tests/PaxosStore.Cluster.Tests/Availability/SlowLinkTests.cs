@@ -95,7 +95,7 @@ public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
             }
 
             Limit(20 * Megabit);
-            _cluster.Nodes[_leader].Kill();
+            _cluster.Members[_leader].Kill();
             await Task.WhenAll(first, second)
                 .ConfigureAwait(
                     ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
@@ -126,7 +126,7 @@ public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
                 await PutAsync(_leader, "key", Megabyte);
                 if (i % 50 == 0)
                 {
-                    memory.Add($"{_cluster.Nodes[_leader].ResidentMegabytes:F0}");
+                    memory.Add($"{_cluster.Members[_leader].ResidentMegabytes:F0}");
                 }
             }
 
@@ -190,7 +190,7 @@ public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
     private async Task<long> GetPeerBytesAsync(int member, string direction)
     {
         using var http = new HttpClient();
-        var metrics = await http.GetStringAsync(new Uri($"{_cluster.Nodes[member].ClientUrl}/metrics"));
+        var metrics = await http.GetStringAsync(new Uri($"{_cluster.Members[member].ClientUrl}/metrics"));
         var line = metrics
             .Split('\n')
             .Single(l => l.StartsWith($"etcd_network_peer_{direction}_bytes_total", StringComparison.Ordinal));

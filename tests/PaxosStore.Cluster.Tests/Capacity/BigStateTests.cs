@@ -43,11 +43,11 @@ public class BigStateTests(ITestOutputHelper output)
             await load.AssertNoLostWritesAsync();
             await Restarts.MeasureAsync(cluster, TimeSpan.FromSeconds(Profile.Choose(ci: 30, full: 20)), output);
             await load.AssertNoLostWritesAsync();
-            foreach (var node in cluster.Nodes)
+            foreach (var member in cluster.Members)
             {
                 Measurements.Report(
                     output,
-                    $"{node}: data {node.DataBytes >> 20} MB, resident {node.ResidentMegabytes:F0} MB, live "
+                    $"{member}: data {member.DataBytes >> 20} MB, resident {member.ResidentMegabytes:F0} MB, live "
                         + $"{load.LiveBytes >> 20} MB"
                 );
             }
@@ -55,8 +55,8 @@ public class BigStateTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Measures write latency during and between snapshots until each node has two snapshots. A node truncates its log
-    /// only below the older snapshot, and a new member needs a snapshot only if the log is truncated.
+    /// Measures write latency during and between snapshots until each member has two snapshots. A member truncates its
+    /// log only below the older snapshot, and a new member needs a snapshot only if the log is truncated.
     /// </summary>
     private async Task TimeWritesAsync(TestCluster cluster, BulkLoad load, TimeSpan time)
     {
@@ -66,7 +66,7 @@ public class BigStateTests(ITestOutputHelper output)
         var writing = load.PutAsync(long.MaxValue, Clients, stop.Token);
         await Task.Delay(time);
         await Poll.TryUntilAsync(
-            () => cluster.Target.IsEtcd || cluster.Nodes.All(n => CountSnapshots(n) >= 2),
+            () => cluster.Target.IsEtcd || cluster.Members.All(n => CountSnapshots(n) >= 2),
             limit: TimeSpan.FromMinutes(7),
             interval: TimeSpan.FromMilliseconds(100)
         );
@@ -85,13 +85,14 @@ public class BigStateTests(ITestOutputHelper output)
                 + $"puts), {without:F1} ms otherwise; ratio {with / without:F2}"
         );
         Assert.True(
-            cluster.Target.IsEtcd || (during.Length > 0 && cluster.Nodes.All(n => CountSnapshots(n) >= 2)),
+            cluster.Target.IsEtcd || (during.Length > 0 && cluster.Members.All(n => CountSnapshots(n) >= 2)),
             "too few snapshots were taken while writes were timed: the scenario tested nothing"
         );
         Assert.Equal(0, load.Errors);
     }
 
-    private static int CountSnapshots(MemberProcess node) => node.LogSinceStart.Split("snapshot written").Length - 1;
+    private static int CountSnapshots(MemberProcess member) =>
+        member.LogSinceStart.Split("snapshot written").Length - 1;
 
     /// <summary>
     /// Replaces a member. The new member starts with an empty directory and must receive all data under load.
@@ -99,7 +100,7 @@ public class BigStateTests(ITestOutputHelper output)
     private async Task ReplaceAsync(TestCluster cluster, BulkLoad load)
     {
         var membership = new Membership(cluster);
-        await membership.RemoveAsync(cluster.Nodes[0]);
+        await membership.RemoveAsync(cluster.Members[0]);
         using var stop = new CancellationTokenSource();
         var writing = load.PutAsync(long.MaxValue, Clients, stop.Token);
         var stopwatch = Stopwatch.StartNew();

@@ -21,11 +21,11 @@ public sealed class FullStoreTests
 
     [Fact]
     public Task A_large_znode_is_rewritten_2000_times_under_a_small_quota_while_a_check_stays_passing() =>
-        AllApisCluster.RunAsync(1, ["--quota-backend-bytes=32000000"], async node =>
+        AllApisCluster.RunAsync(1, ["--quota-backend-bytes=32000000"], async member =>
         {
-            await node.PutAsync("agent/service/register", Service);
-            var session = await CreateSessionAsync(node);
-            using var client = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+            await member.PutAsync("agent/service/register", Service);
+            var session = await CreateSessionAsync(member);
+            using var client = await ZkClient.ConnectAsync(member.ZooKeeperPort);
             await client.DoAsync(ZkRequest.Create("/large"));
             var rewrite = ZkRequest.SetData("/large", Large);
             for (var i = 0; i < 2_000; i++)
@@ -33,44 +33,44 @@ public sealed class FullStoreTests
                 Assert.Equal(ZkError.Ok, (await client.AskAsync(rewrite)).Error);
                 if (i % 10 == 0)
                 {
-                    await node.PutAsync($"agent/check/pass/ttl?note={i}");
+                    await member.PutAsync($"agent/check/pass/ttl?note={i}");
                 }
             }
 
             // The session would have ended if its check had been critical for a moment.
-            await node.PutAsync($"session/renew/{session}");
+            await member.PutAsync($"session/renew/{session}");
         });
 
     [Fact]
     public Task A_full_store_accepts_check_results_and_sessions_reports_its_state_and_recovers() =>
-        AllApisCluster.RunAsync(1, ["--quota-backend-bytes=2000000"], async node =>
+        AllApisCluster.RunAsync(1, ["--quota-backend-bytes=2000000"], async member =>
         {
-            await node.PutAsync("agent/service/register", Service);
-            using var client = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+            await member.PutAsync("agent/service/register", Service);
+            using var client = await ZkClient.ConnectAsync(member.ZooKeeperPort);
             for (var i = 0; (await client.AskAsync(ZkRequest.Create($"/{i}", Large))).Error == ZkError.Ok; i++)
             {
                 Assert.InRange(i, 0, 200);
             }
 
-            await node.PutAsync("agent/check/pass/ttl?note=alive");
-            Assert.Contains("alive", await node.Consul.GetStringAsync("health/checks/web"), StringComparison.Ordinal);
-            await node.PutAsync($"session/renew/{await CreateSessionAsync(node)}");
+            await member.PutAsync("agent/check/pass/ttl?note=alive");
+            Assert.Contains("alive", await member.Consul.GetStringAsync("health/checks/web"), StringComparison.Ordinal);
+            await member.PutAsync($"session/renew/{await CreateSessionAsync(member)}");
             Assert.Equal(
                 ("ro", HttpStatusCode.TooManyRequests, HttpStatusCode.ServiceUnavailable),
-                await ProbeAsync(node)
+                await ProbeAsync(member)
             );
 
-            using var cleaner = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+            using var cleaner = await ZkClient.ConnectAsync(member.ZooKeeperPort);
             await cleaner.DoAsync(ZkRequest.Delete("/0"), ZkRequest.Create("/small", "x"));
-            Assert.Equal(("rw", HttpStatusCode.OK, HttpStatusCode.OK), await ProbeAsync(node));
+            Assert.Equal(("rw", HttpStatusCode.OK, HttpStatusCode.OK), await ProbeAsync(member));
         });
 
     [Fact]
     public Task Retention_and_quota_hold_under_a_leader_that_has_neither_option() =>
-        AllApisCluster.RunAsync(3, ["--quota-backend-bytes=400000", "--auto-compaction-retention=1s"], async node =>
+        AllApisCluster.RunAsync(3, ["--quota-backend-bytes=400000", "--auto-compaction-retention=1s"], async member =>
         {
-            await node.Process.StopAsync(AllApisCluster.Timeout);
-            var leader = node.Cluster.Clients[await node.Cluster.LeaderAsync(AllApisCluster.Timeout, except: 0)];
+            await member.Process.StopAsync(AllApisCluster.Timeout);
+            var leader = member.Cluster.Clients[await member.Cluster.LeaderAsync(AllApisCluster.Timeout, except: 0)];
             var put = new PutRequest { Key = ByteString.CopyFromUtf8("key") };
             var revision = (await leader.Kv.PutAsync(put)).Header.Revision;
             await Poll.UntilAsync("the leader compacts", async () =>
@@ -82,16 +82,16 @@ public sealed class FullStoreTests
             Assert.Equal(StatusCode.ResourceExhausted, error.StatusCode);
         });
 
-    private static async Task<string?> CreateSessionAsync(AllApisCluster node)
+    private static async Task<string?> CreateSessionAsync(AllApisCluster member)
     {
-        var reply = await node.PutAsync("session/create", """{"Checks":["ttl"],"TTL":"1h"}""");
+        var reply = await member.PutAsync("session/create", """{"Checks":["ttl"],"TTL":"1h"}""");
         return JsonElement.Parse(reply).GetProperty("ID").GetString();
     }
 
-    private static async Task<(string, HttpStatusCode, HttpStatusCode)> ProbeAsync(AllApisCluster node)
+    private static async Task<(string, HttpStatusCode, HttpStatusCode)> ProbeAsync(AllApisCluster member)
     {
-        using var consul = await node.Consul.GetAsync("operator/autopilot/health");
-        using var etcd = await node.Etcd.GetAsync("/health");
-        return (await ZkClient.WordAsync(node.ZooKeeperPort, "isro"), consul.StatusCode, etcd.StatusCode);
+        using var consul = await member.Consul.GetAsync("operator/autopilot/health");
+        using var etcd = await member.Etcd.GetAsync("/health");
+        return (await ZkClient.WordAsync(member.ZooKeeperPort, "isro"), consul.StatusCode, etcd.StatusCode);
     }
 }

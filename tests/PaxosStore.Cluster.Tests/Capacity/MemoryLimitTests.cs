@@ -6,7 +6,7 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Capacity;
 
-/// <summary>A node with the default quota refuses writes before it reaches its memory limit.</summary>
+/// <summary>A member with the default quota refuses writes before it reaches its memory limit.</summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class MemoryLimitTests(ITestOutputHelper output)
@@ -18,7 +18,7 @@ public class MemoryLimitTests(ITestOutputHelper output)
     [SkippableTheory]
     [InlineData(0, 2_000)]
     [InlineData(256, 2_000)]
-    public async Task A_full_node_stays_within_its_limit_restarts_and_takes_writes_after_deletes(
+    public async Task A_full_member_stays_within_its_limit_restarts_and_takes_writes_after_deletes(
         int valueBytes,
         int putsPerTxn
     )
@@ -34,20 +34,20 @@ public class MemoryLimitTests(ITestOutputHelper output)
         await using var cluster = await TestCluster.StartAsync(plan);
         await cluster.RunAsync(async () =>
         {
-            var node = cluster.Nodes[0];
+            var member = cluster.Members[0];
             var kv = cluster.Clients[0].Kv;
             var value = ByteString.CopyFrom(new byte[valueBytes]);
             var keys = await FillAsync(kv, value, putsPerTxn);
-            var peakWhenFull = GetPeakMegabytes(node);
+            var peakWhenFull = GetPeakMegabytes(member);
 
-            node.Kill();
-            node.Start();
-            await cluster.WaitServingAsync(node, Timeout);
+            member.Kill();
+            member.Start();
+            await cluster.WaitServingAsync(member, Timeout);
             var all = new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(int.MaxValue) };
             var deleted = await kv.DeleteRangeAsync(all, deadline: MemberClient.Within(Timeout));
             await kv.PutAsync(new PutRequest { Key = Key(0), Value = value }, deadline: MemberClient.Within(Timeout));
 
-            var peakAfterRestart = GetPeakMegabytes(node);
+            var peakAfterRestart = GetPeakMegabytes(member);
             Measurements.Report(
                 output,
                 $"limit {LimitMegabytes} MB: refused after {keys} keys of {valueBytes} bytes, peak {peakWhenFull} MB; "
@@ -60,7 +60,7 @@ public class MemoryLimitTests(ITestOutputHelper output)
 
     private static ByteString Key(int number) => ByteString.CopyFromUtf8($"{number:x8}");
 
-    /// <summary>Writes new keys until the node refuses, and returns their number.</summary>
+    /// <summary>Writes new keys until the member refuses, and returns their number.</summary>
     private static async Task<int> FillAsync(KV.KVClient kv, ByteString value, int putsPerTxn)
     {
         var keys = 0;
@@ -85,9 +85,9 @@ public class MemoryLimitTests(ITestOutputHelper output)
         return keys;
     }
 
-    private static long GetPeakMegabytes(MemberProcess node)
+    private static long GetPeakMegabytes(MemberProcess member)
     {
-        using var process = System.Diagnostics.Process.GetProcessById(node.Pid);
+        using var process = System.Diagnostics.Process.GetProcessById(member.Pid);
         return process.PeakWorkingSet64 >> 20;
     }
 }

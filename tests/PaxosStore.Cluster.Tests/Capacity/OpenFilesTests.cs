@@ -18,7 +18,7 @@ public sealed class OpenFilesTests
         await using var cluster = await TestCluster.StartAsync(plan);
         await cluster.RunAsync(async () =>
         {
-            var member = cluster.Nodes[0];
+            var member = cluster.Members[0];
             using var http = new HttpClient();
             Assert.Contains(
                 "process_max_fds 4096",

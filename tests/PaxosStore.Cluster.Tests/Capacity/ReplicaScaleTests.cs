@@ -51,7 +51,7 @@ public class ReplicaScaleTests(ITestOutputHelper output)
                 await membership.RemoveAsync(replica);
             }
 
-            await WithWatchersAsync([.. cluster.Nodes], async watchers =>
+            await WithWatchersAsync([.. cluster.Members], async watchers =>
             {
                 await WriteAsync(cluster, watchers);
                 Report($"{Watchers} watchers on the voters", await WriteAsync(cluster, watchers));
@@ -61,18 +61,18 @@ public class ReplicaScaleTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Spreads the watchers evenly over the nodes and the keys. The watchers of one key use different streams, as
+    /// Spreads the watchers evenly over the members and the keys. The watchers of one key use different streams, as
     /// separate clients would.
     /// </summary>
-    private static async Task WithWatchersAsync(MemberProcess[] nodes, Func<ManyWatchers[], Task> scenario)
+    private static async Task WithWatchersAsync(MemberProcess[] members, Func<ManyWatchers[], Task> scenario)
     {
         var watchers = await Task.WhenAll(
-            nodes.Select(
-                (node, index) =>
+            members.Select(
+                (member, index) =>
                 {
-                    var first = Watchers * index / nodes.Length;
-                    var end = Watchers * (index + 1) / nodes.Length;
-                    return ManyWatchers.OpenAsync(node, end - first, i => Key(first + i + (i / Streams)));
+                    var first = Watchers * index / members.Length;
+                    var end = Watchers * (index + 1) / members.Length;
+                    return ManyWatchers.OpenAsync(member, end - first, i => Key(first + i + (i / Streams)));
                 }
             )
         );
@@ -97,11 +97,11 @@ public class ReplicaScaleTests(ITestOutputHelper output)
         var leader = await cluster.LeaderAsync(Timeout);
         MemberProcess[][] groups =
         [
-            [cluster.Nodes[leader]],
-            [.. cluster.Nodes],
+            [cluster.Members[leader]],
+            [.. cluster.Members],
             replicas ?? [],
         ];
-        double[] ReadCpu() => [.. groups.Select(nodes => nodes.Sum(node => node.CpuTime.TotalMilliseconds))];
+        double[] ReadCpu() => [.. groups.Select(members => members.Sum(member => member.CpuTime.TotalMilliseconds))];
         long CountEvents() => watchers.Sum(watcher => watcher.Events);
 
         var expectedEvents = watchers.Length == 0 ? 0 : CountEvents() + ((long)Writes * Watchers / Keys);

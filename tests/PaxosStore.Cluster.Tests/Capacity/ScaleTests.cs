@@ -9,7 +9,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Capacity;
 
 /// <summary>
-/// Verifies that one node handles many watchers, leases and connections. The full profile runs these tests at
+/// Verifies that one member handles many watchers, leases and connections. The full profile runs these tests at
 /// full size.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
@@ -24,12 +24,12 @@ public class ScaleTests(ITestOutputHelper output)
 
     [SkippableFact]
     public Task Many_watchers_on_separate_keys_receive_only_their_own_events() =>
-        OnNodeAsync("scale-keys", async (node, client) =>
+        OnMemberAsync("scale-keys", async (member, client) =>
         {
             var count = 1000 * Percent;
-            var before = node.ResidentMegabytes;
+            var before = member.ResidentMegabytes;
             var clock = Stopwatch.StartNew();
-            using var watchers = await ManyWatchers.OpenAsync(node, count, Key);
+            using var watchers = await ManyWatchers.OpenAsync(member, count, Key);
             var opened = clock.Elapsed;
             var worst = TimeSpan.Zero;
             var step = Math.Max(1, count / 200);
@@ -49,16 +49,16 @@ public class ScaleTests(ITestOutputHelper output)
                 $"{count} watchers on keys of their own",
                 $"opened in {opened.TotalSeconds:F1} s; write to event at most {worst.TotalMilliseconds:F0} ms",
                 before,
-                node
+                member
             );
         });
 
     [SkippableFact]
-    public Task Many_watchers_on_one_key_receive_every_event() => OnNodeAsync("scale-key", async (node, client) =>
+    public Task Many_watchers_on_one_key_receive_every_event() => OnMemberAsync("scale-key", async (member, client) =>
         {
             var count = 100 * Percent;
-            var before = node.ResidentMegabytes;
-            using var watchers = await ManyWatchers.OpenAsync(node, count, _ => Key(0));
+            var before = member.ResidentMegabytes;
+            using var watchers = await ManyWatchers.OpenAsync(member, count, _ => Key(0));
             var times = new List<double>();
             for (var round = 1; round <= Rounds; round++)
             {
@@ -73,17 +73,17 @@ public class ScaleTests(ITestOutputHelper output)
                 $"{count} watchers on one key",
                 $"a write has reached all after {times.Order().ElementAt(Rounds / 2):F0} ms (at most {times.Max():F0})",
                 before,
-                node
+                member
             );
         });
 
     [SkippableFact]
-    public Task Many_leases_can_be_kept_alive() => OnNodeAsync("scale-leases", async (node, _) =>
+    public Task Many_leases_can_be_kept_alive() => OnMemberAsync("scale-leases", async (member, _) =>
         {
             var count = 1000 * Percent;
             var ttl = Percent < 50 ? 6 : 60;
-            var before = node.ResidentMegabytes;
-            using var leases = new ManyLeases(node, ttl);
+            var before = member.ResidentMegabytes;
+            using var leases = new ManyLeases(member, ttl);
             var clock = Stopwatch.StartNew();
             await leases.GrantAsync(count);
             var granted = clock.Elapsed;
@@ -97,20 +97,20 @@ public class ScaleTests(ITestOutputHelper output)
                 $"granted at {count / granted.TotalSeconds:F0}/s; {rate:F0} keep-alives/s; none of {ttl} s "
                     + $"gone after {ttl * 1.25:F0} s",
                 before,
-                node
+                member
             );
         });
 
     [SkippableFact]
-    public Task Connections() => OnNodeAsync("scale-connections", async (node, _) =>
+    public Task Connections() => OnMemberAsync("scale-connections", async (member, _) =>
         {
             var count = 100 * Percent;
             Assert.True(
                 OpenFiles() > count + 1000,
                 $"{count} connections need as many open files and some more; {OpenFiles()} are allowed (ulimit -n)"
             );
-            var before = node.ResidentMegabytes;
-            var clients = Enumerable.Range(0, count).Select(i => new MemberClient($"{i}", node.ClientUrl)).ToArray();
+            var before = member.ResidentMegabytes;
+            var clients = Enumerable.Range(0, count).Select(i => new MemberClient($"{i}", member.ClientUrl)).ToArray();
             try
             {
                 var clock = Stopwatch.StartNew();
@@ -122,7 +122,7 @@ public class ScaleTests(ITestOutputHelper output)
                     $"{count} connections",
                     $"opened in {opened.TotalSeconds:F1} s; then a write on each in {clock.Elapsed.TotalSeconds:F1} s",
                     before,
-                    node
+                    member
                 );
             }
             finally
@@ -132,22 +132,22 @@ public class ScaleTests(ITestOutputHelper output)
         });
 
     [SkippableFact]
-    public Task A_stalled_watcher_uses_bounded_memory() => OnNodeAsync("scale-slow", async (node, client) =>
+    public Task A_stalled_watcher_uses_bounded_memory() => OnMemberAsync("scale-slow", async (member, client) =>
         {
             var megabytes = Math.Max(10, Percent);
-            var before = node.ResidentMegabytes;
-            await WriteAsync(node, client, megabytes, compact: true);
-            var (without, _) = await WriteAsync(node, client, megabytes, compact: true);
-            using var slow = await SlowWatcher.OpenAsync(node, Key(0));
-            var (with, last) = await WriteAsync(node, client, megabytes, compact: true);
+            var before = member.ResidentMegabytes;
+            await WriteAsync(member, client, megabytes, compact: true);
+            var (without, _) = await WriteAsync(member, client, megabytes, compact: true);
+            using var slow = await SlowWatcher.OpenAsync(member, Key(0));
+            var (with, last) = await WriteAsync(member, client, megabytes, compact: true);
             var (events, compacted) = await slow.ReadAsync(last, Timeout);
             Assert.True(
                 with < without + AllowedMegabytes,
                 $"at most {without:F0} MB without the watcher, {with:F0} MB with it"
             );
 
-            using var secondWatcher = await SlowWatcher.OpenAsync(node, Key(0));
-            (_, last) = await WriteAsync(node, client, megabytes, compact: false);
+            using var secondWatcher = await SlowWatcher.OpenAsync(member, Key(0));
+            (_, last) = await WriteAsync(member, client, megabytes, compact: false);
             var (all, cut) = await secondWatcher.ReadAsync(last, Timeout);
             Assert.Equal((Writes(megabytes), false), (all, cut));
             var end = compacted ? $"{events} events, then compacted" : $"all {events} events";
@@ -156,22 +156,25 @@ public class ScaleTests(ITestOutputHelper output)
                 $"{megabytes} MB of events pass: at most {with:F0} MB resident, {without:F0} MB without it; "
                     + $"then it gets {end}; uncompacted, it gets all {all}",
                 before,
-                node
+                member
             );
         });
 
-    private static async Task OnNodeAsync(string purpose, Func<MemberProcess, MemberClient, Task> scenario)
+    private static async Task OnMemberAsync(string purpose, Func<MemberProcess, MemberClient, Task> scenario)
     {
         await using var cluster = await TestCluster.StartAsync(purpose, size: 1);
-        await cluster.RunAsync(() => scenario(cluster.Nodes[0], cluster.Clients[0]));
+        await cluster.RunAsync(() => scenario(cluster.Members[0], cluster.Clients[0]));
     }
 
-    private void Report(string what, string figures, double before, MemberProcess node) =>
-        Measurements.Report(output, $"scale | {what} | {figures} | {before:F0} MB | {node.ResidentMegabytes:F0} MB |");
+    private void Report(string what, string figures, double before, MemberProcess member) =>
+        Measurements.Report(
+            output,
+            $"scale | {what} | {figures} | {before:F0} MB | {member.ResidentMegabytes:F0} MB |"
+        );
 
-    /// <summary>Overwrites one key repeatedly. Returns the node's peak memory usage and the last revision.</summary>
+    /// <summary>Overwrites one key repeatedly. Returns the member's peak memory usage and the last revision.</summary>
     private static async Task<(double Megabytes, long Last)> WriteAsync(
-        MemberProcess node,
+        MemberProcess member,
         MemberClient client,
         int megabytes,
         bool compact
@@ -188,7 +191,7 @@ public class ScaleTests(ITestOutputHelper output)
                 continue;
             }
 
-            peak = Math.Max(peak, node.ResidentMegabytes);
+            peak = Math.Max(peak, member.ResidentMegabytes);
             if (compact)
             {
                 await client.Kv.CompactAsync(

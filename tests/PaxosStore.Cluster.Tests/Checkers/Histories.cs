@@ -72,7 +72,7 @@ internal static class Histories
         new()
         {
             Client = 1,
-            Node = "n1",
+            Member = "n1",
             Kind = kind,
             Key = key,
             Call = call,

@@ -120,7 +120,7 @@ public class LinearizabilityTests
     }
 
     /// <summary>
-    /// Many writes have an unknown outcome, as when all nodes are down. The search needs to place only those whose
+    /// Many writes have an unknown outcome, as when all members are down. The search needs to place only those whose
     /// values a client saw.
     /// </summary>
     [Fact]

@@ -70,7 +70,7 @@ public class MixedHistoryTests
         {
             Api = api,
             Client = (int)api,
-            Node = "n1",
+            Member = "n1",
             Kind = OperationKind.Get,
             Key = key,
             Seen = seen,

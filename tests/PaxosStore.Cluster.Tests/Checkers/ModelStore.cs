@@ -162,7 +162,7 @@ internal sealed class ModelStore(Random random)
         var draft = new Operation
         {
             Client = client,
-            Node = "n1",
+            Member = "n1",
             Kind = kind,
             Key = Keys[random.Next(Keys.Length)],
             Call = call,

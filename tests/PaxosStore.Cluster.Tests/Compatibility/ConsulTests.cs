@@ -85,7 +85,7 @@ public sealed partial class ConsulTests
             var healthy = await PassingAsync(clients[0]);
 
             await KillAsync(runner, async () =>
-                service.LastRunner != cluster.Nodes[runner].Name
+                service.LastRunner != cluster.Members[runner].Name
                 && (await RunAsync(addresses[(runner + 1) % 3], "members")).Contains("failed", StringComparison.Ordinal)
             );
             await KillAsync(0, () => Task.FromResult(true));
@@ -101,7 +101,7 @@ public sealed partial class ConsulTests
                 await using (var load = new Load(other))
                 {
                     await load.GoesOnAsync();
-                    cluster.Nodes[victim].Kill();
+                    cluster.Members[victim].Kill();
                     await load.GoesOnAsync();
                     await Poll.UntilAsync("the others take over", isNoticed);
                 }
@@ -110,7 +110,7 @@ public sealed partial class ConsulTests
                 // between.
                 Assert.Equal(healthy, await PassingAsync(other));
                 Assert.True(await IsHeldAsync(other));
-                cluster.Nodes[victim].Start();
+                cluster.Members[victim].Start();
                 await cluster.WaitServingAsync(victim, MaxWait);
                 Assert.Equal(healthy, await PassingAsync(clients[victim]));
             }
@@ -134,7 +134,7 @@ public sealed partial class ConsulTests
             var runner = await RegisterAsync(cluster, client, service);
             var healthy = await PassingAsync(client);
 
-            service.FailsFor = cluster.Nodes[runner].Name;
+            service.FailsFor = cluster.Members[runner].Name;
             await Poll.UntilAsync("a second server overrules the first", async () =>
                 (await MetricsAsync(cluster, "probes_overruled_total")).Sum() >= 2
             );
@@ -188,8 +188,8 @@ public sealed partial class ConsulTests
             using var client = Client(addresses[survivor]);
             await Poll.UntilAsync("the follower has heard from the leader", async () => await LastContactAsync() < 500);
 
-            cluster.Nodes[(survivor + 1) % 3].Kill();
-            cluster.Nodes[(survivor + 2) % 3].Kill();
+            cluster.Members[(survivor + 1) % 3].Kill();
+            cluster.Members[(survivor + 2) % 3].Kill();
             await Poll.UntilAsync("the last contact is two seconds old", async () => await LastContactAsync() > 2000);
 
             using var bounded = await client.GetAsync(new Uri("/v1/catalog/services?max_stale=2s", UriKind.Relative));
@@ -205,8 +205,8 @@ public sealed partial class ConsulTests
     }
 
     /// <param name="purpose">Purpose of the cluster.</param>
-    /// <param name="addresses">Where each node serves Consul's API.</param>
-    /// <param name="dns">Port of the first node for DNS; 0 = none.</param>
+    /// <param name="addresses">Where each member serves Consul's API.</param>
+    /// <param name="dns">Port of the first member for DNS; 0 = none.</param>
     private static Task<TestCluster> StartAsync(string purpose, out Uri[] addresses, int dns = 0)
     {
         var ports = FreePorts.Take(3);
@@ -248,7 +248,7 @@ public sealed partial class ConsulTests
         return text;
     }
 
-    /// <summary>Registers the service, and returns the node that probes it once all three share the checks.</summary>
+    /// <summary>Registers the service, and returns the member that probes it once all three share the checks.</summary>
     private static async Task<int> RegisterAsync(TestCluster cluster, HttpClient client, Service service)
     {
         await PutAsync(
@@ -260,7 +260,7 @@ public sealed partial class ConsulTests
         await Poll.UntilAsync("one of three servers probes the service", async () =>
             await MetricsAsync(cluster, "check_runners") is [3, 3, 3]
             && (runner = Array.IndexOf(await MetricsAsync(cluster, "checks"), 1)) >= 0
-            && service.LastRunner == cluster.Nodes[runner].Name
+            && service.LastRunner == cluster.Members[runner].Name
         );
         await Poll.UntilAsync("the service passes", async () => await PassingAsync(client) is { Count: 1 });
         return runner;
@@ -268,9 +268,9 @@ public sealed partial class ConsulTests
 
     private static Task<int[]> MetricsAsync(TestCluster cluster, string name) =>
         Task.WhenAll(
-            cluster.Nodes.Select(async node =>
+            cluster.Members.Select(async member =>
             {
-                using var client = Client(new Uri(node.ClientUrl));
+                using var client = Client(new Uri(member.ClientUrl));
                 var lines = (await client.GetStringAsync(new Uri("/metrics", UriKind.Relative)))
                     .Split('\n')
                     .Select(line => line.Split(' '));

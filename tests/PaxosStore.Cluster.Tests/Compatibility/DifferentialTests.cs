@@ -6,7 +6,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>
-/// Verifies that each of three nodes returns the same replies, errors, revisions and events as etcd for random
+/// Verifies that each of three members returns the same replies, errors, revisions and events as etcd for random
 /// requests.
 /// </summary>
 [Trait("Suite", "Long")]
@@ -30,7 +30,7 @@ public class DifferentialTests(ITestOutputHelper output)
         {
             var run = new DifferentialRun(
                 reference.Endpoint,
-                cluster.Nodes[endpoint].ClientUrl,
+                cluster.Members[endpoint].ClientUrl,
                 seed: 20_000 + endpoint,
                 operations
             );

@@ -32,7 +32,7 @@ public class DotNetClientTests(ITestOutputHelper output)
             {
                 // The rounds kill the leader, a follower, the leader, and all members.
                 var leader = await cluster.LeaderAsync(Limit);
-                var victims = round % 4 == 3 ? cluster.Nodes : [cluster.Nodes[(leader + (round % 2)) % 3]];
+                var victims = round % 4 == 3 ? cluster.Members : [cluster.Members[(leader + (round % 2)) % 3]];
                 var killed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
                 var start = round * WritesPerKill;
                 var writing = Parallel.ForAsync(
@@ -87,7 +87,7 @@ public class DotNetClientTests(ITestOutputHelper output)
             await using var watch = client.WatchAsync("timer", fromRevision: 1).GetAsyncEnumerator();
             await watch.MoveNextAsync();
 
-            cluster.Nodes[leader].Pause();
+            cluster.Members[leader].Pause();
             await watch.MoveNextAsync().AsTask().WaitAsync(Limit);
 
             Assert.Equal(WatchEventKind.Delete, watch.Current.Kind);
@@ -109,7 +109,7 @@ public class DotNetClientTests(ITestOutputHelper output)
         var script = $"mkfifo '{pipe}' && read line < '{pipe}'";
         var etcdctl = Programs.RunAsync(
             Target.Etcdctl,
-            ["--endpoints", cluster.Nodes[0].ClientUrl, "lock", "lock", "--", "sh", "-c", script],
+            ["--endpoints", cluster.Members[0].ClientUrl, "lock", "lock", "--", "sh", "-c", script],
             timeout: Limit
         );
         await UntilTwoContendersAsync();
@@ -155,7 +155,7 @@ public class DotNetClientTests(ITestOutputHelper output)
             using var client = new PaxosStoreClient(
                 new PaxosStoreClientOptions
                 {
-                    Endpoints = [cluster.Nodes[0].ClientUrl],
+                    Endpoints = [cluster.Members[0].ClientUrl],
                     CaFile = trusted.At("ca.crt"),
                     CertificateFile = presented.At("client.crt"),
                     KeyFile = presented.At("client.key"),
@@ -168,7 +168,7 @@ public class DotNetClientTests(ITestOutputHelper output)
 
     private static PaxosStoreClient Connect(TestCluster cluster, int firstMember)
     {
-        var urls = cluster.Nodes.Select(node => node.ClientUrl).ToArray();
+        var urls = cluster.Members.Select(member => member.ClientUrl).ToArray();
         return new PaxosStoreClient(
             new PaxosStoreClientOptions
             {

@@ -10,9 +10,9 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
-/// <summary>Runs the unmodified dotnet-etcd package against a three-node cluster.</summary>
+/// <summary>Runs the unmodified dotnet-etcd package against a three-member cluster.</summary>
 [Trait("Suite", "Long")]
-public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<DotnetEtcdTests.ThreeNodes>
+public class DotnetEtcdTests(DotnetEtcdTests.ThreeMembers members) : IClassFixture<DotnetEtcdTests.ThreeMembers>
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
@@ -239,7 +239,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
             });
             await etcd.PutAsync("k", "before");
             Assert.Equal("before", await NextAsync(seen));
-            cluster.Nodes[await cluster.LeaderAsync(Timeout)].Kill();
+            cluster.Members[await cluster.LeaderAsync(Timeout)].Kill();
             await etcd.PutAsync("k", "after");
             Assert.Equal("after", await etcd.GetValAsync("k"));
             string next;
@@ -252,7 +252,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
 
     private async Task OnClusterAsync(Func<EtcdClient, Task> scenario)
     {
-        var cluster = await nodes.Cluster.Value;
+        var cluster = await members.Cluster.Value;
         await cluster.RunAsync(async () =>
         {
             using var etcd = Connect(cluster);
@@ -263,7 +263,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
     private static EtcdClient Connect(TestCluster cluster) =>
         new(Endpoints(cluster), configureChannelOptions: options => options.Credentials = ChannelCredentials.Insecure);
 
-    private static string Endpoints(TestCluster cluster) => string.Join(',', cluster.Nodes.Select(n => n.ClientUrl));
+    private static string Endpoints(TestCluster cluster) => string.Join(',', cluster.Members.Select(n => n.ClientUrl));
 
     private static TxnRequest Swap(string from, string to) =>
         new()
@@ -302,7 +302,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeNodes nodes) : IClassFixture<D
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
     /// <summary>A lazily started cluster, shared by the tests that do not reconfigure it.</summary>
-    public sealed class ThreeNodes : IAsyncLifetime
+    public sealed class ThreeMembers : IAsyncLifetime
     {
         internal Lazy<Task<TestCluster>> Cluster { get; } = new(() => TestCluster.StartAsync("dotnet-etcd"));
 

@@ -108,7 +108,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
 
     private async Task<ProgramResult> CheckAsync(TestCluster cluster, IReadOnlyList<string> check)
     {
-        string[] arguments = ["--endpoints", string.Join(',', cluster.Nodes.Select(n => n.ClientUrl)), .. check];
+        string[] arguments = ["--endpoints", string.Join(',', cluster.Members.Select(n => n.ClientUrl)), .. check];
         var result = await Programs.RunAsync(
             Target.Etcdctl,
             arguments,

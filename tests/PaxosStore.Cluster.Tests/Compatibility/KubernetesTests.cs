@@ -98,7 +98,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
             }
 
             await Poll.UntilAsync($"a third of the objects is {done}", () => versions.Count >= Objects / 3);
-            cluster.Nodes[await cluster.LeaderAsync(Timeout)].Kill();
+            cluster.Members[await cluster.LeaderAsync(Timeout)].Kill();
             await Poll.UntilAsync($"half of the objects is {done}", () => versions.Count >= Objects / 2);
             await cluster.StartAllAsync();
         }

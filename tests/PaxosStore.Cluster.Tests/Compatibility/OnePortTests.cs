@@ -17,7 +17,7 @@ public class OnePortTests
         {
             for (var i = 0; i < 3; i++)
             {
-                var url = cluster.Nodes[i].ClientUrl;
+                var url = cluster.Members[i].ClientUrl;
                 var key = $"k{i}";
                 var encoded = Convert.ToBase64String([(byte)'k', (byte)('0' + i)]);
                 Assert.Equal("OK\n", (await RunEtcdctlAsync(url, "put", key, "from etcdctl")).Output);
@@ -45,7 +45,7 @@ public class OnePortTests
     }
 
     [SkippableFact]
-    public async Task A_watch_by_curl_sees_what_etcdctl_writes_to_another_node()
+    public async Task A_watch_by_curl_sees_what_etcdctl_writes_to_another_member()
     {
         Programs.Require(Target.Etcdctl);
         Programs.Require("curl");
@@ -57,11 +57,11 @@ public class OnePortTests
                 "3",
                 "-d",
                 """{"create_request":{"key":"aw=="}}""",
-                cluster.Nodes[0].ClientUrl + "/v3/watch"
+                cluster.Members[0].ClientUrl + "/v3/watch"
             );
             while (!watching.IsCompleted)
             {
-                await RunEtcdctlAsync(cluster.Nodes[1].ClientUrl, "put", "k", "v");
+                await RunEtcdctlAsync(cluster.Members[1].ClientUrl, "put", "k", "v");
             }
 
             var lines = (await watching).Split('\n', StringSplitOptions.RemoveEmptyEntries);
@@ -80,11 +80,11 @@ public class OnePortTests
         {
             for (var i = 0; i < 10; i++)
             {
-                await RunEtcdctlAsync(cluster.Nodes[0].ClientUrl, "put", $"k{i}", "v");
+                await RunEtcdctlAsync(cluster.Members[0].ClientUrl, "put", $"k{i}", "v");
             }
 
             var pages = await Task.WhenAll(
-                cluster.Nodes.Select(async node => ParseSamples(await RunCurlAsync(node.ClientUrl + "/metrics")))
+                cluster.Members.Select(async member => ParseSamples(await RunCurlAsync(member.ClientUrl + "/metrics")))
             );
 
             Assert.Equal(1, pages.Sum(page => page["etcd_server_is_leader"]));

@@ -2,7 +2,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Compatibility;
 
-/// <summary>Runs Debian's python3-etcd3 against a three-node cluster, using <c>python_etcd3.py</c>.</summary>
+/// <summary>Runs Debian's python3-etcd3 against a three-member cluster, using <c>python_etcd3.py</c>.</summary>
 [Trait("Suite", "Long")]
 public class PythonEtcd3Tests
 {
@@ -53,7 +53,7 @@ public class PythonEtcd3Tests
         [
             Path.Combine(AppContext.BaseDirectory, "Compatibility", "python_etcd3.py"),
             part,
-            .. cluster.Nodes.Select(n => $"{n.Ports.Client}"),
+            .. cluster.Members.Select(n => $"{n.Ports.Client}"),
         ];
         var result = await Programs.RunAsync(Python, arguments, environment: environment, timeout: Timeout);
         Assert.True(result.ExitCode == 0 && result.Output == $"{part}: ok\n", $"{part}: {result}");

@@ -12,7 +12,7 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 /// <param name="SlowestFuzzedCall">The slowest non-blocking request of the fuzzer.</param>
 /// <param name="SlowestValidCall">The slowest request of the well-behaved client.</param>
 /// <param name="ValidCalls">The number of calls that the well-behaved client made.</param>
-/// <param name="PeakMegabytes">The node's peak resident memory during the run.</param>
+/// <param name="PeakMegabytes">The member's peak resident memory during the run.</param>
 internal sealed record FuzzResult(
     long Requests,
     RequestTiming SlowestFuzzedCall,
@@ -22,7 +22,7 @@ internal sealed record FuzzResult(
 );
 
 /// <summary>
-/// The duration, name and completion time of a request. Use the time to find the request in the node's log.
+/// The duration, name and completion time of a request. Use the time to find the request in the member's log.
 /// </summary>
 internal readonly record struct RequestTiming(TimeSpan Duration, string Request, DateTimeOffset CompletedAt)
 {
@@ -30,7 +30,9 @@ internal readonly record struct RequestTiming(TimeSpan Duration, string Request,
         $"{Duration.TotalMilliseconds:F0} ms ({Request}, until {CompletedAt:HH:mm:ss.fff})";
 }
 
-/// <summary>Fuzzes one API of a node while a well-behaved client runs, and measures the node's memory usage.</summary>
+/// <summary>
+/// Fuzzes one API of a member while a well-behaved client runs, and measures the member's memory usage.
+/// </summary>
 internal sealed class FuzzRun(FuzzTarget fuzzTarget, SslClientAuthenticationOptions trust, Fuzzer fuzzer, int seed)
 {
     private const int Attackers = 3;
@@ -169,9 +171,9 @@ internal sealed class FuzzRun(FuzzTarget fuzzTarget, SslClientAuthenticationOpti
 
     private async Task WatchMemoryAsync(CancellationToken stop)
     {
-        while (!stop.IsCancellationRequested && fuzzTarget.Node.IsRunning)
+        while (!stop.IsCancellationRequested && fuzzTarget.Member.IsRunning)
         {
-            _peak = Math.Max(_peak, fuzzTarget.Node.ResidentMegabytes);
+            _peak = Math.Max(_peak, fuzzTarget.Member.ResidentMegabytes);
             await Task.WhenAny(Task.Delay(Interval, stop));
         }
     }

@@ -23,9 +23,9 @@ internal enum Access
     Root,
 }
 
-/// <summary>The node under attack.</summary>
+/// <summary>The member under attack.</summary>
 internal sealed partial record FuzzTarget(
-    MemberProcess Node,
+    MemberProcess Member,
     int SecurePort,
     int ConsulPort,
     int DnsPort,
@@ -38,7 +38,7 @@ internal sealed partial record FuzzTarget(
     public static AuthenticationHeaderValue BasicAuthentication { get; } =
         new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"root:{Password}")));
 
-    public int Port => Node.Ports.Client;
+    public int Port => Member.Ports.Client;
 
     public Access Access { get; private set; }
 
@@ -51,7 +51,7 @@ internal sealed partial record FuzzTarget(
     public string? AttackerToken(MethodDescriptor? method = null) =>
         Access == Access.Root && method?.Name != "AuthDisable" ? RootToken : null;
 
-    public MemberClient Connect() => new("honest", Node.ClientUrl, token: () => RootToken, connectTimeout: MaxWait);
+    public MemberClient Connect() => new("honest", Member.ClientUrl, token: () => RootToken, connectTimeout: MaxWait);
 
     public HttpClient ConnectToConsul() =>
         new(new SocketsHttpHandler { AllowAutoRedirect = false })
@@ -92,7 +92,7 @@ internal sealed partial record FuzzTarget(
         var stopwatch = Stopwatch.StartNew();
         while (SnapshotSlot("written") < slot)
         {
-            Assert.True(stopwatch.Elapsed < MaxWait, $"the node wrote no snapshot after slot {slot}");
+            Assert.True(stopwatch.Elapsed < MaxWait, $"the member wrote no snapshot after slot {slot}");
             await client.Kv.TxnAsync(padding);
         }
 
@@ -100,29 +100,29 @@ internal sealed partial record FuzzTarget(
     }
 
     /// <summary>
-    /// Restarts the node, and asserts that it loads a snapshot that includes the slot and that its hash is unchanged.
-    /// While the node is down, asserts that the snapshot has the digest of the log that it replaces.
+    /// Restarts the member, and asserts that it loads a snapshot that includes the slot and that its hash is unchanged.
+    /// While the member is down, asserts that the snapshot has the digest of the log that it replaces.
     /// </summary>
     public async Task<HashKVResponse> RestartAndCompareAsync(ulong slot)
     {
         // Maintenance.Hash also covers the slot and the members' sessions, which a restart changes.
         var before = await HashAsync(revision: 0);
-        Node.Kill();
+        Member.Kill();
         var snapshot = (long)SnapshotSlot("written");
         Assert.Equal(
             ComputeDigest(snapshot, maxSnapshot: snapshot - 1),
             ComputeDigest(snapshot, maxSnapshot: snapshot)
         );
-        Node.Start();
-        await Node.WaitReadyAsync(MaxWait);
-        Assert.True(SnapshotSlot("loaded") >= slot, $"the node loaded no snapshot that includes slot {slot}");
+        Member.Start();
+        await Member.WaitReadyAsync(MaxWait);
+        Assert.True(SnapshotSlot("loaded") >= slot, $"the member loaded no snapshot that includes slot {slot}");
         Assert.Equal(before.Hash, (await HashAsync(before.HashRevision)).Hash);
         return before;
     }
 
     private byte[] ComputeDigest(long slot, long maxSnapshot)
     {
-        var view = OfflineLog.Read(Node.DataDirectory, slot, maxSnapshot).Replay(CancellationToken.None).View;
+        var view = OfflineLog.Read(Member.DataDirectory, slot, maxSnapshot).Replay(CancellationToken.None).View;
         Assert.Equal(slot, view.AppliedSlot);
         return view.ComputeDigest();
     }
@@ -154,7 +154,7 @@ internal sealed partial record FuzzTarget(
 
     private ulong SnapshotSlot(string verb) =>
         SnapshotLine()
-            .Matches(Node.LogSinceStart)
+            .Matches(Member.LogSinceStart)
             .Where(line => line.Groups[1].Value == verb)
             .Select(line => ulong.Parse(line.Groups[2].Value))
             .LastOrDefault();

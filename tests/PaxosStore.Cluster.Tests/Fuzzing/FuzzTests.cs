@@ -6,7 +6,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Fuzzing;
 
 /// <summary>
-/// Under broken requests a node stays up, answers quickly, needs little memory and logs no error.
+/// Under broken requests a member stays up, answers quickly, needs little memory and logs no error.
 /// The full profile attacks each API for ten minutes.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
@@ -27,7 +27,7 @@ public class FuzzTests(ITestOutputHelper output)
     [InlineData("consul")]
     [InlineData("zookeeper")]
     [InlineData("dns")]
-    public async Task A_node_survives_fuzzing(string api)
+    public async Task A_member_survives_fuzzing(string api)
     {
         Skip.If(Target.UnderTest.IsEtcd, "the test checks PaxosStore's log messages");
         var seconds = Profile.Choose(ci: 3, full: 600);
@@ -56,13 +56,13 @@ public class FuzzTests(ITestOutputHelper output)
         await using var cluster = await TestCluster.StartAsync(plan);
         await cluster.RunAsync(async () =>
         {
-            var node = cluster.Nodes[0];
-            var fuzzTarget = new FuzzTarget(node, secure, consul, dns, zooKeeper);
+            var member = cluster.Members[0];
+            var fuzzTarget = new FuzzTarget(member, secure, consul, dns, zooKeeper);
             using var attack = await Fuzzer.CreateFuzzerAsync(api, fuzzTarget);
 
             // The first run is a warm-up that loads and compiles code, so it is not measured.
             await new FuzzRun(fuzzTarget, certificates.Client, attack, seed - 1).RunAsync(TimeSpan.FromSeconds(1));
-            var before = node.ResidentMegabytes;
+            var before = member.ResidentMegabytes;
             var phases = Enum.GetValues<Access>();
             var title = $"fuzz {api}: seed {seed}, {seconds} s";
             attack.TakePrivilegedSuccesses();
@@ -77,7 +77,7 @@ public class FuzzTests(ITestOutputHelper output)
                     await CompactAsync(client);
                 }
 
-                var after = await SettleAsync(node, before + KeptMegabytes);
+                var after = await SettleAsync(member, before + KeptMegabytes);
                 var privilegedSuccesses = attack.TakePrivilegedSuccesses();
                 Measurements.Report(
                     output,
@@ -89,17 +89,17 @@ public class FuzzTests(ITestOutputHelper output)
                         + $"{result.PeakMegabytes:F0} MB at most, {after:F0} MB after"
                 );
 
-                Assert.True(node.IsRunning, "the node died");
+                Assert.True(member.IsRunning, "the member died");
                 Assert.True(result.Requests > 0 && result.ValidCalls > 0, "nothing was tried");
                 Assert.True(
                     result.SlowestValidCall.Duration < longest,
                     $"an honest client waited {result.SlowestValidCall}"
                 );
                 Assert.True(result.SlowestFuzzedCall.Duration < longest, $"an answer took {result.SlowestFuzzedCall}");
-                Assert.True(result.PeakMegabytes < CapMegabytes, $"the node used {result.PeakMegabytes:F0} MB");
+                Assert.True(result.PeakMegabytes < CapMegabytes, $"the member used {result.PeakMegabytes:F0} MB");
                 Assert.True(
                     after < before + KeptMegabytes,
-                    $"the node had {before:F0} MB before and keeps {after:F0} MB"
+                    $"the member had {before:F0} MB before and keeps {after:F0} MB"
                 );
                 var expectsSuccesses = attack.CountsPrivilegedSuccesses && access != Access.Anonymous;
                 Assert.True(
@@ -109,9 +109,9 @@ public class FuzzTests(ITestOutputHelper output)
             }
 
             var slot = await fuzzTarget.SnapshotAsync();
-            Assert.Empty(FindFaults(node.LogSinceStart));
+            Assert.Empty(FindFaults(member.LogSinceStart));
             var hash = await fuzzTarget.RestartAndCompareAsync(slot);
-            Assert.Empty(FindFaults(node.LogSinceStart));
+            Assert.Empty(FindFaults(member.LogSinceStart));
             Measurements.Report(
                 output,
                 $"{title}, restart from a snapshot: same digest, and same hash at revision {hash.HashRevision}"
@@ -131,10 +131,10 @@ public class FuzzTests(ITestOutputHelper output)
     }
 
     // The runtime returns memory to the system with a delay.
-    private static async Task<double> SettleAsync(MemberProcess node, double enough)
+    private static async Task<double> SettleAsync(MemberProcess member, double enough)
     {
-        await Poll.TryUntilAsync(() => node.ResidentMegabytes <= enough, Return);
-        return node.ResidentMegabytes;
+        await Poll.TryUntilAsync(() => member.ResidentMegabytes <= enough, Return);
+        return member.ResidentMegabytes;
     }
 
     private static IEnumerable<string> FindFaults(string log) =>

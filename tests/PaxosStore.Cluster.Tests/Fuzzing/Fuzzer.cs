@@ -35,7 +35,7 @@ internal abstract class Fuzzer : IDisposable
     /// </summary>
     public abstract Task<string?> AttackAsync(Random random);
 
-    /// <summary>Prepares the fuzzer for the node's current authentication phase.</summary>
+    /// <summary>Prepares the fuzzer for the member's current authentication phase.</summary>
     public virtual Task PrepareAsync() => Task.CompletedTask;
 
     /// <summary>Returns and resets the number of successful requests that required a permission.</summary>

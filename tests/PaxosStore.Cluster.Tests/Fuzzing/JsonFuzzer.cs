@@ -55,7 +55,7 @@ internal sealed class JsonFuzzer(FuzzTarget fuzzTarget) : Fuzzer
 
     private readonly HttpClient _http = new(new SocketsHttpHandler())
     {
-        BaseAddress = new Uri(fuzzTarget.Node.ClientUrl),
+        BaseAddress = new Uri(fuzzTarget.Member.ClientUrl),
         Timeout = MaxWait,
     };
 

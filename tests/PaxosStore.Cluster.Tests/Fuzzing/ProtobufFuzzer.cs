@@ -22,7 +22,7 @@ internal sealed class ProtobufFuzzer(FuzzTarget fuzzTarget) : Fuzzer
     ];
 
     private readonly GrpcChannel _channel = GrpcChannel.ForAddress(
-        fuzzTarget.Node.ClientUrl,
+        fuzzTarget.Member.ClientUrl,
         new GrpcChannelOptions { MaxReceiveMessageSize = null }
     );
 
@@ -57,7 +57,7 @@ internal sealed class ProtobufFuzzer(FuzzTarget fuzzTarget) : Fuzzer
         }
         catch (RpcException)
         {
-            // An error status is acceptable. The test looks for internal errors in the node's log.
+            // An error status is acceptable. The test looks for internal errors in the member's log.
         }
 
         return mayBlock ? null : method.FullName;

@@ -23,7 +23,7 @@ internal sealed class TlsFuzzer(FuzzTarget fuzzTarget, byte[] hello) : Fuzzer
 
     public override async Task<string?> AttackAsync(Random random)
     {
-        var port = random.Next(2) == 0 ? fuzzTarget.SecurePort : fuzzTarget.Node.Ports.Peer;
+        var port = random.Next(2) == 0 ? fuzzTarget.SecurePort : fuzzTarget.Member.Ports.Peer;
         switch (random.Next(4))
         {
             case 0:

@@ -8,7 +8,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>
-/// Evaluates the alert rules on the metrics of live nodes: each state fires exactly the right alerts.
+/// Evaluates the alert rules on the metrics of live members: each state fires exactly the right alerts.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
@@ -24,14 +24,14 @@ public class AlertTests
         Programs.Require("strace");
         using var network = new PeerNetwork(new FaultCounts());
         await using var cluster = TestCluster.Prepare(new ClusterPlan("alerts", 3) { Ports = network.NewPorts });
-        network.Serve(() => cluster.Nodes);
+        network.Serve(() => cluster.Members);
         await cluster.RunAsync(async () =>
         {
             await cluster.StartAllAsync();
             var leader = await cluster.LeaderAsync(Timeout);
-            var others = cluster.Nodes.RemoveAt(leader);
+            var others = cluster.Members.RemoveAt(leader);
             Task FiringAsync(params string[] alerts) =>
-                Alerts.WaitFiringAsync(cluster.Nodes, () => WorkAsync(cluster.Clients[leader]), Timeout, alerts);
+                Alerts.WaitFiringAsync(cluster.Members, () => WorkAsync(cluster.Clients[leader]), Timeout, alerts);
 
             await FiringAsync();
             using (
@@ -62,7 +62,7 @@ public class AlertTests
 
             others[1].Kill();
             await Alerts.WaitFiringAsync(
-                cluster.Nodes,
+                cluster.Members,
                 () => Task.Delay(ScrapeInterval),
                 Timeout,
                 "etcdInsufficientMembers",
@@ -73,7 +73,7 @@ public class AlertTests
 
             // One member reports lost members that Prometheus does not scrape.
             await Alerts.WaitFiringAsync(
-                [cluster.Nodes[leader]],
+                [cluster.Members[leader]],
                 () => Task.Delay(ScrapeInterval),
                 Timeout,
                 "etcdMembersDown",
@@ -107,10 +107,10 @@ public class AlertTests
                 revision = (await client.Kv.PutAsync(put)).Header.Revision;
             }
 
-            await Alerts.WaitFiringAsync(cluster.Nodes, () => Task.Delay(ScrapeInterval), Timeout, alerts);
+            await Alerts.WaitFiringAsync(cluster.Members, () => Task.Delay(ScrapeInterval), Timeout, alerts);
 
             await client.Kv.CompactAsync(new CompactionRequest { Revision = revision });
-            await Alerts.WaitFiringAsync(cluster.Nodes, () => Task.Delay(ScrapeInterval), Timeout);
+            await Alerts.WaitFiringAsync(cluster.Members, () => Task.Delay(ScrapeInterval), Timeout);
         });
     }
 
@@ -128,15 +128,15 @@ public class AlertTests
         await cluster.RunAsync(async () =>
         {
             await Alerts.WaitFiringAsync(
-                cluster.Nodes,
+                cluster.Members,
                 () => Task.Delay(ScrapeInterval),
                 Timeout,
                 "paxosstoreBackupTooOld"
             );
 
             File.Delete(blocker);
-            await Alerts.WaitFiringAsync(cluster.Nodes, () => Task.Delay(ScrapeInterval), Timeout);
-            cluster.Nodes[0].Kill();
+            await Alerts.WaitFiringAsync(cluster.Members, () => Task.Delay(ScrapeInterval), Timeout);
+            cluster.Members[0].Kill();
             Directory.Delete(blocker, recursive: true);
         });
     }
@@ -159,8 +159,8 @@ public class AlertTests
         await using var cluster = TestCluster.Prepare(plan);
         await cluster.RunAsync(async () =>
         {
-            var node = cluster.Nodes[0];
-            node.Start();
+            var member = cluster.Members[0];
+            member.Start();
             using var prometheus = await Prometheus.StartAsync(
                 cluster.Directory,
                 new
@@ -173,7 +173,7 @@ public class AlertTests
                         cert_file = certificates.At("client.crt"),
                         key_file = certificates.At("client.key"),
                     },
-                    static_configs = new[] { new { targets = new[] { $"127.0.0.1:{node.Ports.Client}" } } },
+                    static_configs = new[] { new { targets = new[] { $"127.0.0.1:{member.Ports.Client}" } } },
                 },
                 new
                 {

@@ -16,10 +16,10 @@ public sealed class BrowserPolicyTests
 
     [Fact]
     public Task By_default_other_sites_are_refused_and_programs_are_not() =>
-        AllApisCluster.RunAsync(1, [], async node =>
+        AllApisCluster.RunAsync(1, [], async member =>
         {
-            await node.PutAsync(Key, "secret");
-            foreach (var (client, method, path) in new[] { (node.Etcd, "POST", Range), (node.Consul, "GET", Key) })
+            await member.PutAsync(Key, "secret");
+            foreach (var (client, method, path) in new[] { (member.Etcd, "POST", Range), (member.Consul, "GET", Key) })
             {
                 Task<HttpStatusCode> AskAsync(params (string, string)[] headers) =>
                     SendAsync(client, method, path, headers);
@@ -39,23 +39,28 @@ public sealed class BrowserPolicyTests
 
     [Fact]
     public Task Cors_opens_only_the_etcd_port_and_no_header_lifts_the_host_whitelist() =>
-        AllApisCluster.RunAsync(1, ["--cors=*", "--host-whitelist=127.0.0.1"], async node =>
+        AllApisCluster.RunAsync(1, ["--cors=*", "--host-whitelist=127.0.0.1"], async member =>
         {
-            Assert.Equal(HttpStatusCode.OK, await SendAsync(node.Etcd, "POST", Range, Browser, OtherSite));
-            Assert.Equal(HttpStatusCode.Forbidden, await SendAsync(node.Consul, "PUT", Key, Browser, OtherSite));
+            Assert.Equal(HttpStatusCode.OK, await SendAsync(member.Etcd, "POST", Range, Browser, OtherSite));
+            Assert.Equal(HttpStatusCode.Forbidden, await SendAsync(member.Consul, "PUT", Key, Browser, OtherSite));
 
             var grpc = ("Content-Type", "application/grpc");
             Assert.Equal(
                 HttpStatusCode.MisdirectedRequest,
-                await SendAsync(node.Etcd, "POST", Range, ReboundHost, grpc)
+                await SendAsync(member.Etcd, "POST", Range, ReboundHost, grpc)
             );
             Assert.Equal(
                 HttpStatusCode.MisdirectedRequest,
-                await SendAsync(node.Consul, "PUT", Key, ReboundHost, grpc)
+                await SendAsync(member.Consul, "PUT", Key, ReboundHost, grpc)
             );
 
             // gRPC clients put anything into the authority.
-            using var byName = new MemberClient("by-name", $"http://localhost:{node.Process.Ports.Client}", null, null);
+            using var byName = new MemberClient(
+                "by-name",
+                $"http://localhost:{member.Process.Ports.Client}",
+                null,
+                null
+            );
             await byName.ReadRevisionAsync(AllApisCluster.Timeout);
         });
 

@@ -99,7 +99,7 @@ public sealed class BucketTests : IDisposable
         {
             await PutAsync(cluster, "secret", ByteString.CopyFromUtf8(Value));
             await WaitForUploadsAsync(cluster, 1);
-            cluster.Nodes[await cluster.LeaderAsync(Timeout)].Kill();
+            cluster.Members[await cluster.LeaderAsync(Timeout)].Kill();
             await WaitForUploadsAsync(cluster, GetUploads(cluster).Count + 1);
             await WaitForUploadsAsync(cluster, GetUploads(cluster).Count + 4);
 
@@ -142,7 +142,7 @@ public sealed class BucketTests : IDisposable
                 (await _s3.CallAsync($"/{key}", "-X", "DELETE")).EnsureSuccess();
             }
 
-            cluster.Nodes[await cluster.LeaderAsync(Timeout)].Kill();
+            cluster.Members[await cluster.LeaderAsync(Timeout)].Kill();
 
             await Poll.UntilAsync("a new upload", async () => (await _s3.ListAsync("prod")).Length > 0, Timeout);
         });
@@ -211,7 +211,7 @@ public sealed class BucketTests : IDisposable
 
     private static IEnumerable<string> GetLines(TestCluster cluster, string text) =>
         cluster
-            .Nodes.SelectMany(node => node.LogSinceStart.Split('\n'))
+            .Members.SelectMany(member => member.LogSinceStart.Split('\n'))
             .Where(line => line.Contains(text, StringComparison.Ordinal));
 
     private static int Count(TestCluster cluster, string text) => GetLines(cluster, text).Count();
@@ -250,7 +250,7 @@ public sealed class BucketTests : IDisposable
             async () =>
             {
                 await PutAsync(cluster, "meanwhile", ByteString.Empty);
-                var doctor = await CtlAsync("admin", "doctor", "--endpoints", cluster.Nodes[0].ClientUrl);
+                var doctor = await CtlAsync("admin", "doctor", "--endpoints", cluster.Members[0].ClientUrl);
                 return doctor.Output.Contains($"PROBLEM  bucket        {problem}", StringComparison.Ordinal)
                     && Count(cluster, "backup written") > backups;
             },
@@ -276,7 +276,7 @@ public sealed class BucketTests : IDisposable
     private async Task RestoreAsync(TestCluster cluster)
     {
         string[] restore = ["restore", Bucket, "--identity", Key, "--yes", "--no-save"];
-        (await CtlAsync("admin", [.. restore, "--endpoints", cluster.Nodes[0].ClientUrl])).EnsureSuccess();
+        (await CtlAsync("admin", [.. restore, "--endpoints", cluster.Members[0].ClientUrl])).EnsureSuccess();
         await Poll.UntilAsync(
             "the restored data has a folder of its own",
             async () => (await _s3.ListAsync("prod")).DistinctBy(Path.GetDirectoryName).Count() == 2,

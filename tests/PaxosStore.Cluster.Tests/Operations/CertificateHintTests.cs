@@ -34,7 +34,7 @@ public class CertificateHintTests
         string[] tls = isRequired ? ["--cacert", certificates.At("ca.crt")] : certificates.ClientArguments;
         var run = await Programs.RunAsync(
             Target.ControlProgram(),
-            ["get", "key", "--endpoints", cluster.Nodes[0].ClientUrl, .. tls]
+            ["get", "key", "--endpoints", cluster.Members[0].ClientUrl, .. tls]
         );
 
         Assert.Contains(hint, run.ToString(), StringComparison.Ordinal);

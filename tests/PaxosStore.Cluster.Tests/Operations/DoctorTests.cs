@@ -62,7 +62,7 @@ public sealed class DoctorTests : IDisposable
             planted.Add(new("space", "of a quota of 1 MiB", "The largest parts are large ("));
             await ExpectAsync([.. planted]);
 
-            var third = cluster.Nodes[2];
+            var third = cluster.Members[2];
             third.Kill();
             await ExpectAsync([new("quorum", "n3 does not answer", "it replaces itself"), .. planted]);
 
@@ -82,8 +82,8 @@ public sealed class DoctorTests : IDisposable
             // The refused write raises the alarm, which the member that is cut off misses.
             using var cut = network.Impose(
                 new LinkRule { Refused = true },
-                node => node == third,
-                node => node != third
+                member => member == third,
+                member => member != third
             );
             var refused = await RunAsync(["put", "more", "--timeout=50"], new string('x', 900_000));
             Assert.Contains("space exceeded", refused.Error, StringComparison.Ordinal);
@@ -91,14 +91,14 @@ public sealed class DoctorTests : IDisposable
             planted.Add(new("alarms", "NOSPACE", "raise --quota-backend-bytes"));
             await ExpectAsync([.. planted]);
 
-            cluster.Nodes[1].Kill();
+            cluster.Members[1].Kill();
             await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "check the network"));
             third.Kill();
             await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "paxosctl offline recover"));
 
             // Without a quorum, an empty directory gets no place.
-            Directory.Delete(cluster.Nodes[1].DataDirectory, recursive: true);
-            cluster.Nodes[1].Start();
+            Directory.Delete(cluster.Members[1].DataDirectory, recursive: true);
+            cluster.Members[1].Start();
             await ExpectAmongAsync(new Problem("quorum", "n2 has not started: it waits for a place", "Stop no"));
         });
     }
@@ -110,24 +110,28 @@ public sealed class DoctorTests : IDisposable
         Skip.If(Target.UnderTest.IsEtcd, "etcd has no health report");
         using var network = new PeerNetwork(new FaultCounts());
         await using var cluster = TestCluster.Prepare(new ClusterPlan("ring", 5) { Ports = network.NewPorts });
-        network.Serve(() => cluster.Nodes);
+        network.Serve(() => cluster.Members);
         await cluster.RunAsync(async () =>
         {
             await cluster.StartAllAsync();
-            var nodes = cluster.Nodes;
-            _environment["PAXOSCTL_ENDPOINTS"] = string.Join(',', nodes.Select(node => node.ClientUrl));
-            foreach (var (i, node) in nodes.Index())
+            var members = cluster.Members;
+            _environment["PAXOSCTL_ENDPOINTS"] = string.Join(',', members.Select(member => member.ClientUrl));
+            foreach (var (i, member) in members.Index())
             {
-                network.Impose(new LinkRule { Refused = true }, from => from == node, to => to == nodes[(i + 2) % 5]);
+                network.Impose(
+                    new LinkRule { Refused = true },
+                    from => from == member,
+                    to => to == members[(i + 2) % 5]
+                );
             }
 
             await ExpectAmongAsync(new Problem("quorum", "members n1 and n3 cannot reach each other", "firewall"));
-            foreach (var node in nodes)
+            foreach (var member in members)
             {
                 await Poll.UntilAsync("doctor states one failure", async () => await ReadToleranceAsync() == 1);
-                node.Kill();
-                await Poll.UntilAsync($"a write without {node}", TryWriteAsync);
-                node.Start();
+                member.Kill();
+                await Poll.UntilAsync($"a write without {member}", TryWriteAsync);
+                member.Start();
             }
 
             async Task<bool> TryWriteAsync()
@@ -142,9 +146,9 @@ public sealed class DoctorTests : IDisposable
             async Task<int?> ReadToleranceAsync()
             {
                 var observations = new List<Observation>();
-                foreach (var node in nodes)
+                foreach (var member in members)
                 {
-                    using var client = new EtcdClient(node.ClientUrl);
+                    using var client = new EtcdClient(member.ClientUrl);
                     var report = await Poll.RetryAsync(
                         () => client.Report.HealthAsync(new()).ResponseAsync,
                         error => error is Grpc.Core.RpcException
@@ -165,7 +169,7 @@ public sealed class DoctorTests : IDisposable
         await using var cluster = await TestCluster.StartAsync("growing", size: 1);
         await cluster.RunAsync(async () =>
         {
-            var founder = cluster.Nodes[0];
+            var founder = cluster.Members[0];
             string[] options = ["--skip", "flush", "access", "backup"];
             _environment["PAXOSCTL_ENDPOINTS"] = founder.ClientUrl;
             await WaitForReportAsync([], allowsOthers: false, options);
@@ -188,7 +192,7 @@ public sealed class DoctorTests : IDisposable
         await using var cluster = await TestCluster.StartAsync("adding", size: 1);
         var url = $"http://127.0.0.1:{cluster.NewPorts().Advertised}";
 
-        var run = await RunAsync(["member", "add", url, "--endpoints", cluster.Nodes[0].ClientUrl]);
+        var run = await RunAsync(["member", "add", url, "--endpoints", cluster.Members[0].ClientUrl]);
 
         Assert.Equal(0, run.ExitCode);
         Assert.Contains($"Restart it with --join={url} ", run.Error, StringComparison.Ordinal);
@@ -229,10 +233,10 @@ public sealed class DoctorTests : IDisposable
                 ],
         };
         var cluster = TestCluster.Prepare(plan);
-        network.Serve(() => cluster.Nodes);
+        network.Serve(() => cluster.Members);
 
         // One endpoint must be enough to find all members.
-        _environment["PAXOSCTL_ENDPOINTS"] = cluster.Nodes[0].ClientUrl;
+        _environment["PAXOSCTL_ENDPOINTS"] = cluster.Members[0].ClientUrl;
         _environment["PAXOSCTL_CACERT"] = At("tls/ca.crt");
         _environment["PAXOSCTL_CERT"] = At("tls/root.crt");
         _environment["PAXOSCTL_KEY"] = At("tls/root.key");

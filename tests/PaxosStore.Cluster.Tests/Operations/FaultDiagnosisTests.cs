@@ -93,11 +93,11 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
             {
                 Ports = network.NewPorts,
                 Token = () => credentials.Token,
-                Wrapper = node =>
-                    node.Name switch
+                Wrapper = member =>
+                    member.Name switch
                     {
-                        "n2" => MemberFaults.ClockWrapper(node),
-                        "n3" => SmallDisk.Wrapper(node),
+                        "n2" => MemberFaults.ClockWrapper(member),
+                        "n3" => SmallDisk.Wrapper(member),
                         _ => [],
                     },
             }
@@ -167,10 +167,10 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
         }
 
         // The black box mounts its small disks only in namespaces of its own.
-        var node = context.Find(fault.Target)[0];
-        await SmallDisk.FillAsync(node);
+        var member = context.Find(fault.Target)[0];
+        await SmallDisk.FillAsync(member);
         await FaultContext.WaitAsync(fault, heal);
-        SmallDisk.Free(node);
+        SmallDisk.Free(member);
     }
 
     private async Task DiagnoseAsync(FaultContext context, PlannedFault[] faults, Expectation expected)
@@ -222,22 +222,22 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
 
         async Task<bool> AgreeAsync()
         {
-            var nodes = cluster.Nodes;
-            var shown = await ReadDashboardAsync(nodes[0], skipped);
+            var members = cluster.Members;
+            var shown = await ReadDashboardAsync(members[0], skipped);
             seen = $"dashboard: {string.Join("; ", shown ?? [])}";
-            if (nodes[0].IsRunning && (shown is null || !expected.Matches(shown, withAdvice: false)))
+            if (members[0].IsRunning && (shown is null || !expected.Matches(shown, withAdvice: false)))
             {
                 return false;
             }
 
-            var readiness = Task.WhenAll(nodes.Select(cluster.IsReadyAsync));
+            var readiness = Task.WhenAll(members.Select(cluster.IsReadyAsync));
             var run = await Programs.RunAsync(
                 Target.ControlProgram(),
-                ["doctor", "-w", "json", "--timeout=4", "--endpoints", nodes[0].ClientUrl, "--skip", .. skipped]
+                ["doctor", "-w", "json", "--timeout=4", "--endpoints", members[0].ClientUrl, "--skip", .. skipped]
             );
             var rows = JsonSerializer.Deserialize<Problem[]>(run.Output, JsonSerializerOptions.Web)!;
             var isReady = await readiness;
-            string[] notReady = [.. nodes.Where((_, i) => !isReady[i]).Select(node => node.Name)];
+            string[] notReady = [.. members.Where((_, i) => !isReady[i]).Select(member => member.Name)];
             seen += $"\nnot ready: {string.Join(", ", notReady)}\n{run}";
             return notReady.SequenceEqual(expected.NotReady)
                 && run.ExitCode == Math.Min(expected.Problems.Length, 1)
@@ -246,9 +246,9 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
     }
 
     /// <summary>Returns the problems that a member's dashboard renders, or null if it does not answer.</summary>
-    private static async Task<Problem[]?> ReadDashboardAsync(MemberProcess node, string[] skipped)
+    private static async Task<Problem[]?> ReadDashboardAsync(MemberProcess member, string[] skipped)
     {
-        using var client = new EtcdClient(node.ClientUrl);
+        using var client = new EtcdClient(member.ClientUrl);
         try
         {
             var report = await client.Report.HealthAsync(

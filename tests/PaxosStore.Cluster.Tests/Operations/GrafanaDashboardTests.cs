@@ -20,13 +20,13 @@ public sealed class GrafanaDashboardTests : IDisposable
         var used = Queries().SelectMany(query => Regex.Matches(query, @"\w+(?=\{)")).Select(m => m.Value).ToHashSet();
         used.Remove("up");
         Assert.Contains("paxosstore_backup_age_seconds", used);
-        await AllApisCluster.RunAsync(2, [$"--backup-dir={_directory}"], async node =>
+        await AllApisCluster.RunAsync(2, [$"--backup-dir={_directory}"], async member =>
         {
-            await node.PutAsync("kv/key", "value");
+            await member.PutAsync("kv/key", "value");
             var metrics = "";
             await Poll.UntilAsync("a peer has answered a ping", async () =>
             {
-                metrics = await node.Etcd.GetStringAsync("/metrics");
+                metrics = await member.Etcd.GetStringAsync("/metrics");
                 return metrics.Contains("peer_round_trip_time", StringComparison.Ordinal);
             });
 

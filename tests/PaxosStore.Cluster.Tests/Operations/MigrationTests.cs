@@ -41,7 +41,7 @@ public sealed class MigrationTests
             await using var paxos = TestCluster.Prepare(Plan("paxos", 3, Target.PaxosStore));
             await paxos.RunAsync(async () =>
             {
-                foreach (var node in paxos.Nodes)
+                foreach (var member in paxos.Members)
                 {
                     await RunAsync(
                         Target.ControlProgram(),
@@ -49,7 +49,7 @@ public sealed class MigrationTests
                         "restore",
                         toPaxos,
                         "--data-dir",
-                        node.DataDirectory
+                        member.DataDirectory
                     );
                 }
 
@@ -63,20 +63,20 @@ public sealed class MigrationTests
                 await using var second = TestCluster.Prepare(Plan("second", 1, Target.Etcd));
                 await second.RunAsync(async () =>
                 {
-                    var node = second.Nodes[0];
+                    var member = second.Members[0];
                     await RunAsync(
                         Target.Etcdctl,
                         "snapshot",
                         "restore",
                         toEtcd,
                         "--data-dir",
-                        node.DataDirectory,
+                        member.DataDirectory,
                         "--name",
-                        node.Name,
+                        member.Name,
                         "--initial-cluster",
-                        $"{node.Name}={node.PeerUrl}",
+                        $"{member.Name}={member.PeerUrl}",
                         "--initial-advertise-peer-urls",
-                        node.PeerUrl,
+                        member.PeerUrl,
                         "--initial-cluster-token",
                         "second"
                     );
@@ -96,12 +96,12 @@ public sealed class MigrationTests
         async Task StartAsync(TestCluster cluster)
         {
             token = "";
-            foreach (var node in cluster.Nodes)
+            foreach (var member in cluster.Members)
             {
-                node.Start();
+                member.Start();
             }
 
-            await Task.WhenAll(cluster.Nodes.Select(n => n.WaitReadyAsync(Timeout)));
+            await Task.WhenAll(cluster.Members.Select(n => n.WaitReadyAsync(Timeout)));
             token = await SignInAsync(cluster.Clients[0], "root", "secret");
             await cluster.StartAllAsync();
         }
@@ -117,7 +117,7 @@ public sealed class MigrationTests
         );
         await etcd.RunAsync(async () =>
         {
-            var node = etcd.Nodes[0];
+            var member = etcd.Members[0];
             var client = etcd.Clients[0];
             await client.Kv.PutAsync(new PutRequest { Key = Key(1) });
 
@@ -129,7 +129,7 @@ public sealed class MigrationTests
                 (await RestoreAsync("running")).Error,
                 StringComparison.Ordinal
             );
-            node.Kill();
+            member.Kill();
             Assert.Contains(
                 "holds 1 writes that are not in the database yet",
                 (await RestoreAsync("killed")).Error,
@@ -140,7 +140,7 @@ public sealed class MigrationTests
 
             await etcd.StartAllAsync();
             await client.Kv.PutAsync(new PutRequest { Key = Key(3) }, deadline: MemberClient.Within(Timeout));
-            await node.StopAsync(Timeout);
+            await member.StopAsync(Timeout);
             var stopped = await RestoreAsync("stopped");
             Assert.True(stopped.ExitCode == 0, $"{stopped}");
             Assert.Contains("holds revision 4 with its history", stopped.Output, StringComparison.Ordinal);
@@ -152,7 +152,7 @@ public sealed class MigrationTests
                         "offline",
                         "restore",
                         "--allow-open-access",
-                        node.DataDirectory,
+                        member.DataDirectory,
                         "--data-dir",
                         Path.Combine(etcd.Directory, directory),
                         .. more,
@@ -346,7 +346,7 @@ public sealed class MigrationTests
         await RunAsync(
             Target.Etcdctl,
             "--endpoints",
-            cluster.Nodes[0].ClientUrl,
+            cluster.Members[0].ClientUrl,
             "--user",
             "root:secret",
             "snapshot",

@@ -17,10 +17,10 @@ public sealed class SecretsTests : IDisposable
     public Task Backups_are_in_the_audit_log_and_no_log_holds_a_token()
     {
         var path = Path.Combine(_files.FullName, "audit.log");
-        return AllApisCluster.RunAsync(1, ["--log-level=debug", $"--audit-log={path}"], async node =>
+        return AllApisCluster.RunAsync(1, ["--log-level=debug", $"--audit-log={path}"], async member =>
         {
-            await node.Consul.GetByteArrayAsync($"snapshot?token={Token}");
-            using var call = node.Cluster.Clients[0].Maintenance.Snapshot(new());
+            await member.Consul.GetByteArrayAsync($"snapshot?token={Token}");
+            using var call = member.Cluster.Clients[0].Maintenance.Snapshot(new());
             Assert.NotEmpty(await call.ResponseStream.ReadAllAsync().ToListAsync());
 
             string[] backups = [];
@@ -30,14 +30,14 @@ public sealed class SecretsTests : IDisposable
                 backups = Array.FindAll(lines, line => line.Contains("snapshot save", StringComparison.Ordinal));
                 return backups.Length == 2;
             });
-            await node.Process.StopAsync(AllApisCluster.Timeout);
+            await member.Process.StopAsync(AllApisCluster.Timeout);
 
             Assert.Equal(
                 ["consul", "etcd"],
                 backups.Select(line => JsonElement.Parse(line).GetProperty("via").GetString())
             );
             Assert.DoesNotContain(Token, await File.ReadAllTextAsync(path), StringComparison.Ordinal);
-            Assert.DoesNotContain(Token, node.Process.LogSinceStart, StringComparison.Ordinal);
+            Assert.DoesNotContain(Token, member.Process.LogSinceStart, StringComparison.Ordinal);
         });
     }
 

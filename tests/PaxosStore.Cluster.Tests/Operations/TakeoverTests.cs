@@ -28,7 +28,7 @@ public sealed class TakeoverTests
         );
         await cluster.RunAsync(async () =>
         {
-            var member = cluster.Nodes[0];
+            var member = cluster.Members[0];
             Assert.Equal(1, (await MigrateAsync("exit 1")).ExitCode);
             Assert.False(await IsOpenAsync(freePort));
 

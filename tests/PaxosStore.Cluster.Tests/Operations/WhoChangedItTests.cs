@@ -47,17 +47,17 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
             await FindFlooderAsync();
             await CheckAuditLogAsync();
             await CompactAsync(root);
-            foreach (var node in cluster.Nodes)
+            foreach (var member in cluster.Members)
             {
-                node.Kill();
+                member.Kill();
             }
 
-            foreach (var node in cluster.Nodes)
+            foreach (var member in cluster.Members)
             {
-                node.Start();
+                member.Start();
             }
 
-            await Task.WhenAll(cluster.Nodes.Select(node => node.WaitReadyAsync(Limit)));
+            await Task.WhenAll(cluster.Members.Select(member => member.WaitReadyAsync(Limit)));
             var revisions = await FindEraserAsync();
             await RevertAsync(root, revisions);
 
@@ -256,7 +256,7 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
         Assert.DoesNotContain(lines, line => new[] { Password, Value, eraser.Token[0].Value }.Any(line.Contains));
         Assert.Contains(
             "permission denied api=etcd user=\"eraser\"",
-            _cluster.Nodes[0].LogSinceStart,
+            _cluster.Members[0].LogSinceStart,
             StringComparison.Ordinal
         );
     }
@@ -268,7 +268,7 @@ public sealed class WhoChangedItTests(ITestOutputHelper output) : IDisposable
     {
         var result = await Programs.RunAsync(
             Target.ControlProgram(),
-            [.. arguments, "--timeout=60", $"--user=root:{Password}", $"--endpoints={_cluster.Nodes[2].ClientUrl}"],
+            [.. arguments, "--timeout=60", $"--user=root:{Password}", $"--endpoints={_cluster.Members[2].ClientUrl}"],
             timeout: 2 * Limit
         );
         Assert.True(result.ExitCode == 0, result.ToString());

@@ -15,14 +15,14 @@ public sealed class PatroniRecoveryTests(ITestOutputHelper output) : PatroniScen
         await store.RunAsync(async () =>
         {
             await using var patroni = new PatroniCluster("etcd3", (_, i) =>
-                [$"hosts: 127.0.0.1:{store.Nodes[i].Ports.Client}", "use_proxies: true"]
+                [$"hosts: 127.0.0.1:{store.Members[i].Ports.Client}", "use_proxies: true"]
             );
             await patroni.RunAsync(async () =>
             {
                 await patroni.StartAsync();
                 await AssertReplicatesAsync(patroni);
                 var former = await patroni.WaitHealthyAsync(RecoveryTimeout);
-                var hosts = store.Nodes.Zip(patroni.Members, (member, database) => (member, database)).ToArray();
+                var hosts = store.Members.Zip(patroni.Members, (member, database) => (member, database)).ToArray();
                 var survivor = hosts.First(host => host.database != former);
                 var lost = hosts.Except([survivor]).ToArray();
                 foreach (var (member, database) in lost)

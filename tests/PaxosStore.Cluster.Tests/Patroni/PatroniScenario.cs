@@ -21,7 +21,7 @@ public abstract class PatroniScenario(ITestOutputHelper output)
         string folder
     ) =>
         [
-            $"hosts: {string.Join(',', store.Nodes.Select(n => $"127.0.0.1:{n.Ports.Client}"))}",
+            $"hosts: {string.Join(',', store.Members.Select(n => $"127.0.0.1:{n.Ports.Client}"))}",
             "protocol: https",
             .. Files(certificates, folder),
             "username: patroni",
@@ -123,7 +123,7 @@ public abstract class PatroniScenario(ITestOutputHelper output)
     {
         var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
         await AssertRoleSurvivesStoreLeaderLossAsync(store, leader);
-        var paused = store.Nodes[await store.LeaderAsync(TimeSpan.FromSeconds(20))];
+        var paused = store.Members[await store.LeaderAsync(TimeSpan.FromSeconds(20))];
         paused.Pause();
         await PatroniCluster.StaysLeaderAsync(leader, PatroniCluster.Ttl + TimeSpan.FromSeconds(5));
         paused.Resume();
@@ -132,12 +132,14 @@ public abstract class PatroniScenario(ITestOutputHelper output)
 
     private protected static async Task AssertRoleSurvivesStoreLeaderLossAsync(TestCluster store, PatroniMember leader)
     {
-        store.Nodes[await store.LeaderAsync(TimeSpan.FromSeconds(20))].Kill();
+        store.Members[await store.LeaderAsync(TimeSpan.FromSeconds(20))].Kill();
         await PatroniCluster.StaysLeaderAsync(leader, TimeSpan.FromSeconds(12));
         await store.StartAllAsync();
     }
 
-    /// <summary>Transfers leadership to another node if the node at <paramref name="index"/> is the leader.</summary>
+    /// <summary>
+    /// Transfers leadership to another member if the member at <paramref name="index"/> is the leader.
+    /// </summary>
     private protected static async Task MoveLeaderAwayAsync(TestCluster store, int index)
     {
         if (await store.LeaderAsync(TimeSpan.FromSeconds(20)) != index)
@@ -154,9 +156,9 @@ public abstract class PatroniScenario(ITestOutputHelper output)
     private protected async Task AssertDemotesWithoutTheStoreAsync(TestCluster store, PatroniCluster patroni)
     {
         var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
-        foreach (var node in store.Nodes.Take(2))
+        foreach (var member in store.Members.Take(2))
         {
-            node.Kill();
+            member.Kill();
         }
 
         var stopwatch = Stopwatch.StartNew();
@@ -173,7 +175,7 @@ public abstract class PatroniScenario(ITestOutputHelper output)
         await patroni.WaitHealthyAsync(RecoveryTimeout);
         Measurements.Report(
             output,
-            $"patroni: healthy again {stopwatch.Elapsed.TotalSeconds:F1} s after the store's nodes were started"
+            $"patroni: healthy again {stopwatch.Elapsed.TotalSeconds:F1} s after the store's members were started"
         );
     }
 
@@ -187,9 +189,9 @@ public abstract class PatroniScenario(ITestOutputHelper output)
         await PatroniCluster.UntilAsync("the leader has enabled failsafe mode", RecoveryTimeout, async () =>
             (await store.Clients[0].Kv.RangeAsync(new RangeRequest { Key = key })).Count == 1
         );
-        foreach (var node in store.Nodes.Take(2))
+        foreach (var member in store.Members.Take(2))
         {
-            node.Kill();
+            member.Kill();
         }
 
         await PatroniCluster.StaysLeaderAsync(leader, PatroniCluster.Ttl + TimeSpan.FromSeconds(10));

@@ -43,7 +43,7 @@ public sealed class EtcdPatroniTests(ITestOutputHelper output) : PatroniScenario
 [Trait("Suite", "Long")]
 public sealed class OtherPatroniTests(ITestOutputHelper output) : PatroniScenario(output)
 {
-    /// <summary>Each Patroni member uses one node as its local Consul agent.</summary>
+    /// <summary>Each Patroni member uses one member of the store as its local Consul agent.</summary>
     [SkippableFact]
     public async Task PostgreSQL_fails_over_through_the_Consul_API()
     {

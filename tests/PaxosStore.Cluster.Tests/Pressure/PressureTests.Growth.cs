@@ -54,13 +54,13 @@ public sealed partial class PressureTests
             var count = await SendGeneratedAsync(plan, senders, random);
             output.WriteLine($"{plan}: {count} accepted, peak {GetPeakMegabytes(cluster)} MB");
             accepted += count;
-            fullRounds += cluster.Nodes[0].LogSinceStart.Contains("alarm NOSPACE", StringComparison.Ordinal) ? 1 : 0;
+            fullRounds += cluster.Members[0].LogSinceStart.Contains("alarm NOSPACE", StringComparison.Ordinal) ? 1 : 0;
         }
 
         Array.ForEach(senders, sender => sender.Dispose());
         var peak = GetPeakMegabytes(cluster);
-        Assert.All(cluster.Nodes, node =>
-            Assert.DoesNotContain("OutOfMemory", node.LogSinceStart, StringComparison.Ordinal)
+        Assert.All(cluster.Members, member =>
+            Assert.DoesNotContain("OutOfMemory", member.LogSinceStart, StringComparison.Ordinal)
         );
         await RestartAsync(cluster);
         Report(

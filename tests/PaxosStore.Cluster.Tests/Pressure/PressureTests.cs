@@ -64,8 +64,8 @@ public sealed partial class PressureTests(ITestOutputHelper output)
             }
 
             var peak = GetPeakMegabytes(cluster);
-            Assert.All(cluster.Nodes, node =>
-                Assert.DoesNotContain("OutOfMemory", node.LogSinceStart, StringComparison.Ordinal)
+            Assert.All(cluster.Members, member =>
+                Assert.DoesNotContain("OutOfMemory", member.LogSinceStart, StringComparison.Ordinal)
             );
             await RestartAsync(cluster);
             await data.RepairAsync();
@@ -81,7 +81,7 @@ public sealed partial class PressureTests(ITestOutputHelper output)
         [.. Enumerable.Range(0, 3).Select(_ => new MemberPorts(0, FreePorts.One(), FreePorts.One(), FreePorts.One()))];
 
     private static MemberPorts[] GetPorts(TestCluster cluster, MemberPorts[] extraPorts) =>
-        [.. extraPorts.Select((ports, i) => ports with { Etcd = cluster.Nodes[i].Ports.Client })];
+        [.. extraPorts.Select((ports, i) => ports with { Etcd = cluster.Members[i].Ports.Client })];
 
     /// <summary>The runtime derives this heap limit from a container's limit. Setting it needs no cgroup.</summary>
     private static ClusterPlan CreatePlan(MemberPorts[] ports) =>
@@ -125,7 +125,9 @@ public sealed partial class PressureTests(ITestOutputHelper output)
             new(name, (await auth.AuthenticateAsync(new() { Name = name, Password = Identity.Password })).Token);
     }
 
-    /// <summary>Runs an attack without and with rights, and returns the longest wait of a well-behaved client.</summary>
+    /// <summary>
+    /// Runs an attack without and with rights, and returns the longest wait of a well-behaved client.
+    /// </summary>
     private async Task<TimeSpan> RunAsync(
         Attack attack,
         TestCluster cluster,
@@ -211,25 +213,25 @@ public sealed partial class PressureTests(ITestOutputHelper output)
 
     private static async Task RestartAsync(TestCluster cluster)
     {
-        foreach (var node in cluster.Nodes)
+        foreach (var member in cluster.Members)
         {
-            node.Kill();
+            member.Kill();
         }
 
-        foreach (var node in cluster.Nodes)
+        foreach (var member in cluster.Members)
         {
-            node.Start();
+            member.Start();
         }
 
-        await Task.WhenAll(cluster.Nodes.Select(node => node.WaitReadyAsync(StartTimeout)));
+        await Task.WhenAll(cluster.Members.Select(member => member.WaitReadyAsync(StartTimeout)));
     }
 
     /// <summary>Leaves out the mapped program files, which a container's limit would only page out.</summary>
     private static long GetPeakMegabytes(TestCluster cluster) =>
-        cluster.Nodes.Max(node =>
+        cluster.Members.Max(member =>
         {
-            Assert.True(node.IsRunning, $"{node.Name} has exited");
-            var status = File.ReadAllText($"/proc/{node.Pid}/status");
+            Assert.True(member.IsRunning, $"{member.Name} has exited");
+            var status = File.ReadAllText($"/proc/{member.Pid}/status");
             return (ReadKilobytes("VmHWM") - ReadKilobytes("RssFile")) >> 10;
 
             long ReadKilobytes(string name) => long.Parse(Regex.Match(status, name + @":\s+(\d+)").Groups[1].Value);

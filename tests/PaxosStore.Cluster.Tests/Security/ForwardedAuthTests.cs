@@ -24,7 +24,7 @@ public class ForwardedAuthTests
         await using var cluster = await TestCluster.StartAsync(new ClusterPlan("forwarded", 3, ["--bcrypt-cost=4"]));
         await cluster.RunAsync(async () =>
         {
-            var clients = cluster.Nodes.Select(n => new EtcdClient(n.ClientUrl)).ToArray();
+            var clients = cluster.Members.Select(n => new EtcdClient(n.ClientUrl)).ToArray();
             var differences = new List<string>();
             foreach (var row in AuthMatrix.Rows)
             {

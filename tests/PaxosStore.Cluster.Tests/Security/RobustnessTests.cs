@@ -6,7 +6,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Security;
 
-/// <summary>Verifies that a node keeps serving, with stable memory usage, while its ports are attacked.</summary>
+/// <summary>Verifies that a member keeps serving, with stable memory usage, while its ports are attacked.</summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class RobustnessTests
@@ -15,23 +15,23 @@ public class RobustnessTests
     private const int Rounds = 4;
 
     [SkippableFact]
-    public async Task A_node_survives_malformed_traffic_on_its_ports()
+    public async Task A_member_survives_malformed_traffic_on_its_ports()
     {
         await using var cluster = await TestCluster.StartAsync("robustness");
         await cluster.RunAsync(async () =>
         {
-            var node = cluster.Nodes[await cluster.LeaderAsync(TimeSpan.FromSeconds(5))];
+            var member = cluster.Members[await cluster.LeaderAsync(TimeSpan.FromSeconds(5))];
             await AssertServingAsync(cluster);
-            await AttackPortsAsync(node, seed: 0);
+            await AttackPortsAsync(member, seed: 0);
             await AssertServingAsync(cluster);
-            var before = node.ResidentMegabytes;
+            var before = member.ResidentMegabytes;
             for (var round = 1; round <= Rounds; round++)
             {
-                await AttackPortsAsync(node, round);
+                await AttackPortsAsync(member, round);
             }
 
             await AssertServingAsync(cluster);
-            await AssertFlatAsync(node, before);
+            await AssertFlatAsync(member, before);
         });
     }
 
@@ -41,7 +41,7 @@ public class RobustnessTests
         await using var cluster = await TestCluster.StartAsync("bad-requests", size: 1);
         await cluster.RunAsync(async () =>
         {
-            using var channel = GrpcChannel.ForAddress(cluster.Nodes[0].ClientUrl);
+            using var channel = GrpcChannel.ForAddress(cluster.Members[0].ClientUrl);
             var invoker = channel.CreateCallInvoker();
             byte[] unknownFields = [0xF8, 0x3F, 0x2A, 0xFA, 0x3F, 0x03, 1, 2, 3];
             byte[] put =
@@ -73,9 +73,9 @@ public class RobustnessTests
         });
     }
 
-    private static async Task AttackPortsAsync(MemberProcess node, int seed)
+    private static async Task AttackPortsAsync(MemberProcess member, int seed)
     {
-        foreach (var port in (int[])[node.Ports.Client, node.Ports.Peer])
+        foreach (var port in (int[])[member.Ports.Client, member.Ports.Peer])
         {
             var random = new Random(seed);
             using var halfOpen = await HalfOpenConnections.OpenAsync(port, 150, RawAttack.Preface[..10]);
@@ -86,16 +86,16 @@ public class RobustnessTests
             await RawAttack.HugeFrameAsync(port, [.. BitConverter.GetBytes(RawAttack.HugeLength).Reverse()], []);
             await RawAttack.GarbageAsync(port, random, connections: 40, prefix: RawAttack.PeerPreface);
             await RawAttack.HugeFrameAsync(port, BitConverter.GetBytes(RawAttack.HugeLength), RawAttack.PeerPreface);
-            Assert.True(node.IsRunning, $"port {port}: the node died");
+            Assert.True(member.IsRunning, $"port {port}: the member died");
         }
 
-        await SendHugeMessageAsync(node);
+        await SendHugeMessageAsync(member);
     }
 
     /// <summary>Sends a well-formed request of 100 MB.</summary>
-    private static async Task SendHugeMessageAsync(MemberProcess node)
+    private static async Task SendHugeMessageAsync(MemberProcess member)
     {
-        using var client = new MemberClient(node.Name, node.ClientUrl);
+        using var client = new MemberClient(member.Name, member.ClientUrl);
         var huge = new PutRequest
         {
             Key = ByteString.CopyFromUtf8("huge"),
@@ -132,18 +132,18 @@ public class RobustnessTests
             }
         }
 
-        Assert.All(cluster.Nodes, n => Assert.True(n.IsRunning));
+        Assert.All(cluster.Members, n => Assert.True(n.IsRunning));
     }
 
     /// <summary>
-    /// Checks that memory has not grown. The runtime returns memory with a delay, so the node gets some time.
+    /// Checks that memory has not grown. The runtime returns memory with a delay, so the member gets some time.
     /// </summary>
-    private static async Task AssertFlatAsync(MemberProcess node, double before)
+    private static async Task AssertFlatAsync(MemberProcess member, double before)
     {
-        await Poll.TryUntilAsync(() => node.ResidentMegabytes <= before + AllowedGrowthMegabytes);
+        await Poll.TryUntilAsync(() => member.ResidentMegabytes <= before + AllowedGrowthMegabytes);
         Assert.True(
-            node.ResidentMegabytes <= before + AllowedGrowthMegabytes,
-            $"{node.Name} grew from {before:F0} MB to {node.ResidentMegabytes:F0} MB"
+            member.ResidentMegabytes <= before + AllowedGrowthMegabytes,
+            $"{member.Name} grew from {before:F0} MB to {member.ResidentMegabytes:F0} MB"
         );
     }
 

@@ -8,7 +8,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Security;
 
-/// <summary>With TLS a node encrypts all traffic, and accepts only certificates of the right authority.</summary>
+/// <summary>With TLS a member encrypts all traffic, and accepts only certificates of the right authority.</summary>
 [Trait("Suite", "Long")]
 public class TlsTests
 {
@@ -24,35 +24,38 @@ public class TlsTests
         await using var cluster = await TestCluster.StartAsync(CreatePlan(certificates, "tls", 3, peers: true));
         await cluster.RunAsync(async () =>
         {
-            foreach (var node in cluster.Nodes)
+            foreach (var member in cluster.Members)
             {
                 Assert.Equal(
                     "OK\n",
-                    (await RunEtcdctlAsync(node, certificates.ClientArguments, "put", "k", node.Name)).Output
+                    (await RunEtcdctlAsync(member, certificates.ClientArguments, "put", "k", member.Name)).Output
                 );
                 Assert.Equal(
-                    $"k\n{node.Name}\n",
-                    (await RunEtcdctlAsync(node, certificates.ClientArguments, "get", "k")).Output
+                    $"k\n{member.Name}\n",
+                    (await RunEtcdctlAsync(member, certificates.ClientArguments, "get", "k")).Output
                 );
-                await AssertCurlAsync(certificates, node, "--http1.1", "1.1");
-                await AssertCurlAsync(certificates, node, "--http2", "2");
-                await AssertPeersRefuseAsync(certificates, node, null);
-                await AssertPeersRefuseAsync(certificates, node, certificates.At("stranger"));
+                await AssertCurlAsync(certificates, member, "--http1.1", "1.1");
+                await AssertCurlAsync(certificates, member, "--http2", "2");
+                await AssertPeersRefuseAsync(certificates, member, null);
+                await AssertPeersRefuseAsync(certificates, member, certificates.At("stranger"));
             }
 
-            await AssertClientsAreRefusedAsync(certificates, cluster.Nodes[0]);
+            await AssertClientsAreRefusedAsync(certificates, cluster.Members[0]);
             var members = await Programs.RunAsync(
                 Target.ControlProgram(),
-                ["member", "list", "--endpoints", cluster.Nodes[0].ClientUrl, .. certificates.ClientArguments]
+                ["member", "list", "--endpoints", cluster.Members[0].ClientUrl, .. certificates.ClientArguments]
             );
             Assert.True(
                 members.ExitCode == 0
-                    && members.Output.Contains(new Uri(cluster.Nodes[0].ClientUrl).Authority, StringComparison.Ordinal),
+                    && members.Output.Contains(
+                        new Uri(cluster.Members[0].ClientUrl).Authority,
+                        StringComparison.Ordinal
+                    ),
                 members.ToString()
             );
 
-            // Skip etcd: the nodes share their certificate files, so running etcd members would also use the untrusted
-            // certificate.
+            // Skip etcd: the members share their certificate files, so running etcd members would also use the
+            // untrusted certificate.
             if (!Target.UnderTest.IsEtcd)
             {
                 await AssertForeignPeerStaysOutAsync(certificates, cluster);
@@ -70,29 +73,29 @@ public class TlsTests
         await using var cluster = await TestCluster.StartAsync(CreatePlan(certificates, "rotation", 1, peers: false));
         await cluster.RunAsync(async () =>
         {
-            var node = cluster.Nodes[0];
-            var before = await GetServerSerialAsync(certificates, node);
+            var member = cluster.Members[0];
+            var before = await GetServerSerialAsync(certificates, member);
             await WriteAsync(cluster.Clients[0]);
 
             var whole = await File.ReadAllTextAsync(certificates.At("server.crt"));
             await File.WriteAllTextAsync(certificates.At("server.crt"), whole[..(whole.Length / 2)]);
             await WaitAsync(
-                () => GetServerSerialAsync(certificates, node),
-                _ => node.LogSinceStart.Contains("keeping the previous ones: --cert-file", StringComparison.Ordinal)
+                () => GetServerSerialAsync(certificates, member),
+                _ => member.LogSinceStart.Contains("keeping the previous ones: --cert-file", StringComparison.Ordinal)
             );
-            Assert.Equal(before, await GetServerSerialAsync(certificates, node));
+            Assert.Equal(before, await GetServerSerialAsync(certificates, member));
 
             var renewed = certificates.Renew("server");
-            await WaitAsync(() => GetServerSerialAsync(certificates, node), serial => serial == renewed);
+            await WaitAsync(() => GetServerSerialAsync(certificates, member), serial => serial == renewed);
             await WriteAsync(cluster.Clients[0]);
-            Assert.Single(node.LogSinceStart.Split('\n'), line =>
+            Assert.Single(member.LogSinceStart.Split('\n'), line =>
                 line.Contains("keeping the previous ones", StringComparison.Ordinal)
             );
         });
     }
 
     [SkippableFact]
-    public async Task Nodes_with_self_signed_certificates_form_a_cluster()
+    public async Task Members_with_self_signed_certificates_form_a_cluster()
     {
         Programs.Require(Target.Etcdctl);
         using var certificates = new TestCertificates();
@@ -109,12 +112,12 @@ public class TlsTests
         await using var cluster = await TestCluster.StartAsync(plan);
         await cluster.RunAsync(async () =>
         {
-            var node = cluster.Nodes[1];
+            var member = cluster.Members[1];
             Assert.Equal(
                 "OK\n",
                 (
                     await RunEtcdctlAsync(
-                        node,
+                        member,
                         ["--insecure-skip-tls-verify", "--insecure-transport=false"],
                         "put",
                         "k",
@@ -124,8 +127,8 @@ public class TlsTests
             );
             if (!Target.UnderTest.IsEtcd)
             {
-                var made = Path.Combine(node.DataDirectory, "fixtures", "client", "cert.pem");
-                Assert.Equal("k\nv\n", (await RunEtcdctlAsync(node, ["--cacert", made], "get", "k")).Output);
+                var made = Path.Combine(member.DataDirectory, "fixtures", "client", "cert.pem");
+                Assert.Equal("k\nv\n", (await RunEtcdctlAsync(member, ["--cacert", made], "get", "k")).Output);
             }
         });
     }
@@ -138,37 +141,37 @@ public class TlsTests
             Tls = certificates.Client,
         };
 
-    private static Task<ProgramResult> RunEtcdctlAsync(MemberProcess node, string[] tls, params string[] arguments) =>
+    private static Task<ProgramResult> RunEtcdctlAsync(MemberProcess member, string[] tls, params string[] arguments) =>
         Programs.RunAsync(
             Target.Etcdctl,
-            ["--endpoints", node.ClientUrl, "--dial-timeout", "3s", "--command-timeout", "3s", .. tls, .. arguments],
+            ["--endpoints", member.ClientUrl, "--dial-timeout", "3s", "--command-timeout", "3s", .. tls, .. arguments],
             environment: Etcdctl
         );
 
     private static async Task AssertCurlAsync(
         TestCertificates certificates,
-        MemberProcess node,
+        MemberProcess member,
         string version,
         string shown
     )
     {
         var answer = await Programs.RunAsync(
             "curl",
-            ["-s", version, "-w", " %{http_version}", .. certificates.ClientArguments, node.ClientUrl + "/health"]
+            ["-s", version, "-w", " %{http_version}", .. certificates.ClientArguments, member.ClientUrl + "/health"]
         );
         Assert.Contains("\"health\":\"true\"", answer.Output, StringComparison.Ordinal);
         Assert.EndsWith(" " + shown, answer.Output, StringComparison.Ordinal);
     }
 
-    private static async Task AssertClientsAreRefusedAsync(TestCertificates certificates, MemberProcess node)
+    private static async Task AssertClientsAreRefusedAsync(TestCertificates certificates, MemberProcess member)
     {
         string[] trusting = ["--cacert", certificates.At("ca.crt")];
-        Assert.NotEqual(0, (await RunEtcdctlAsync(node, trusting, "get", "k")).ExitCode);
+        Assert.NotEqual(0, (await RunEtcdctlAsync(member, trusting, "get", "k")).ExitCode);
         Assert.NotEqual(
             0,
             (
                 await RunEtcdctlAsync(
-                    node,
+                    member,
                     [.. trusting, "--cert", certificates.At("stranger.crt"), "--key", certificates.At("stranger.key")],
                     "get",
                     "k"
@@ -179,7 +182,7 @@ public class TlsTests
         {
             Assert.Contains(
                 "client refused subject=CN=stranger: it was not issued by a CA",
-                node.LogSinceStart,
+                member.LogSinceStart,
                 StringComparison.Ordinal
             );
         }
@@ -190,11 +193,11 @@ public class TlsTests
     /// </summary>
     private static async Task AssertPeersRefuseAsync(
         TestCertificates certificates,
-        MemberProcess node,
+        MemberProcess member,
         string? identity
     )
     {
-        using var tcp = new TcpClient("127.0.0.1", node.Ports.Peer);
+        using var tcp = new TcpClient("127.0.0.1", member.Ports.Peer);
         await using var tls = new SslStream(tcp.GetStream());
         using var limit = new CancellationTokenSource(Timeout);
         using var certificate = identity is null
@@ -219,11 +222,11 @@ public class TlsTests
     /// </summary>
     private static async Task AssertForeignPeerStaysOutAsync(TestCertificates certificates, TestCluster cluster)
     {
-        var node = cluster.Nodes[2];
-        var others = cluster.Nodes.Take(2).ToArray();
-        await node.StopAsync(Timeout);
+        var member = cluster.Members[2];
+        var others = cluster.Members.Take(2).ToArray();
+        await member.StopAsync(Timeout);
         certificates.ReplaceWithUntrusted("peer");
-        node.Start();
+        member.Start();
         await WaitAsync(
             () => Task.FromResult(others[0].LogSinceStart + others[1].LogSinceStart),
             log =>
@@ -231,12 +234,12 @@ public class TlsTests
                 && log.Contains("it was not issued by a CA", StringComparison.Ordinal)
         );
         await WriteAsync(cluster.Clients[0]);
-        Assert.DoesNotContain("ready to serve client requests", node.LogSinceStart, StringComparison.Ordinal);
-        node.Kill();
+        Assert.DoesNotContain("ready to serve client requests", member.LogSinceStart, StringComparison.Ordinal);
+        member.Kill();
         certificates.Renew("peer");
-        node.Start();
-        await node.WaitReadyAsync(Timeout);
-        await cluster.WaitServingAsync(node, Timeout);
+        member.Start();
+        await member.WaitReadyAsync(Timeout);
+        await cluster.WaitServingAsync(member, Timeout);
     }
 
     private static async Task WriteAsync(MemberClient client)
@@ -245,10 +248,10 @@ public class TlsTests
         await client.Kv.PutAsync(request, deadline: MemberClient.Within(Timeout));
     }
 
-    /// <summary>Returns the serial number of the node's certificate, as a new connection sees it.</summary>
-    private static async Task<string> GetServerSerialAsync(TestCertificates certificates, MemberProcess node)
+    /// <summary>Returns the serial number of the member's certificate, as a new connection sees it.</summary>
+    private static async Task<string> GetServerSerialAsync(TestCertificates certificates, MemberProcess member)
     {
-        using var tcp = new TcpClient("127.0.0.1", node.Ports.Client);
+        using var tcp = new TcpClient("127.0.0.1", member.Ports.Client);
         await using var tls = new SslStream(tcp.GetStream());
         var options = certificates.Client;
         options.TargetHost = "127.0.0.1";

@@ -15,54 +15,54 @@ public sealed class UnauthenticatedTests
     /// <summary>The member restarts without its peers, which prolongs the normally short startup phase.</summary>
     [Fact]
     public Task A_restarted_member_holds_requests_until_it_has_its_state() =>
-        AllApisCluster.RunAsync(3, ["--request-timeout=2s"], async node =>
+        AllApisCluster.RunAsync(3, ["--request-timeout=2s"], async member =>
         {
-            await node.PutAsync("agent/service/register", """{"Name":"web"}""");
-            await node.PutAsync("kv/secret", "value");
-            await node.EnableAuthAsync();
-            foreach (var member in node.Cluster.Nodes)
+            await member.PutAsync("agent/service/register", """{"Name":"web"}""");
+            await member.PutAsync("kv/secret", "value");
+            await member.EnableAuthAsync();
+            foreach (var process in member.Cluster.Members)
             {
-                member.Kill();
+                process.Kill();
             }
 
-            node.Process.Start();
-            Assert.Equal("imok", await Ensemble.RetryAsync(() => ZkClient.WordAsync(node.ZooKeeperPort, "ruok")));
+            member.Process.Start();
+            Assert.Equal("imok", await Ensemble.RetryAsync(() => ZkClient.WordAsync(member.ZooKeeperPort, "ruok")));
             Task<HttpResponseMessage>[] anonymous =
             [
-                node.Consul.GetAsync("kv/secret?stale"),
-                node.Consul.GetAsync("health/service/web?stale"),
-                node.Consul.GetAsync("snapshot?stale"),
-                node.Etcd.PostAsync("/v3/kv/range", new StringContent("""{"key":"c2VjcmV0","serializable":true}""")),
-                node.Etcd.PostAsync("/v3/maintenance/snapshot", new StringContent("{}")),
+                member.Consul.GetAsync("kv/secret?stale"),
+                member.Consul.GetAsync("health/service/web?stale"),
+                member.Consul.GetAsync("snapshot?stale"),
+                member.Etcd.PostAsync("/v3/kv/range", new StringContent("""{"key":"c2VjcmV0","serializable":true}""")),
+                member.Etcd.PostAsync("/v3/maintenance/snapshot", new StringContent("{}")),
             ];
-            using var etcd = new EtcdClient(node.Process.ClientUrl);
+            using var etcd = new EtcdClient(member.Process.ClientUrl);
             var signIn = etcd.Auth.AuthenticateAsync(
                 new() { Name = "root", Password = "secret" },
                 [new("hasleader", "true")]
             );
             var probes = await Task.WhenAll(
-                node.Etcd.GetAsync("/health?serializable=true"),
-                node.Etcd.GetAsync("/readyz")
+                member.Etcd.GetAsync("/health?serializable=true"),
+                member.Etcd.GetAsync("/readyz")
             );
             Assert.All(probes, reply => Assert.InRange((int)reply.StatusCode, 500, 503));
 
             // Each query is held for a second, so together they outlast the request timeout.
             for (var i = 0; i < 3; i++)
             {
-                Assert.Equal(DnsServerFailure, await GetDnsCodeAsync(node.DnsPort));
+                Assert.Equal(DnsServerFailure, await GetDnsCodeAsync(member.DnsPort));
             }
 
             Assert.Contains(
                 "not currently serving",
-                await ZkClient.WordAsync(node.ZooKeeperPort, "dump"),
+                await ZkClient.WordAsync(member.ZooKeeperPort, "dump"),
                 StringComparison.Ordinal
             );
-            Assert.Equal(HttpStatusCode.OK, (await node.Etcd.GetAsync("/livez")).StatusCode);
-            Assert.Equal(HttpStatusCode.OK, (await node.Etcd.GetAsync("/metrics")).StatusCode);
+            Assert.Equal(HttpStatusCode.OK, (await member.Etcd.GetAsync("/livez")).StatusCode);
+            Assert.Equal(HttpStatusCode.OK, (await member.Etcd.GetAsync("/metrics")).StatusCode);
 
             Assert.DoesNotContain(anonymous, reply => reply.IsCompleted);
 
-            node.Cluster.Nodes[1].Start();
+            member.Cluster.Members[1].Start();
             Assert.NotEmpty((await signIn).Token);
             foreach (var reply in await Task.WhenAll(anonymous))
             {
@@ -70,12 +70,12 @@ public sealed class UnauthenticatedTests
             }
 
             await Poll.UntilAsync("the log says who is shut out", () =>
-                node.Process.LogSinceStart.Contains("shut-out-of=etcd,consul,zookeeper", StringComparison.Ordinal)
+                member.Process.LogSinceStart.Contains("shut-out-of=etcd,consul,zookeeper", StringComparison.Ordinal)
             );
         });
 
     [SkippableFact]
-    public async Task Idle_connections_leave_file_descriptors_for_the_node()
+    public async Task Idle_connections_leave_file_descriptors_for_the_member()
     {
         Programs.Require("prlimit");
         var plan = new ClusterPlan("descriptors", 1) { Wrapper = _ => ["prlimit", "--nofile=1024"] };
@@ -87,11 +87,11 @@ public sealed class UnauthenticatedTests
             {
                 // A status request opens the data directory.
                 await cluster.Clients[0].Maintenance.StatusAsync(new Etcdserverpb.StatusRequest());
-                idle.Add(await ZkClient.DialAsync(cluster.Nodes[0].Ports.Client));
+                idle.Add(await ZkClient.DialAsync(cluster.Members[0].Ports.Client));
             }
 
             idle.ForEach(connection => connection.Dispose());
-            Assert.Contains("raise the open file limit", cluster.Nodes[0].LogSinceStart, StringComparison.Ordinal);
+            Assert.Contains("raise the open file limit", cluster.Members[0].LogSinceStart, StringComparison.Ordinal);
         });
     }
 

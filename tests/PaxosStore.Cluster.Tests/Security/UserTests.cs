@@ -66,22 +66,22 @@ public class UserTests
                 Assert.Equal("etcdserver: user name is empty", refused.Status.Detail);
             }
 
-            foreach (var node in cluster.Nodes)
+            foreach (var member in cluster.Members)
             {
-                node.Kill();
+                member.Kill();
             }
 
-            foreach (var node in cluster.Nodes)
+            foreach (var member in cluster.Members)
             {
-                await node.WaitExitAsync(Timeout);
+                await member.WaitExitAsync(Timeout);
             }
 
-            foreach (var node in cluster.Nodes)
+            foreach (var member in cluster.Members)
             {
-                node.Start();
+                member.Start();
             }
 
-            await Task.WhenAll(cluster.Nodes.Select(n => n.WaitReadyAsync(Timeout)));
+            await Task.WhenAll(cluster.Members.Select(n => n.WaitReadyAsync(Timeout)));
             foreach (var client in cluster.Clients)
             {
                 var reply = await client.Kv.RangeAsync(

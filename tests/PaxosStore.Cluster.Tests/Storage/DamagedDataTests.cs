@@ -6,7 +6,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>
-/// Verifies that a node with damaged or outdated data heals by itself. It must never serve wrong data or vote without
+/// Verifies that a member with damaged or outdated data heals by itself. It must never serve wrong data or vote without
 /// its earlier promises.
 /// </summary>
 [Trait("Suite", "Long")]
@@ -17,7 +17,7 @@ public class DamagedDataTests
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(3);
 
     [SkippableFact]
-    public async Task A_node_with_a_damaged_journal_or_an_old_copy_of_its_directory_replaces_itself()
+    public async Task A_member_with_a_damaged_journal_or_an_old_copy_of_its_directory_replaces_itself()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd uses different data files");
         var recorder = new HistoryRecorder();
@@ -25,7 +25,7 @@ public class DamagedDataTests
         await cluster.RunAsync(async () =>
         {
             var membership = new Membership(cluster);
-            var victim = cluster.Nodes[0];
+            var victim = cluster.Members[0];
             var copy = $"{victim.DataDirectory}.copy";
             await using (var load = new LoadGenerator(cluster, recorder, seed: 41, clients: 4))
             {
@@ -70,12 +70,12 @@ public class DamagedDataTests
         await cluster.RunAsync(async () =>
         {
             var leader = await cluster.LeaderAsync(Timeout);
-            MemberProcess other = cluster.Nodes[(leader + 1) % 3],
-                absent = cluster.Nodes[(leader + 2) % 3];
+            MemberProcess other = cluster.Members[(leader + 1) % 3],
+                absent = cluster.Members[(leader + 2) % 3];
             await WriteAsync(cluster, recorder, leader, "before");
             await absent.StopAsync(Timeout);
             await WriteAsync(cluster, recorder, leader, "without-the-third");
-            cluster.Nodes[leader].Kill();
+            cluster.Members[leader].Kill();
             other.Kill();
             DataFiles.FlipBits(DataFiles.Newest(other.DataDirectory, Journal), count: 5, from: 0.4, to: 0.8);
 
@@ -91,11 +91,11 @@ public class DamagedDataTests
         });
     }
 
-    private static async Task WriteAsync(TestCluster cluster, HistoryRecorder recorder, int node, string key)
+    private static async Task WriteAsync(TestCluster cluster, HistoryRecorder recorder, int member, string key)
     {
         for (var i = 0; i < 20; i++)
         {
-            await new RecordingClient(recorder).PutAsync(cluster.Clients[node], $"{key}/{i}", WriteTimeout);
+            await new RecordingClient(recorder).PutAsync(cluster.Clients[member], $"{key}/{i}", WriteTimeout);
         }
     }
 

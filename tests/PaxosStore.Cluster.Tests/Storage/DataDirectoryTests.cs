@@ -15,7 +15,7 @@ public class DataDirectoryTests
         await using var cluster = await TestCluster.StartAsync("directory-lock", size: 1);
         await cluster.RunAsync(async () =>
         {
-            var owner = cluster.Nodes[0];
+            var owner = cluster.Members[0];
             var directory = Path.GetDirectoryName(owner.DataDirectory)!;
             using var intruder = new MemberProcess(
                 new ClusterPlan("intruder", 1) { Target = cluster.Target },
@@ -59,7 +59,7 @@ public class DataDirectoryTests
             await client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("leased"), Lease = lease.ID });
             var before = await ReadAllKeysAsync(client);
 
-            var code = await cluster.Nodes[0].StopAsync(TimeSpan.FromSeconds(5));
+            var code = await cluster.Members[0].StopAsync(TimeSpan.FromSeconds(5));
             Assert.Equal(cluster.Target.IsEtcd ? 128 + Signals.Terminate : 0, code);
             await cluster.StartAllAsync();
 
@@ -77,7 +77,7 @@ public class DataDirectoryTests
     }
 
     [SkippableFact]
-    public async Task SIGTERM_stops_a_node_with_open_watches()
+    public async Task SIGTERM_stops_a_member_with_open_watches()
     {
         await using var cluster = await TestCluster.StartAsync("stop-with-watch", size: 1);
         await cluster.RunAsync(async () =>
@@ -87,7 +87,7 @@ public class DataDirectoryTests
                 new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("k") } }
             );
             Assert.True(await watch.ResponseStream.MoveNext(CancellationToken.None));
-            var code = await cluster.Nodes[0].StopAsync(TimeSpan.FromSeconds(5));
+            var code = await cluster.Members[0].StopAsync(TimeSpan.FromSeconds(5));
             Assert.Equal(cluster.Target.IsEtcd ? 128 + Signals.Terminate : 0, code);
         });
     }

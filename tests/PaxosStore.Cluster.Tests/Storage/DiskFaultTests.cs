@@ -7,7 +7,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>
-/// Verifies that a node exits at the first failed write or flush, and that no acknowledged write is lost.
+/// Verifies that a member exits at the first failed write or flush, and that no acknowledged write is lost.
 /// </summary>
 [Trait("Suite", "Long")]
 public class DiskFaultTests
@@ -27,7 +27,7 @@ public class DiskFaultTests
             await using (var load = new LoadGenerator(cluster, recorder, seed: 4))
             {
                 await load.WaitAcknowledgedAsync(200, Timeout);
-                var leader = cluster.Nodes[await cluster.LeaderAsync(Timeout)];
+                var leader = cluster.Members[await cluster.LeaderAsync(Timeout)];
                 using (var strace = Strace.Inject(leader, $"{calls}:error={error}", leader.LogFile + ".strace"))
                 {
                     var exit = leader.WaitExitAsync(Timeout);
@@ -56,8 +56,8 @@ public class DiskFaultTests
         await using var cluster = await TestCluster.StartAsync("idle-mark", size: 1);
         await cluster.RunAsync(async () =>
         {
-            var trace = cluster.Nodes[0].LogFile + ".strace";
-            using var strace = Strace.Inject(cluster.Nodes[0], $"{Strace.Flushes}:delay_enter=1", trace);
+            var trace = cluster.Members[0].LogFile + ".strace";
+            using var strace = Strace.Inject(cluster.Members[0], $"{Strace.Flushes}:delay_enter=1", trace);
             await Poll.UntilAsync("strace shows a write", async () =>
             {
                 await cluster.Clients[0].Kv.PutAsync(new() { Key = ByteString.CopyFromUtf8("k") });

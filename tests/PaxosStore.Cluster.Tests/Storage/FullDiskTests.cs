@@ -10,7 +10,9 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Storage;
 
-/// <summary>Verifies that a node with a full disk keeps serving reads and resumes voting when space is freed.</summary>
+/// <summary>
+/// Verifies that a member with a full disk keeps serving reads and resumes voting when space is freed.
+/// </summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public class FullDiskTests(ITestOutputHelper output)
@@ -48,7 +50,7 @@ public class FullDiskTests(ITestOutputHelper output)
         );
         await cluster.RunAsync(async () =>
         {
-            var (node, kv) = (cluster.Nodes[0], cluster.Clients[0].Kv);
+            var (member, kv) = (cluster.Members[0], cluster.Clients[0].Kv);
             var key = ByteString.CopyFromUtf8("k");
             var put = new PutRequest { Key = key, Value = ByteString.CopyFrom(new byte[PaddingBytes]) };
             var past = new RangeRequest { Key = key, Revision = (await kv.PutAsync(put)).Header.Revision };
@@ -58,19 +60,19 @@ public class FullDiskTests(ITestOutputHelper output)
             }
 
             Assert.Equal(StatusCode.OK, await GetCodeAsync(kv.RangeAsync(past)));
-            await SmallDisk.FillUpToAsync(node, freeBytes: 64 << 20);
+            await SmallDisk.FillUpToAsync(member, freeBytes: 64 << 20);
             await UntilAsync("the history is compacted", () => kv.RangeAsync(past), StatusCode.OutOfRange);
             var small = new PutRequest { Key = key };
             await kv.PutAsync(small, deadline: MemberClient.Within(Timeout));
 
-            await SmallDisk.FillUpToAsync(node, freeBytes: 36 << 20);
+            await SmallDisk.FillUpToAsync(member, freeBytes: 36 << 20);
             await UntilAsync("new data is refused", () => kv.PutAsync(small), StatusCode.ResourceExhausted);
             var delete = new DeleteRangeRequest { Key = key };
             Assert.Equal(1, (await kv.DeleteRangeAsync(delete, deadline: MemberClient.Within(Timeout))).Deleted);
             using var http = new HttpClient();
-            Assert.Matches("(?m)^paxosstore_disk_full 1", await http.GetStringAsync($"{node.ClientUrl}/metrics"));
+            Assert.Matches("(?m)^paxosstore_disk_full 1", await http.GetStringAsync($"{member.ClientUrl}/metrics"));
 
-            SmallDisk.Free(node);
+            SmallDisk.Free(member);
             await UntilAsync("new data is taken", () => kv.PutAsync(put), StatusCode.OK);
         });
 
@@ -79,7 +81,7 @@ public class FullDiskTests(ITestOutputHelper output)
     }
 
     [SkippableFact]
-    public async Task Nodes_with_full_disks_serve_reads_and_recover_without_a_restart()
+    public async Task Members_with_full_disks_serve_reads_and_recover_without_a_restart()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd exits when its disk is full");
         await SmallDisk.RequireAsync();
@@ -113,12 +115,12 @@ public class FullDiskTests(ITestOutputHelper output)
     private async Task TestOneFullDiskAsync(TestCluster cluster, LoadGenerator load)
     {
         var leader = await cluster.LeaderAsync(Timeout);
-        await SmallDisk.FillAsync(cluster.Nodes[leader]);
+        await SmallDisk.FillAsync(cluster.Members[leader]);
         await cluster.LeaderAsync(Timeout, except: leader);
         await load.WaitAcknowledgedAsync(1_000, Timeout);
         await AssertReadsAsync(cluster.Clients[leader]);
         await AssertProbesAsync(cluster, leader);
-        SmallDisk.Free(cluster.Nodes[leader]);
+        SmallDisk.Free(cluster.Members[leader]);
         var stopwatch = Stopwatch.StartNew();
         await WaitUntilCaughtUpAsync(cluster, leader);
         Measurements.Report(
@@ -133,22 +135,22 @@ public class FullDiskTests(ITestOutputHelper output)
     /// </summary>
     private static async Task AssertProbesAsync(TestCluster cluster, int full)
     {
-        await WaitForDiskProblemAsync(cluster.Nodes[full], "/readyz/vote");
+        await WaitForDiskProblemAsync(cluster.Members[full], "/readyz/vote");
         var status = await cluster.Clients[full].Maintenance.StatusAsync(new StatusRequest());
         Assert.Contains("the disk of this member is full", status.Errors);
 
-        var paused = cluster.Nodes[(full + 1) % 3];
+        var paused = cluster.Members[(full + 1) % 3];
         paused.Pause();
-        await WaitForDiskProblemAsync(cluster.Nodes[(full + 2) % 3], "/health");
+        await WaitForDiskProblemAsync(cluster.Members[(full + 2) % 3], "/health");
         paused.Resume();
     }
 
-    private static async Task WaitForDiskProblemAsync(MemberProcess node, string probe)
+    private static async Task WaitForDiskProblemAsync(MemberProcess member, string probe)
     {
         using var http = new HttpClient();
-        await Poll.UntilAsync($"{probe} of {node} reports a full disk", async () =>
+        await Poll.UntilAsync($"{probe} of {member} reports a full disk", async () =>
         {
-            using var reply = await http.GetAsync(node.ClientUrl + probe);
+            using var reply = await http.GetAsync(member.ClientUrl + probe);
             var text = await reply.Content.ReadAsStringAsync();
             return !reply.IsSuccessStatusCode && text.Contains("disk", StringComparison.Ordinal);
         });
@@ -156,26 +158,26 @@ public class FullDiskTests(ITestOutputHelper output)
 
     private async Task TestAllDisksFullAsync(TestCluster cluster, HistoryRecorder recorder, LoadGenerator load)
     {
-        await Task.WhenAll(cluster.Nodes.Select(SmallDisk.FillAsync));
+        await Task.WhenAll(cluster.Members.Select(SmallDisk.FillAsync));
         var refusal = await WriteUntilRefusedAsync(cluster, recorder);
         foreach (var client in cluster.Clients)
         {
             await AssertReadsAsync(client);
         }
 
-        foreach (var node in cluster.Nodes)
+        foreach (var member in cluster.Members)
         {
-            SmallDisk.Free(node);
+            SmallDisk.Free(member);
         }
 
         var stopwatch = Stopwatch.StartNew();
         await load.WaitAcknowledgedAsync(200, Timeout);
-        await Task.WhenAll(cluster.Nodes.Select(n => cluster.WaitServingAsync(n, Timeout)));
+        await Task.WhenAll(cluster.Members.Select(n => cluster.WaitServingAsync(n, Timeout)));
         Measurements.Report(
             output,
             $"all disks full: \"{refusal}\"; freed: writes resume after {stopwatch.Elapsed.TotalSeconds:F1} s"
         );
-        Assert.All(cluster.Nodes, n => Assert.True(n.IsRunning, n.LogTail));
+        Assert.All(cluster.Members, n => Assert.True(n.IsRunning, n.LogTail));
     }
 
     /// <summary>
@@ -219,7 +221,7 @@ public class FullDiskTests(ITestOutputHelper output)
             Limit = 1,
             Serializable = true,
         };
-        await Poll.UntilAsync($"{cluster.Nodes[index]} is at revision {goal}", async () =>
+        await Poll.UntilAsync($"{cluster.Members[index]} is at revision {goal}", async () =>
         {
             var reply = await cluster
                 .Clients[index]

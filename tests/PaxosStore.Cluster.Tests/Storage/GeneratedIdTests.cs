@@ -12,18 +12,18 @@ public sealed class GeneratedIdTests
 {
     [Fact]
     public Task No_API_repeats_an_ID_after_a_restore_or_a_new_founding() =>
-        AllApisCluster.RunAsync(1, ["--bcrypt-cost=4"], async node =>
+        AllApisCluster.RunAsync(1, ["--bcrypt-cost=4"], async member =>
         {
-            var backup = node.Process.DataDirectory + ".backup";
-            var first = await IssueAsync(node);
-            await PaxosctlAsync("snapshot", "save", backup, "--endpoints", node.Process.ClientUrl);
+            var backup = member.Process.DataDirectory + ".backup";
+            var first = await IssueAsync(member);
+            await PaxosctlAsync("snapshot", "save", backup, "--endpoints", member.Process.ClientUrl);
             List<Issued> all = [first];
 
             // The same requests follow the same starting point twice: the backup, and then an empty directory.
             foreach (var restores in (bool[])[true, true, false])
             {
-                node.Process.Kill();
-                Directory.Delete(node.Process.DataDirectory, recursive: true);
+                member.Process.Kill();
+                Directory.Delete(member.Process.DataDirectory, recursive: true);
                 if (restores)
                 {
                     await PaxosctlAsync(
@@ -32,64 +32,64 @@ public sealed class GeneratedIdTests
                         "--allow-open-access",
                         backup,
                         "--data-dir",
-                        node.Process.DataDirectory
+                        member.Process.DataDirectory
                     );
                 }
 
-                await node.Cluster.StartAllAsync();
-                var issued = await IssueAsync(node);
-                await AssertInvalidAsync(node, first);
-                await AssertInvalidAsync(node, all[^1]);
+                await member.Cluster.StartAllAsync();
+                var issued = await IssueAsync(member);
+                await AssertInvalidAsync(member, first);
+                await AssertInvalidAsync(member, all[^1]);
                 all.Add(issued);
             }
 
             Assert.Distinct(all.SelectMany(issued => issued.All));
         });
 
-    private static async Task AssertInvalidAsync(AllApisCluster node, Issued old)
+    private static async Task AssertInvalidAsync(AllApisCluster member, Issued old)
     {
-        Assert.Equal(-1, (await node.Grpc.Lease.LeaseTimeToLiveAsync(new() { ID = old.Lease })).TTL);
-        using var renewal = await node.Consul.PutAsync($"session/renew/{old.ConsulSession}", null);
+        Assert.Equal(-1, (await member.Grpc.Lease.LeaseTimeToLiveAsync(new() { ID = old.Lease })).TTL);
+        using var renewal = await member.Consul.PutAsync($"session/renew/{old.ConsulSession}", null);
         Assert.Equal(HttpStatusCode.NotFound, renewal.StatusCode);
-        using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort, resume: old.ZooKeeper);
+        using var zooKeeper = await ZkClient.ConnectAsync(member.ZooKeeperPort, resume: old.ZooKeeper);
         Assert.Equal(0, zooKeeper.Session.Id);
     }
 
-    private static async Task<Issued> IssueAsync(AllApisCluster node)
+    private static async Task<Issued> IssueAsync(AllApisCluster member)
     {
-        var lease = await node.Grpc.Lease.LeaseGrantAsync(new() { TTL = 600 });
-        var session = Field(await node.PutAsync("session/create"), "ID");
-        using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort);
-        using var query = await node.Consul.PostAsync("query", new StringContent("""{"Service":{"Service":"a"}}"""));
-        using var etcd = new EtcdClient(node.Process.ClientUrl);
-        var member = await etcd.Cluster.MemberAddAsync(new() { PeerURLs = { "http://127.0.0.1:1" }, IsLearner = true });
-        await etcd.Cluster.MemberRemoveAsync(new() { ID = member.Member.ID });
+        var lease = await member.Grpc.Lease.LeaseGrantAsync(new() { TTL = 600 });
+        var session = Field(await member.PutAsync("session/create"), "ID");
+        using var zooKeeper = await ZkClient.ConnectAsync(member.ZooKeeperPort);
+        using var query = await member.Consul.PostAsync("query", new StringContent("""{"Service":{"Service":"a"}}"""));
+        using var etcd = new EtcdClient(member.Process.ClientUrl);
+        var added = await etcd.Cluster.MemberAddAsync(new() { PeerURLs = { "http://127.0.0.1:1" }, IsLearner = true });
+        await etcd.Cluster.MemberRemoveAsync(new() { ID = added.Member.ID });
         string[] others =
         [
             Field(await query.Content.ReadAsStringAsync(), "ID"),
-            Field(await node.PutAsync("event/fire/deploy"), "ID"),
-            $"{member.Member.ID}",
+            Field(await member.PutAsync("event/fire/deploy"), "ID"),
+            $"{added.Member.ID}",
             $"{(await etcd.Retry.RegisterAsync(new())).ClientId}",
-            .. await IssueCredentialsAsync(node),
+            .. await IssueCredentialsAsync(member),
         ];
         return new Issued(lease.ID, session, zooKeeper.Session, others);
     }
 
     /// <summary>Returns the IDs that need authentication, and disables it again.</summary>
-    private static async Task<string[]> IssueCredentialsAsync(AllApisCluster node)
+    private static async Task<string[]> IssueCredentialsAsync(AllApisCluster member)
     {
-        await node.EnableAuthAsync();
-        var login = (await node.Grpc.Auth.AuthenticateAsync(new() { Name = "root", Password = "secret" })).Token;
-        var policy = Field(await node.PutAsync($"acl/policy?token={login}", """{"Name":"p"}"""), "ID");
-        var role = Field(await node.PutAsync($"acl/role?token={login}", """{"Name":"r"}"""), "ID");
-        var token = await node.PutAsync($"acl/token?token={login}", "{}");
+        await member.EnableAuthAsync();
+        var login = (await member.Grpc.Auth.AuthenticateAsync(new() { Name = "root", Password = "secret" })).Token;
+        var policy = Field(await member.PutAsync($"acl/policy?token={login}", """{"Name":"p"}"""), "ID");
+        var role = Field(await member.PutAsync($"acl/role?token={login}", """{"Name":"r"}"""), "ID");
+        var token = await member.PutAsync($"acl/token?token={login}", "{}");
         foreach (var path in (string[])[$"policy/{policy}", $"role/{role}"])
         {
-            (await node.Consul.DeleteAsync($"acl/{path}?token={login}")).EnsureSuccessStatusCode();
+            (await member.Consul.DeleteAsync($"acl/{path}?token={login}")).EnsureSuccessStatusCode();
         }
 
-        await node.Grpc.Auth.AuthDisableAsync(new(), new Metadata { { "token", login } });
-        await node.Grpc.Auth.UserDeleteAsync(new() { Name = "root" });
+        await member.Grpc.Auth.AuthDisableAsync(new(), new Metadata { { "token", login } });
+        await member.Grpc.Auth.UserDeleteAsync(new() { Name = "root" });
         return [login, policy, role, Field(token, "AccessorID"), Field(token, "SecretID")];
     }
 

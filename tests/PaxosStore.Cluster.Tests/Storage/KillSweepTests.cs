@@ -9,8 +9,8 @@ using Xunit.Abstractions;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>
-/// Verifies that a node loses no acknowledged write when it is killed at any write or flush. Frequent snapshots ensure
-/// that the kills also interrupt snapshots and log truncation.
+/// Verifies that a member loses no acknowledged write when it is killed at any write or flush. Frequent snapshots
+/// ensure that the kills also interrupt snapshots and log truncation.
 /// </summary>
 [Trait("Suite", "Long")]
 public class KillSweepTests(ITestOutputHelper output)
@@ -21,7 +21,7 @@ public class KillSweepTests(ITestOutputHelper output)
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(3);
 
     [SkippableFact]
-    public async Task A_node_killed_at_its_nth_durable_call_loses_nothing()
+    public async Task A_member_killed_at_its_nth_durable_call_loses_nothing()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd makes its system calls without the C library");
         using var kill = await KillAtCall.PrepareAsync();
@@ -50,9 +50,9 @@ public class KillSweepTests(ITestOutputHelper output)
         );
         await cluster.RunAsync(async () =>
         {
-            var node = cluster.Nodes[0];
-            node.Start();
-            var end = node.WaitExitAsync(Timeout);
+            var member = cluster.Members[0];
+            member.Start();
+            var end = member.WaitExitAsync(Timeout);
             var writers = Enumerable
                 .Range(0, 2)
                 .Select(i => WriteUntilAsync(end, cluster.Clients[0], recorder, $"kill/{i}"))
@@ -60,22 +60,22 @@ public class KillSweepTests(ITestOutputHelper output)
             Assert.Equal(128 + Signals.Kill, await end);
             await Task.WhenAll(writers);
 
-            node.Wrapper = [];
+            member.Wrapper = [];
             await cluster.StartAllAsync();
             HistoryAssert.IsConsistent(recorder, await cluster.DumpAsync(), minAcknowledged: 0);
         });
         return recorder.Acknowledged;
     }
 
-    private static async Task WriteUntilAsync(Task<int> end, MemberClient node, HistoryRecorder recorder, string key)
+    private static async Task WriteUntilAsync(Task<int> end, MemberClient member, HistoryRecorder recorder, string key)
     {
         var client = new RecordingClient(recorder);
         string? last = null;
         while (!end.IsCompleted)
         {
             var done = last is null
-                ? await client.PutAsync(node, key, WriteTimeout)
-                : await client.CompareAndSetAsync(node, key, last, WriteTimeout);
+                ? await client.PutAsync(member, key, WriteTimeout)
+                : await client.CompareAndSetAsync(member, key, last, WriteTimeout);
             last = done is { Outcome: Outcome.Ok, Kind: OperationKind.Put } or { Outcome: Outcome.Ok, Succeeded: true }
                 ? done.Value
                 : null;

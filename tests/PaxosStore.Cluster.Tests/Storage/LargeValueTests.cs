@@ -28,8 +28,8 @@ public sealed class LargeValueTests
         {
             // A follower forwards the write to the leader, and the other follower fetches it later.
             var leader = await cluster.LeaderAsync(AllApisCluster.Timeout);
-            cluster.Nodes[(leader + 2) % 3].Kill();
-            using var client = new PaxosStoreClient(cluster.Nodes[(leader + 1) % 3].ClientUrl);
+            cluster.Members[(leader + 2) % 3].Kill();
+            using var client = new PaxosStoreClient(cluster.Members[(leader + 1) % 3].ClientUrl);
             await client.PutAsync("key", value);
             Assert.Single(await client.WatchAsync("key", fromRevision: 1).Take(1).ToListAsync());
             await cluster.StartAllAsync();
@@ -38,18 +38,18 @@ public sealed class LargeValueTests
             await Poll.UntilAsync("all members have a snapshot of the value", async () =>
             {
                 await client.PutAsync("filler", "");
-                return cluster.Nodes.All(HasSnapshotOfValue);
+                return cluster.Members.All(HasSnapshotOfValue);
             });
-            foreach (var node in cluster.Nodes)
+            foreach (var member in cluster.Members)
             {
-                node.Kill();
+                member.Kill();
             }
 
             await cluster.StartAllAsync();
             await AssertAllHoldAsync(cluster, value);
 
             var backup = Path.Combine(cluster.Directory, "backup.db");
-            await PaxosctlAsync("--endpoints", cluster.Nodes[0].ClientUrl, "snapshot", "save", backup);
+            await PaxosctlAsync("--endpoints", cluster.Members[0].ClientUrl, "snapshot", "save", backup);
             await PaxosctlAsync(
                 "offline",
                 "restore",
@@ -62,20 +62,20 @@ public sealed class LargeValueTests
     }
 
     [Fact]
-    public Task One_limit_serves_all_apis() => AllApisCluster.RunAsync(1, Flags, async node =>
+    public Task One_limit_serves_all_apis() => AllApisCluster.RunAsync(1, Flags, async member =>
         {
             var value = new string('x', ValueBytes);
             var tooLarge = new string('x', Limit + 1);
 
             // The second write replaces a large value, which costs more work.
-            await node.PutAsync("kv/consul", value);
-            await node.PutAsync("kv/consul", value);
-            Assert.Equal(value, await node.Consul.GetStringAsync("kv/consul?raw"));
-            node.Consul.DefaultRequestHeaders.ExpectContinue = true;
-            using var refused = await node.Consul.PutAsync("kv/consul", new StringContent(tooLarge));
+            await member.PutAsync("kv/consul", value);
+            await member.PutAsync("kv/consul", value);
+            Assert.Equal(value, await member.Consul.GetStringAsync("kv/consul?raw"));
+            member.Consul.DefaultRequestHeaders.ExpectContinue = true;
+            using var refused = await member.Consul.PutAsync("kv/consul", new StringContent(tooLarge));
             Assert.Equal(HttpStatusCode.RequestEntityTooLarge, refused.StatusCode);
 
-            using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+            using var zooKeeper = await ZkClient.ConnectAsync(member.ZooKeeperPort);
             await zooKeeper.DoAsync(ZkRequest.Create("/znode", value));
             Assert.Equal(value, (await zooKeeper.DoAsync(ZkRequest.GetData("/znode"))).Data);
             Assert.Equal(
@@ -84,18 +84,20 @@ public sealed class LargeValueTests
             );
 
             var json = JsonFormatter.Default.Format(Put(value));
-            using var stored = await node.Etcd.PostAsync("v3/kv/put", new StringContent(json));
+            using var stored = await member.Etcd.PostAsync("v3/kv/put", new StringContent(json));
             Assert.Equal(HttpStatusCode.OK, stored.StatusCode);
-            var error = await Assert.ThrowsAsync<RpcException>(async () => await node.Grpc.Kv.PutAsync(Put(tooLarge)));
+            var error = await Assert.ThrowsAsync<RpcException>(async () =>
+                await member.Grpc.Kv.PutAsync(Put(tooLarge))
+            );
             Assert.Equal("etcdserver: request is too large", error.Status.Detail);
         });
 
     private static PutRequest Put(string value) =>
         new() { Key = ByteString.CopyFromUtf8("key"), Value = ByteString.CopyFromUtf8(value) };
 
-    private static bool HasSnapshotOfValue(MemberProcess node) =>
-        Directory.GetFiles(node.DataDirectory, "*.snapshot", SearchOption.AllDirectories).Length > 0
-        && DataFiles.Size(Path.Combine(node.DataDirectory, "values")) >= ValueBytes;
+    private static bool HasSnapshotOfValue(MemberProcess member) =>
+        Directory.GetFiles(member.DataDirectory, "*.snapshot", SearchOption.AllDirectories).Length > 0
+        && DataFiles.Size(Path.Combine(member.DataDirectory, "values")) >= ValueBytes;
 
     private static async Task AssertAllHoldAsync(TestCluster cluster, byte[] value)
     {

@@ -39,10 +39,14 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
     private static string FileOf(TestCluster cluster, int state) =>
         Path.Combine(cluster.Directory, $"{state}.snapshot");
 
-    private static Task<ProgramResult> PaxosctlAsync(IEnumerable<MemberProcess> nodes, params string[] arguments) =>
+    private static Task<ProgramResult> PaxosctlAsync(IEnumerable<MemberProcess> members, params string[] arguments) =>
         Programs.RunAsync(
             Target.ControlProgram(),
-            [.. arguments, "--timeout=60", $"--endpoints={string.Join(',', nodes.Select(node => node.ClientUrl))}"],
+            [
+                .. arguments,
+                "--timeout=60",
+                $"--endpoints={string.Join(',', members.Select(member => member.ClientUrl))}",
+            ],
             timeout: 2 * Limit
         );
 
@@ -54,7 +58,7 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
             await cluster.Clients[0].Kv.PutAsync(new() { Key = ByteString.CopyFromUtf8($"{key}"), Value = value });
         }
 
-        var saved = await PaxosctlAsync([cluster.Nodes[0]], "snapshot", "save", FileOf(cluster, state));
+        var saved = await PaxosctlAsync([cluster.Members[0]], "snapshot", "save", FileOf(cluster, state));
         Assert.True(saved.ExitCode == 0, saved.ToString());
     }
 
@@ -84,8 +88,8 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
         var killAt = await AppliedAsync() + (ulong)slots;
         MemberProcess[] endpoints =
         [
-            cluster.Nodes[leader],
-            .. cluster.Nodes.Where((_, i) => i != leader && !onlyThroughLeader),
+            cluster.Members[leader],
+            .. cluster.Members.Where((_, i) => i != leader && !onlyThroughLeader),
         ];
         var restore = PaxosctlAsync(endpoints, "restore", FileOf(cluster, wanted), "--yes", "--no-save");
         while (!restore.IsCompleted && await Poll.RetryAsync(AppliedAsync, IsClosedByRestore) < killAt)
@@ -93,7 +97,7 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
             // The status request paces this loop.
         }
 
-        cluster.Nodes[leader].Kill();
+        cluster.Members[leader].Kill();
         var result = await restore;
         await cluster.StartAllAsync();
 

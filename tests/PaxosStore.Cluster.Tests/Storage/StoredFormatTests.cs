@@ -23,22 +23,22 @@ public sealed class StoredFormatTests
         var latest = Path.Combine(Fixtures, $"level-{FeatureLevel.Latest}.zip");
         if (!File.Exists(latest))
         {
-            await AllApisCluster.RunAsync(1, ["--snapshot-count=100"], node => RecordAsync(node, latest));
+            await AllApisCluster.RunAsync(1, ["--snapshot-count=100"], member => RecordAsync(member, latest));
             Assert.Fail($"The latest level had no fixture. Commit {latest}.");
         }
 
         foreach (var archive in Directory.GetFiles(Fixtures))
         {
-            await AllApisCluster.RunAsync(1, [], async node =>
+            await AllApisCluster.RunAsync(1, [], async member =>
             {
-                var fixture = Path.Combine(node.Cluster.Directory, "fixture");
+                var fixture = Path.Combine(member.Cluster.Directory, "fixture");
                 await ZipFile.ExtractToDirectoryAsync(archive, fixture);
-                Wipe(node);
-                Directory.Move(Path.Combine(fixture, "data"), node.Process.DataDirectory);
-                await AssertDataAsync(node, hasLeases: true);
-                Assert.Contains("snapshot loaded", node.Process.LogSinceStart, StringComparison.Ordinal);
+                Wipe(member);
+                Directory.Move(Path.Combine(fixture, "data"), member.Process.DataDirectory);
+                await AssertDataAsync(member, hasLeases: true);
+                Assert.Contains("snapshot loaded", member.Process.LogSinceStart, StringComparison.Ordinal);
 
-                Wipe(node);
+                Wipe(member);
                 var backup = Path.Combine(fixture, "backup.snapshot");
                 await PaxosctlAsync(
                     "offline",
@@ -46,9 +46,9 @@ public sealed class StoredFormatTests
                     "--allow-open-access",
                     backup,
                     "--data-dir",
-                    node.Process.DataDirectory
+                    member.Process.DataDirectory
                 );
-                await AssertDataAsync(node, hasLeases: false);
+                await AssertDataAsync(member, hasLeases: false);
             });
         }
     }
@@ -58,15 +58,15 @@ public sealed class StoredFormatTests
     {
         var backups = Directory.CreateTempSubdirectory("paxosstore-backups-");
         string[] flags = ["--snapshot-count=100", $"--backup-dir={backups}", "--backup-interval=1s", "--backup-keep=2"];
-        await AllApisCluster.RunAsync(1, flags, async node =>
+        await AllApisCluster.RunAsync(1, flags, async member =>
         {
-            await WriteDataAsync(node);
+            await WriteDataAsync(member);
 
             // The next backup may have begun before the last write, so wait for the one after it.
-            int Written() => node.Process.LogSinceStart.AsSpan().Count("backup written");
+            int Written() => member.Process.LogSinceStart.AsSpan().Count("backup written");
             var before = Written();
             await Poll.UntilAsync("new backups exist", () => Written() >= before + 2);
-            Wipe(node);
+            Wipe(member);
 
             var newest = backups.GetFiles("*.snapshot").Max(file => file.FullName)!;
             await PaxosctlAsync(
@@ -75,9 +75,9 @@ public sealed class StoredFormatTests
                 "--allow-open-access",
                 newest,
                 "--data-dir",
-                node.Process.DataDirectory
+                member.Process.DataDirectory
             );
-            await AssertDataAsync(node, hasLeases: false);
+            await AssertDataAsync(member, hasLeases: false);
 
             // The restored member rotates its own backups, and leaves those of its predecessor.
             await Poll.UntilAsync("backups rotate", () => Written() >= 3);
@@ -86,68 +86,76 @@ public sealed class StoredFormatTests
         backups.Delete(recursive: true);
     }
 
-    private static async Task RecordAsync(AllApisCluster node, string archive)
+    private static async Task RecordAsync(AllApisCluster member, string archive)
     {
-        await WriteDataAsync(node);
-        var fixture = Directory.CreateDirectory(Path.Combine(node.Cluster.Directory, "fixture")).FullName;
+        await WriteDataAsync(member);
+        var fixture = Directory.CreateDirectory(Path.Combine(member.Cluster.Directory, "fixture")).FullName;
         var backup = Path.Combine(fixture, "backup.snapshot");
-        await PaxosctlAsync("--endpoints", node.Process.ClientUrl, "snapshot", "save", backup);
-        await node.Process.StopAsync(AllApisCluster.Timeout);
-        Directory.Move(node.Process.DataDirectory, Path.Combine(fixture, "data"));
+        await PaxosctlAsync("--endpoints", member.Process.ClientUrl, "snapshot", "save", backup);
+        await member.Process.StopAsync(AllApisCluster.Timeout);
+        Directory.Move(member.Process.DataDirectory, Path.Combine(fixture, "data"));
         Directory.CreateDirectory(Fixtures);
         await ZipFile.CreateFromDirectoryAsync(fixture, archive);
     }
 
-    private static void Wipe(AllApisCluster node)
+    private static void Wipe(AllApisCluster member)
     {
-        node.Process.Kill();
-        Directory.Delete(node.Process.DataDirectory, recursive: true);
+        member.Process.Kill();
+        Directory.Delete(member.Process.DataDirectory, recursive: true);
     }
 
-    private static async Task AssertDataAsync(AllApisCluster node, bool hasLeases)
+    private static async Task AssertDataAsync(AllApisCluster member, bool hasLeases)
     {
-        await node.Cluster.StartAllAsync();
-        using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+        await member.Cluster.StartAllAsync();
+        using var zooKeeper = await ZkClient.ConnectAsync(member.ZooKeeperPort);
         foreach (var place in Places)
         {
             Assert.Equal("znode", (await zooKeeper.DoAsync(ZkRequest.GetData($"/{place}"))).Data);
-            Assert.Equal(Value, await node.Consul.GetStringAsync($"kv/{place}?raw"));
-            Assert.Contains("\"Flags\":42", await node.Consul.GetStringAsync($"kv/{place}"), StringComparison.Ordinal);
+            Assert.Equal(Value, await member.Consul.GetStringAsync($"kv/{place}?raw"));
             Assert.Contains(
-                "\"Port\":80",
-                await node.Consul.GetStringAsync($"health/service/{place}?passing"),
+                "\"Flags\":42",
+                await member.Consul.GetStringAsync($"kv/{place}"),
                 StringComparison.Ordinal
             );
-            Assert.Equal([place], (await node.Grpc.Auth.UserGetAsync(new() { Name = place })).Roles);
+            Assert.Contains(
+                "\"Port\":80",
+                await member.Consul.GetStringAsync($"health/service/{place}?passing"),
+                StringComparison.Ordinal
+            );
+            Assert.Equal([place], (await member.Grpc.Auth.UserGetAsync(new() { Name = place })).Roles);
 
             // A restore bumps the revision, which ends sessions and leases.
-            var sessions = await node.Consul.GetStringAsync("session/list");
+            var sessions = await member.Consul.GetStringAsync("session/list");
             Assert.Equal(hasLeases, sessions.Contains(place, StringComparison.Ordinal));
-            Assert.Equal(hasLeases, (await node.Grpc.Lease.LeaseTimeToLiveAsync(new() { ID = place.Length })).TTL > 0);
+            Assert.Equal(
+                hasLeases,
+                (await member.Grpc.Lease.LeaseTimeToLiveAsync(new() { ID = place.Length })).TTL > 0
+            );
         }
     }
 
-    private static async Task WriteDataAsync(AllApisCluster node)
+    private static async Task WriteDataAsync(AllApisCluster member)
     {
-        using var zooKeeper = await ZkClient.ConnectAsync(node.ZooKeeperPort);
+        using var zooKeeper = await ZkClient.ConnectAsync(member.ZooKeeperPort);
         foreach (var place in Places)
         {
             await zooKeeper.DoAsync(ZkRequest.Create($"/{place}", "znode"));
-            await node.PutAsync($"kv/{place}?flags=42", Value);
-            await node.PutAsync(
+            await member.PutAsync($"kv/{place}?flags=42", Value);
+            await member.PutAsync(
                 "agent/service/register",
                 $$"""{"Name":"{{place}}","Check":{"TTL":"24h","Status":"passing"},"Port":80}"""
             );
-            await node.PutAsync("session/create", $$"""{"Name":"{{place}}"}""");
-            await node.Grpc.Lease.LeaseGrantAsync(new() { ID = place.Length, TTL = 86_400 });
-            await node.Grpc.Auth.RoleAddAsync(new() { Name = place });
-            await node.Grpc.Auth.UserAddAsync(new() { Name = place, Password = place });
-            await node.Grpc.Auth.UserGrantRoleAsync(new() { User = place, Role = place });
-            await Poll.UntilAsync("the node has a snapshot", async () =>
+            await member.PutAsync("session/create", $$"""{"Name":"{{place}}"}""");
+            await member.Grpc.Lease.LeaseGrantAsync(new() { ID = place.Length, TTL = 86_400 });
+            await member.Grpc.Auth.RoleAddAsync(new() { Name = place });
+            await member.Grpc.Auth.UserAddAsync(new() { Name = place, Password = place });
+            await member.Grpc.Auth.UserGrantRoleAsync(new() { User = place, Role = place });
+            await Poll.UntilAsync("the member has a snapshot", async () =>
             {
-                await node.PutAsync("kv/filler", new string('x', 100));
-                return Directory.GetFiles(node.Process.DataDirectory, "*.snapshot", SearchOption.AllDirectories).Length
-                    > 0;
+                await member.PutAsync("kv/filler", new string('x', 100));
+                return Directory
+                        .GetFiles(member.Process.DataDirectory, "*.snapshot", SearchOption.AllDirectories)
+                        .Length > 0;
             });
         }
     }

@@ -37,7 +37,7 @@ public sealed class ValueFileTests(ITestOutputHelper output)
         {
             using var load = new BulkLoad(cluster, Profile.Choose(ci: 50_000, full: 524_288), ValueBytes);
             await load.FillAsync(clients: 8);
-            var (wiped, membership) = (cluster.Nodes[0], new Membership(cluster));
+            var (wiped, membership) = (cluster.Members[0], new Membership(cluster));
             var old = await membership.MemberAsync(wiped);
             using var stop = new CancellationTokenSource();
             var writing = load.PutAsync(long.MaxValue, clients: 6, stop.Token);
@@ -66,12 +66,12 @@ public sealed class ValueFileTests(ITestOutputHelper output)
             await PaxosctlAsync(wiped, "restore", backup, "--yes", "--no-save");
 
             await load.AssertNoLostWritesAsync();
-            Assert.All(cluster.Nodes, node => Assert.True(node.IsRunning, node.LogTail));
+            Assert.All(cluster.Members, member => Assert.True(member.IsRunning, member.LogTail));
             Measurements.Report(
                 output,
                 $"{load.LiveBytes >> 20} MB in heaps of {heapMegabytes} MB; {puts} puts while a member healed; "
                     + "resident "
-                    + string.Join(", ", cluster.Nodes.Select(node => $"{node.ResidentMegabytes:F0} MB"))
+                    + string.Join(", ", cluster.Members.Select(member => $"{member.ResidentMegabytes:F0} MB"))
             );
         });
     }
@@ -83,14 +83,14 @@ public sealed class ValueFileTests(ITestOutputHelper output)
         await using var cluster = await TestCluster.StartAsync("damaged-value");
         await cluster.RunAsync(async () =>
         {
-            var (damaged, membership) = (cluster.Nodes[..2], new Membership(cluster));
+            var (damaged, membership) = (cluster.Members[..2], new Membership(cluster));
             var old = await Task.WhenAll(damaged.Select(membership.MemberAsync));
             using var load = await DamageAsync(cluster, ByteString.CopyFromUtf8("a-victim"), damaged);
 
-            foreach (var (node, member) in damaged.Zip(old).OrderBy(pair => pair.Second.ID))
+            foreach (var (member, entry) in damaged.Zip(old).OrderBy(pair => pair.Second.ID))
             {
-                await membership.WaitReplacedAsync(node, member.ID);
-                Assert.Contains("the key a-victim is damaged", node.LogSinceStart, StringComparison.Ordinal);
+                await membership.WaitReplacedAsync(member, entry.ID);
+                Assert.Contains("the key a-victim is damaged", member.LogSinceStart, StringComparison.Ordinal);
             }
 
             var read = await cluster
@@ -108,8 +108,8 @@ public sealed class ValueFileTests(ITestOutputHelper output)
         await using var cluster = await TestCluster.StartAsync("damaged-sole", size: 1);
         await cluster.RunAsync(async () =>
         {
-            var (node, kv) = (cluster.Nodes[0], cluster.Clients[0].Kv);
-            using var load = await DamageAsync(cluster, Victim, [node]);
+            var (member, kv) = (cluster.Members[0], cluster.Clients[0].Kv);
+            using var load = await DamageAsync(cluster, Victim, [member]);
 
             var error = await Assert.ThrowsAsync<RpcException>(() =>
                 kv.RangeAsync(new RangeRequest { Key = Victim }).ResponseAsync
@@ -117,15 +117,18 @@ public sealed class ValueFileTests(ITestOutputHelper output)
 
             Assert.Equal(StatusCode.Unavailable, error.StatusCode);
             await load.AssertNoLostWritesAsync();
-            var doctor = await Programs.RunAsync(Target.ControlProgram(), ["doctor", $"--endpoints={node.ClientUrl}"]);
+            var doctor = await Programs.RunAsync(
+                Target.ControlProgram(),
+                ["doctor", $"--endpoints={member.ClientUrl}"]
+            );
             Assert.Contains("fault in its value files", doctor.Output, StringComparison.Ordinal);
 
-            node.Kill();
-            var export = await OfflineAsync(node, "export", Path.Combine(cluster.Directory, "export"));
+            member.Kill();
+            var export = await OfflineAsync(member, "export", Path.Combine(cluster.Directory, "export"));
             Assert.Contains("the keys victim (1 in all)", export.Error, StringComparison.Ordinal);
-            await OfflineAsync(node, "recover", "--i-accept-data-loss");
+            await OfflineAsync(member, "recover", "--i-accept-data-loss");
             await cluster.StartAllAsync();
-            Assert.Contains("the keys victim (1 in all)", node.LogSinceStart, StringComparison.Ordinal);
+            Assert.Contains("the keys victim (1 in all)", member.LogSinceStart, StringComparison.Ordinal);
             Assert.Empty((await kv.RangeAsync(new RangeRequest { Key = Victim })).Kvs);
             await load.AssertNoLostWritesAsync();
         });
@@ -138,8 +141,8 @@ public sealed class ValueFileTests(ITestOutputHelper output)
         await using var cluster = await TestCluster.StartAsync("damaged-compared", size: 1);
         await cluster.RunAsync(async () =>
         {
-            var (node, kv) = (cluster.Nodes[0], cluster.Clients[0].Kv);
-            using var load = await DamageAsync(cluster, Victim, [node]);
+            var (member, kv) = (cluster.Members[0], cluster.Clients[0].Kv);
+            using var load = await DamageAsync(cluster, Victim, [member]);
             var swap = new TxnRequest
             {
                 Compare =
@@ -161,7 +164,7 @@ public sealed class ValueFileTests(ITestOutputHelper output)
             };
 
             var swapped = await kv.TxnAsync(swap);
-            node.Kill();
+            member.Kill();
             await cluster.StartAllAsync();
             await kv.CompactAsync(new CompactionRequest { Revision = swapped.Header.Revision });
 
@@ -170,12 +173,12 @@ public sealed class ValueFileTests(ITestOutputHelper output)
             {
                 var doctor = await Programs.RunAsync(
                     Target.ControlProgram(),
-                    ["doctor", $"--endpoints={node.ClientUrl}"]
+                    ["doctor", $"--endpoints={member.ClientUrl}"]
                 );
                 return doctor.Output.Contains("quota", StringComparison.Ordinal)
                     && !doctor.Output.Contains("value files", StringComparison.Ordinal);
             });
-            await PaxosctlAsync(node, "snapshot", "save", Path.Combine(cluster.Directory, "backup"));
+            await PaxosctlAsync(member, "snapshot", "save", Path.Combine(cluster.Directory, "backup"));
             await load.AssertNoLostWritesAsync();
         });
     }
@@ -184,19 +187,19 @@ public sealed class ValueFileTests(ITestOutputHelper output)
     private static async Task<BulkLoad> DamageAsync(
         TestCluster cluster,
         ByteString key,
-        IReadOnlyList<MemberProcess> nodes
+        IReadOnlyList<MemberProcess> members
     )
     {
         await cluster.Clients[0].Kv.PutAsync(new PutRequest { Key = key, Value = VictimsValue });
         var load = new BulkLoad(cluster, SnapshotKeys, ValueBytes);
         await load.FillAsync(clients: 4);
         await Poll.UntilAsync("a snapshot", () =>
-            nodes.All(node => node.LogSinceStart.Contains("snapshot written", StringComparison.Ordinal))
+            members.All(member => member.LogSinceStart.Contains("snapshot written", StringComparison.Ordinal))
         );
-        foreach (var node in nodes)
+        foreach (var member in members)
         {
-            node.Kill();
-            var file = Directory.GetFiles(Path.Combine(node.DataDirectory, "values")).Min()!;
+            member.Kill();
+            var file = Directory.GetFiles(Path.Combine(member.DataDirectory, "values")).Min()!;
             var bytes = await File.ReadAllBytesAsync(file);
             bytes[bytes.AsSpan().IndexOf(VictimsValue.Span) + 100] ^= 1;
             await File.WriteAllBytesAsync(file, bytes);
@@ -206,20 +209,20 @@ public sealed class ValueFileTests(ITestOutputHelper output)
         return load;
     }
 
-    private static async Task PaxosctlAsync(MemberProcess node, params string[] arguments) =>
+    private static async Task PaxosctlAsync(MemberProcess member, params string[] arguments) =>
         (
             await Programs.RunAsync(
                 Target.ControlProgram(),
-                [.. arguments, $"--endpoints={node.ClientUrl}"],
+                [.. arguments, $"--endpoints={member.ClientUrl}"],
                 timeout: Timeout
             )
         ).EnsureSuccess();
 
-    private static async Task<ProgramResult> OfflineAsync(MemberProcess node, params string[] arguments)
+    private static async Task<ProgramResult> OfflineAsync(MemberProcess member, params string[] arguments)
     {
         var result = await Programs.RunAsync(
             Target.ControlProgram(),
-            ["offline", .. arguments, $"--data-dir={node.DataDirectory}"]
+            ["offline", .. arguments, $"--data-dir={member.DataDirectory}"]
         );
         result.EnsureSuccess();
         return result;

@@ -4,7 +4,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
 /// <summary>
-/// A three-node cluster that serves the ZooKeeper API and is shared by a test class. Node indexes wrap around, so
+/// A three-member cluster that serves the ZooKeeper API and is shared by a test class. Member indexes wrap around, so
 /// leader + 1 is a follower.
 /// </summary>
 public sealed class Ensemble : IAsyncLifetime
@@ -26,14 +26,14 @@ public sealed class Ensemble : IAsyncLifetime
 
     public Task DisposeAsync() => Cluster.DisposeAsync().AsTask();
 
-    internal int Port(int node) => _ports[node % 3];
+    internal int Port(int member) => _ports[member % 3];
 
-    internal MemberProcess Node(int node) => Cluster.Nodes[node % 3];
+    internal MemberProcess Member(int member) => Cluster.Members[member % 3];
 
     internal string Hosts(int first) =>
-        string.Join(',', Enumerable.Range(first, 3).Select(node => $"127.0.0.1:{Port(node)}"));
+        string.Join(',', Enumerable.Range(first, 3).Select(member => $"127.0.0.1:{Port(member)}"));
 
-    /// <summary>Starts any stopped nodes and runs a scenario, passing it the leader's index.</summary>
+    /// <summary>Starts any stopped members and runs a scenario, passing it the leader's index.</summary>
     internal Task RunAsync(Func<int, Task> scenario) =>
         Cluster.RunAsync(async () =>
         {
@@ -42,10 +42,10 @@ public sealed class Ensemble : IAsyncLifetime
         });
 
     /// <summary>Opens a new session, or resumes the session of <paramref name="former"/>.</summary>
-    internal Task<ZkClient> ConnectAsync(int node, ZkClient? former = null, int timeoutMs = 40_000) =>
-        RetryAsync(() => ZkClient.ConnectAsync(Port(node), timeoutMs, former?.Session, former?.LastZxid ?? 0));
+    internal Task<ZkClient> ConnectAsync(int member, ZkClient? former = null, int timeoutMs = 40_000) =>
+        RetryAsync(() => ZkClient.ConnectAsync(Port(member), timeoutMs, former?.Session, former?.LastZxid ?? 0));
 
-    /// <summary>Retries while the node is not listening yet or closes connections because it has no leader.</summary>
+    /// <summary>Retries while the member is not listening yet or closes connections because it has no leader.</summary>
     internal static Task<T> RetryAsync<T>(Func<Task<T>> attempt) =>
         Poll.RetryAsync(attempt, e => e is IOException, MaxWait);
 }

@@ -5,7 +5,7 @@ using static PaxosStore.Testing.ZkRequest;
 
 namespace PaxosStore.Cluster.Tests.ZooKeeper;
 
-/// <summary>Tests request ordering and session lifetime while nodes are killed or paused.</summary>
+/// <summary>Tests request ordering and session lifetime while members are killed or paused.</summary>
 public sealed partial class ZooKeeperTests
 {
     private const int Creates = 1000;
@@ -25,7 +25,7 @@ public sealed partial class ZooKeeperTests
                 var killAt = 350 + (round * 37 % 300);
                 using var client = await ensemble.ConnectAsync(isAtLeader ? leader : leader + 1);
                 await client.DoAsync(Create(parent));
-                var replies = await PipelineAsync(client, parent, killAt, ensemble.Node(leader).Kill);
+                var replies = await PipelineAsync(client, parent, killAt, ensemble.Member(leader).Kill);
 
                 // Resuming the session fences off in-flight writes from the old connection.
                 using var resumed = await ensemble.ConnectAsync(leader + 2, client);
@@ -56,27 +56,27 @@ public sealed partial class ZooKeeperTests
 
     /// <summary>
     /// A client assumes that it holds its lock for one session timeout after it sent its last acknowledged request. The
-    /// node therefore must not reply after the session has expired.
+    /// member therefore must not reply after the session has expired.
     /// </summary>
     [SkippableTheory]
     [InlineData("leader", 0)]
     [InlineData("follower", 1)]
-    public Task A_lock_never_has_two_owners_when_a_node_is_paused(string role, int offset) =>
+    public Task A_lock_never_has_two_owners_when_a_member_is_paused(string role, int offset) =>
         ensemble.RunAsync(async leader =>
         {
-            var node = leader + offset;
+            var member = leader + offset;
             var path = $"/lock-at-{role}";
-            using var owner = await ensemble.ConnectAsync(node, timeoutMs: TimeoutMs);
+            using var owner = await ensemble.ConnectAsync(member, timeoutMs: TimeoutMs);
             await owner.DoAsync(Create(path, "owner", ZkMode.Ephemeral));
 
-            // Send the last request late in a tick, when the node's last session renewal is oldest.
+            // Send the last request late in a tick, when the member's last session renewal is oldest.
             await Task.Delay(TickMs * 3 / 4);
             var trusted = Stopwatch.StartNew();
             await owner.DoAsync(Ping());
-            ensemble.Node(node).Pause();
+            ensemble.Member(member).Pause();
             try
             {
-                using var rival = await ensemble.ConnectAsync(node + 1);
+                using var rival = await ensemble.ConnectAsync(member + 1);
                 if ((await rival.AskAsync(Exists(path, watch: true))).Error == ZkError.Ok)
                 {
                     Assert.Equal(new ZkEvent(ZkEventType.Deleted, path), await rival.ReceiveAsync());
@@ -91,13 +91,13 @@ public sealed partial class ZooKeeperTests
             }
             finally
             {
-                ensemble.Node(node).Resume();
+                ensemble.Member(member).Resume();
             }
 
             Assert.Null(await owner.ReceiveAsync());
-            using var expired = await ensemble.ConnectAsync(node, owner);
+            using var expired = await ensemble.ConnectAsync(member, owner);
             Assert.Equal(0, expired.Session.Id);
-            using var witness = await ensemble.ConnectAsync(node);
+            using var witness = await ensemble.ConnectAsync(member);
             Assert.Equal("rival", (await witness.DoAsync(GetData(path))).Data);
         });
 
@@ -105,15 +105,15 @@ public sealed partial class ZooKeeperTests
     public Task A_session_moves_with_its_znodes_and_watches_and_its_old_connection_cannot_write() =>
         ensemble.RunAsync(async leader =>
         {
-            for (var node = leader; node < leader + 3; node++)
+            for (var member = leader; member < leader + 3; member++)
             {
-                var path = $"/moved{node}";
-                using var old = await ensemble.ConnectAsync(node);
-                using var other = await ensemble.ConnectAsync(node + 2);
+                var path = $"/moved{member}";
+                using var old = await ensemble.ConnectAsync(member);
+                using var other = await ensemble.ConnectAsync(member + 2);
                 await old.DoAsync(Create(path, "", ZkMode.Ephemeral));
                 await other.DoAsync(SetData(path, "missed"));
 
-                using var moved = await ensemble.ConnectAsync(node + 1, old);
+                using var moved = await ensemble.ConnectAsync(member + 1, old);
                 await moved.DoAsync(SetWatches(old.LastZxid, [path], [], []));
                 Assert.Equal([new ZkEvent(ZkEventType.DataChanged, path)], moved.TakeEvents());
                 await Assert.ThrowsAnyAsync<IOException>(() => old.AskAsync(Delete(path)));
@@ -147,8 +147,8 @@ public sealed partial class ZooKeeperTests
             const int timeoutMs = 2 * TimeoutMs;
             using var client = await ensemble.ConnectAsync(leader, timeoutMs: timeoutMs);
             await client.DoAsync(Create("/survivor", "", ZkMode.Ephemeral));
-            ensemble.Node(leader + 1).Kill();
-            ensemble.Node(leader + 2).Kill();
+            ensemble.Member(leader + 1).Kill();
+            ensemble.Member(leader + 2).Kill();
             var outage = Task.Delay(timeoutMs + TickMs);
             Assert.Null(await client.ReceiveAsync());
             await Assert.ThrowsAnyAsync<IOException>(() =>
@@ -157,7 +157,7 @@ public sealed partial class ZooKeeperTests
             Assert.Equal("imok", await ZkClient.WordAsync(ensemble.Port(leader), "ruok"));
             await outage;
 
-            ensemble.Node(leader + 1).Start();
+            ensemble.Member(leader + 1).Start();
             using var resumed = await ensemble.ConnectAsync(leader, client);
             Assert.Equal(client.Session.Id, resumed.Session.Id);
             Assert.Equal(client.Session.Id, (await resumed.DoAsync(Exists("/survivor"))).Stat!.EphemeralOwner);
@@ -167,13 +167,13 @@ public sealed partial class ZooKeeperTests
     /// Kubernetes starts the second member of a stateful set only after the first one has passed this probe.
     /// </summary>
     [SkippableFact]
-    public async Task The_first_node_of_a_new_cluster_answers_ruok_alone()
+    public async Task The_first_member_of_a_new_cluster_answers_ruok_alone()
     {
         var fresh = new Ensemble();
         await using var cluster = fresh.Cluster;
         await cluster.RunAsync(async () =>
         {
-            fresh.Node(0).Start();
+            fresh.Member(0).Start();
             Assert.Equal("imok", await Ensemble.RetryAsync(() => ZkClient.WordAsync(fresh.Port(0), "ruok")));
             await Assert.ThrowsAnyAsync<IOException>(() => ZkClient.ConnectAsync(fresh.Port(0)));
         });

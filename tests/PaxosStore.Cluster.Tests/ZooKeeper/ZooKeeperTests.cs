@@ -50,9 +50,9 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
         {
             Measurements.Report(
                 output,
-                await Kazoo.RunAsync("kazoo-recipes.py", ensemble.Hosts(leader), $"{ensemble.Node(leader).Pid}")
+                await Kazoo.RunAsync("kazoo-recipes.py", ensemble.Hosts(leader), $"{ensemble.Member(leader).Pid}")
             );
-            await ensemble.Node(leader).WaitExitAsync(Ensemble.MaxWait);
+            await ensemble.Member(leader).WaitExitAsync(Ensemble.MaxWait);
         });
 
     /// <summary>

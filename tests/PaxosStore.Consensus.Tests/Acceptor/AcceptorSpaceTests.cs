@@ -151,7 +151,7 @@ public class AcceptorSpaceTests
     }
 
     [Fact]
-    public void An_acceptor_refuses_to_report_to_a_node_too_far_behind()
+    public void An_acceptor_refuses_to_report_to_a_member_too_far_behind()
     {
         var acceptor = Started(new PaxosOptions { LearnerWindow = 2 });
         ImmutableArray<(Slot, Value)> log = [.. Enumerable.Range(1, 4).Select(i => (new Slot(i), ValueOf(Ballots[0])))];

@@ -96,7 +96,7 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void A_journal_that_is_missing_a_chosen_value_stops_the_node()
+    public void A_journal_that_is_missing_a_chosen_value_stops_the_member()
     {
         var acceptor = Recovered(Vote(2), new ChosenRecord(new Slot(2)));
         Assert.Throws<InvariantViolationException>(() => acceptor.GetRecoveredLog(Slot.Zero).ToArray());
@@ -221,7 +221,7 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void Two_values_under_one_ballot_stop_the_node() =>
+    public void Two_values_under_one_ballot_stop_the_member() =>
         Assert.Throws<InvariantViolationException>(() =>
             Recovered(Vote(1)).Step(N2, new Accept(Leader, new Slot(1), [V(2)], Slot.Zero), Now)
         );
@@ -285,7 +285,7 @@ public class AcceptorTests
     }
 
     [Fact]
-    public void A_lagging_node_receives_chosen_values_or_a_truncation_notice()
+    public void A_lagging_member_receives_chosen_values_or_a_truncation_notice()
     {
         var acceptor = With(
             new PaxosOptions { MessageBytes = 3 * 73 },
@@ -402,7 +402,7 @@ public class AcceptorTests
 
     /// <summary>The vote in slot 1 lost to another value, which the missed message carried.</summary>
     [Fact]
-    public void A_missed_message_of_the_learner_stops_the_node_before_a_stale_vote_counts_as_chosen()
+    public void A_missed_message_of_the_learner_stops_the_member_before_a_stale_vote_counts_as_chosen()
     {
         var acceptor = Recovered(Vote(1));
         var second = new Learned(new Slot(2), new Slot(2), [(new Slot(2), V(2))]);

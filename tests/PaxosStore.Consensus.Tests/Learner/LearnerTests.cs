@@ -31,7 +31,7 @@ public class LearnerTests
 
     /// <summary>No leader may exist until this member knows the configuration of the other one.</summary>
     [Fact]
-    public void A_node_catches_up_from_an_unknown_member_that_polls_it_although_a_reply_is_lost()
+    public void A_member_catches_up_from_an_unknown_peer_that_polls_it_although_a_reply_is_lost()
     {
         var options = new PaxosOptions();
         var unknown = new MemberId(7);

@@ -73,7 +73,7 @@ public class ConfigurationHistoryTests
     }
 
     [Fact]
-    public void Phase_1_needs_this_node_and_a_quorum_in_both_configurations()
+    public void Phase_1_needs_this_member_and_a_quorum_in_both_configurations()
     {
         for (var old = 1; old < 16; old++)
         {
@@ -120,9 +120,9 @@ public class ConfigurationHistoryTests
     }
 
     private static Configuration ConfigurationWithVoters(long version, int voters) =>
-        new(version, 2, Nodes(voters).Select(n => new Member(n, MemberKind.Voter)));
+        new(version, 2, Members(voters).Select(n => new Member(n, MemberKind.Voter)));
 
-    private static IEnumerable<MemberId> Nodes(int set) =>
+    private static IEnumerable<MemberId> Members(int set) =>
         Enumerable.Range(0, 4).Where(i => (set & (1 << i)) != 0).Select(i => new MemberId((ulong)i + 1));
 
     private static bool HasQuorum(int voters, int promised) =>
@@ -140,10 +140,10 @@ public class ConfigurationHistoryTests
     )
     {
         var preparation = new Preparation(new MemberId((ulong)self + 1), governing, SafetyRules.Paxos);
-        foreach (var node in Nodes(promised))
+        foreach (var member in Members(promised))
         {
             ImmutableArray<AcceptedEntry> votes =
-                reported is null || node != Nodes(promised).Last()
+                reported is null || member != Members(promised).Last()
                     ? []
                     :
                     [
@@ -153,7 +153,7 @@ public class ConfigurationHistoryTests
                             new Value(new Ballot(1, default), TimeSpan.Zero, 0, [], reported)
                         ),
                     ];
-            preparation.Add(node, new Promise(OwnBallot, Slot.Zero, new Slot(1), Slot.End, votes, governing));
+            preparation.Add(member, new Promise(OwnBallot, Slot.Zero, new Slot(1), Slot.End, votes, governing));
         }
 
         return preparation.HasQuorum && preparation.MayLead;

@@ -47,7 +47,7 @@ public class QuorumTests
     }
 
     [Fact]
-    public void A_configuration_without_voters_or_with_a_node_named_twice_is_refused()
+    public void A_configuration_without_voters_or_with_a_member_named_twice_is_refused()
     {
         Assert.Throws<ArgumentException>(() => new Configuration([]));
         Assert.Throws<ArgumentException>(() => new Configuration([new MemberId(1), new MemberId(1)]));
@@ -58,14 +58,14 @@ public class QuorumTests
     }
 
     [Fact]
-    public void Ballots_are_totally_ordered_by_round_then_node()
+    public void Ballots_are_totally_ordered_by_round_then_member()
     {
         Ballot[] all =
         [
             Ballot.None,
             .. from round in new long[] { 1, 2, 3 }
-            from node in new ulong[] { 1, 2, 3 }
-            select new Ballot(round, new MemberId(node)),
+            from member in new ulong[] { 1, 2, 3 }
+            select new Ballot(round, new MemberId(member)),
         ];
         for (var i = 0; i < all.Length; i++)
         {

@@ -22,7 +22,7 @@ public class LeaderTests
         [Newcomer] = [],
     };
     private readonly List<Message> _toClients = [];
-    private readonly List<MemberId> _notifiedNodes = [];
+    private readonly List<MemberId> _notifiedMembers = [];
     private readonly List<Outgoing> _all = [];
     private long _confirmed;
     private Proposer _leader = null!;
@@ -76,7 +76,7 @@ public class LeaderTests
             }
             else if (message is ChosenUpTo)
             {
-                _notifiedNodes.Add(to);
+                _notifiedMembers.Add(to);
             }
             else if (message is Confirm confirm)
             {
@@ -188,9 +188,9 @@ public class LeaderTests
         Step(N1, new Accepted(_leader.Ballot, new Slot(2), 1));
         Assert.Equal(new Slot(2), Read());
 
-        _notifiedNodes.Clear();
+        _notifiedMembers.Clear();
         Step(N2, new Accepted(_leader.Ballot, new Slot(2), 1));
-        Assert.Equal([N1], _notifiedNodes);
+        Assert.Equal([N1], _notifiedMembers);
         for (var slot = 3; slot <= 6; slot++)
         {
             ProposeFrom(N2);
@@ -206,21 +206,21 @@ public class LeaderTests
         Lead(new PaxosOptions { NotifyLearnersBelow = 0 });
         Choose(1);
         ProposeFrom(N3);
-        _notifiedNodes.Clear();
+        _notifiedMembers.Clear();
         Choose(2);
-        Assert.Equal([N1, N3], _notifiedNodes);
+        Assert.Equal([N1, N3], _notifiedMembers);
 
         // The next slot carries the watermark.
         Propose(1);
         Assert.Equal(new Slot(2), Sent(N2)[^1].Chosen);
         Assert.Null(_leader.GetTickDeadline(Now));
-        _notifiedNodes.Clear();
+        _notifiedMembers.Clear();
         Choose(3);
-        Assert.Equal([N1], _notifiedNodes);
+        Assert.Equal([N1], _notifiedMembers);
 
         Assert.Equal(TimeSpan.FromMilliseconds(2), _leader.GetTickDeadline(Now));
         TickAt(2);
-        Assert.Equal([N1, N2, N3], _notifiedNodes.Distinct());
+        Assert.Equal([N1, N2, N3], _notifiedMembers.Distinct());
         Assert.Null(_leader.GetTickDeadline(Now));
     }
 
@@ -233,9 +233,9 @@ public class LeaderTests
         Propose(1);
         Assert.False(Assert.Single(Sent(N2)).NotifyLearners);
 
-        _notifiedNodes.Clear();
+        _notifiedMembers.Clear();
         Choose(2);
-        Assert.Equal([N1, N2, N3], _notifiedNodes);
+        Assert.Equal([N1, N2, N3], _notifiedMembers);
         Assert.Null(_leader.GetTickDeadline(Now));
     }
 
@@ -457,12 +457,12 @@ public class LeaderTests
     {
         Lead(new PaxosOptions());
         Choose(1);
-        Run(heartbeats: 8, answer: node => node == N3 ? Slot.Zero : new Slot(1));
+        Run(heartbeats: 8, answer: member => member == N3 ? Slot.Zero : new Slot(1));
         Propose(1);
         Assert.Empty(Sent(N3));
 
-        Run(heartbeats: 8, answer: node => node == N2 ? null
-            : node == N3 ? Slot.Zero
+        Run(heartbeats: 8, answer: member => member == N2 ? null
+            : member == N3 ? Slot.Zero
             : new Slot(1));
         Assert.Equal([2], Sent(N3).Select(a => a.First.Number));
     }
@@ -485,8 +485,8 @@ public class LeaderTests
             Step(voter, new Accepted(_leader.Ballot, new Slot(1), 1));
         }
 
-        Run(heartbeats: 15, answer: node =>
-            (int)node.Value > members ? null : new Slot(node == N1 && !applies ? 0 : 1)
+        Run(heartbeats: 15, answer: member =>
+            (int)member.Value > members ? null : new Slot(member == N1 && !applies ? 0 : 1)
         );
 
         Assert.Equal(handsOver, _all.Any(o => o.Message is TakeOver));
@@ -556,11 +556,11 @@ public class LeaderTests
         for (var i = 0; i < heartbeats; i++)
         {
             TickAt(_ms + 100);
-            foreach (var node in new[] { N1, N2, N3 })
+            foreach (var member in new[] { N1, N2, N3 })
             {
-                if (answer(node) is { } chosen)
+                if (answer(member) is { } chosen)
                 {
-                    Step(node, new Confirmed(_leader.Ballot, _confirmed, chosen));
+                    Step(member, new Confirmed(_leader.Ballot, _confirmed, chosen));
                 }
             }
         }
@@ -663,9 +663,9 @@ public class LeaderTests
         for (var heartbeat = 2; heartbeat <= 6; heartbeat++)
         {
             TickAt(100 * heartbeat);
-            foreach (var node in new[] { N1, N2 })
+            foreach (var member in new[] { N1, N2 })
             {
-                Step(node, new Confirmed(_leader.Ballot, heartbeat, chosen));
+                Step(member, new Confirmed(_leader.Ballot, heartbeat, chosen));
             }
 
             Step(Newcomer, new Confirmed(_leader.Ballot, heartbeat, chosen + -lacks));

@@ -58,7 +58,7 @@ public class PreparationTests
     }
 
     [Fact]
-    public void A_quorum_of_promises_must_include_this_node()
+    public void A_quorum_of_promises_must_include_this_member()
     {
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
         p.Add(N2, Part(0, 1, null));
@@ -83,7 +83,7 @@ public class PreparationTests
     }
 
     [Fact]
-    public void A_value_reported_as_chosen_is_proposed_again_unless_this_node_holds_it()
+    public void A_value_reported_as_chosen_is_proposed_again_unless_this_member_holds_it()
     {
         var p = new Preparation(N1, Three, SafetyRules.Paxos);
         p.Add(N1, Part(1, 2, null));

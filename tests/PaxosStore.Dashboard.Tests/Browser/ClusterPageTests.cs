@@ -51,7 +51,7 @@ public class ClusterPageTests(Chromium chromium)
             await traffic;
         }
 
-        cluster.Cluster.Nodes[2].Kill();
+        cluster.Cluster.Members[2].Kill();
         await Expect(third).ToHaveTextAsync("Unreachable");
         await Expect(third).ToHaveCSSAsync("color", "rgb(220, 38, 38)");
         await Expect(verdict).ToContainTextAsync("The cluster needs attention");
@@ -64,7 +64,7 @@ public class ClusterPageTests(Chromium chromium)
         await Expect(page.Having(".links .error", "No answer")).ToHaveCountAsync(4);
         await page.CaptureAsync("dashboard-failure");
 
-        cluster.Cluster.Nodes[1].Kill();
+        cluster.Cluster.Members[1].Kill();
         await Expect(verdict).ToContainTextAsync("The cluster is unavailable");
         await page.ReloadAsync();
         await Expect(verdict).ToContainTextAsync("It needs 2 of its 3 voting members");
@@ -76,8 +76,8 @@ public class ClusterPageTests(Chromium chromium)
         await Expect(page.Locator(".message")).ToContainTextAsync("Member n3 does not answer on its peer port");
         await page.CaptureAsync("dashboard-not-ready");
 
-        cluster.Cluster.Nodes[1].Start();
-        cluster.Cluster.Nodes[2].Start();
+        cluster.Cluster.Members[1].Start();
+        cluster.Cluster.Members[2].Start();
         await Expect(verdict).ToContainTextAsync("The cluster works, but its setup is unsafe");
 
         await cluster.Grpc.Maintenance.AlarmAsync(

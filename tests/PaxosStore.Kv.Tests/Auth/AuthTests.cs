@@ -450,7 +450,7 @@ public class AuthTests
             Assert.Throws<FormatException>(() => CommandCodec.Decode(bytes.AsMemory(0, length)));
         }
 
-        // An empty user name would look like the node itself.
+        // An empty user name would look like the member itself.
         var forged = CommandCodec.Encode(1, 2, 3, new RoleAddCommand("r") { Caller = new Caller("x", 1) });
         var place = forged.AsSpan().IndexOf("\x01x"u8);
         Assert.Throws<FormatException>(() =>

@@ -386,7 +386,7 @@ public class CatalogTests
     }
 
     [Fact]
-    public void A_restored_node_chooses_the_same_lock_delay_lease_as_the_original()
+    public void A_restored_member_chooses_the_same_lock_delay_lease_as_the_original()
     {
         Register("n1", "web");
         Lock("a", Session(lifetime: 20));

@@ -185,7 +185,7 @@ public class ChecksumTests
     }
 
     /// <summary>
-    /// Snapshots store the checksum, and nodes of different releases compare the checksum, history hash and digest.
+    /// Snapshots store the checksum, and members of different releases compare it, the history hash and digest.
     /// Changing any of them changes the format. The test state spans several hash blocks and has values of 0 to 69
     /// bytes.
     /// </summary>

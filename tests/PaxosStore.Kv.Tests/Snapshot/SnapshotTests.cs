@@ -393,7 +393,7 @@ public class SnapshotTests
         Assert.Equal(("3", "2"), (Bytes.Text(change.Kv.Value), Bytes.Text(change.Previous!.Value)));
         Assert.Equal(3, change.Kv.Version);
 
-        // The second restored node reaches the same state.
+        // The second restored member reaches the same state.
         other.Apply(new LogBatch(slot + 1, 1, TimeSpan.Zero, 0, commands));
         Assert.Equal(Bytes.Digest(one.View), Bytes.Digest(other.View));
         Assert.Equal(1, one.View.Range(new RangeOp(Bytes.AllKeys) { CountOnly = true }).Count);

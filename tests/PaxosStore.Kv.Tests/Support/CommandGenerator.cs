@@ -135,7 +135,7 @@ internal sealed class CommandGenerator
     }
 
     // Sets optional properties and the state-dependent values that a command needs to succeed. Puts and deletes use
-    // only the user key space, because a node never proposes raw writes to other key spaces.
+    // only the user key space, because a member never proposes raw writes to other key spaces.
     private object Refine(object value) =>
         value switch
         {

@@ -20,7 +20,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     private static readonly Ballot Ballot = new(5, TestMember.Context().Self);
 
     private readonly JournalControl _journal = new();
-    private readonly MemberContext _node = TestMember.Context();
+    private readonly MemberContext _member = TestMember.Context();
     private readonly TestProbe _parent;
     private readonly TestProbe _proposer;
     private readonly TestProbe _learner;
@@ -35,8 +35,8 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         _parent = CreateTestProbe();
         _proposer = CreateTestProbe();
         _learner = CreateTestProbe();
-        _node.Routes.Register(Role.Proposer, _proposer);
-        _node.Routes.Register(Role.Learner, _learner);
+        _member.Routes.Register(Role.Proposer, _proposer);
+        _member.Routes.Register(Role.Learner, _learner);
     }
 
     [Fact]
@@ -77,8 +77,8 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         var acceptor = Start();
         var disk = new TaskCompletionSource();
         _journal.Gate = disk.Task;
-        acceptor.Tell(TestMember.MessageToSelf(_node, new Prepare(Ballot, Slot.Zero)));
-        acceptor.Tell(TestMember.MessageToSelf(_node, new Prepare(new Ballot(1, Ballot.Member), Slot.Zero)));
+        acceptor.Tell(TestMember.MessageToSelf(_member, new Prepare(Ballot, Slot.Zero)));
+        acceptor.Tell(TestMember.MessageToSelf(_member, new Prepare(new Ballot(1, Ballot.Member), Slot.Zero)));
         Assert.Equal(Ballot, Message<PrepareRejected>(_proposer).Promised);
 
         disk.SetResult();
@@ -88,7 +88,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_failed_journal_write_stops_the_node_without_sending_a_vote(bool rejected)
+    public void A_failed_journal_write_stops_the_member_without_sending_a_vote(bool rejected)
     {
         var acceptor = Start();
         var broken = new InvalidOperationException("disk on fire");
@@ -115,15 +115,15 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     {
         var acceptor = Start();
         acceptor.Tell(Accept(1));
-        acceptor.Tell(TestMember.MessageToSelf(_node, new Prepare(new Ballot(9, Ballot.Member), Slot.Zero)));
+        acceptor.Tell(TestMember.MessageToSelf(_member, new Prepare(new Ballot(9, Ballot.Member), Slot.Zero)));
         Message<Accepted>(_proposer);
         Message<Promise>(_proposer);
         Watch(acceptor);
         Sys.Stop(acceptor);
         ExpectTerminated(acceptor);
 
-        var replayed = await JournalReader.ReadAsync(Sys, _node.Identity);
-        Assert.Equal([_node.Identity], replayed.Owners);
+        var replayed = await JournalReader.ReadAsync(Sys, _member.Identity);
+        Assert.Equal([_member.Identity], replayed.Owners);
         var recovered = Roles(replayed.Summary).Acceptor;
         Assert.Equal(new Ballot(9, Ballot.Member), recovered.Promised);
         Assert.Equal(new Slot(1), recovered.Last);
@@ -146,11 +146,15 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         ExpectTerminated(acceptor);
         _journal.Lose(lost);
 
-        var identity = new DirectoryIdentity(_node.Identity, "solo", InitialBase)
+        var identity = new DirectoryIdentity(_member.Identity, "solo", InitialBase)
         {
             Extent = new JournalExtent { LastWrite = 1 },
         };
-        var disk = new DiskFacts { Identity = identity, Journal = await JournalReader.ReadAsync(Sys, _node.Identity) };
+        var disk = new DiskFacts
+        {
+            Identity = identity,
+            Journal = await JournalReader.ReadAsync(Sys, _member.Identity),
+        };
         var refusal = Assert.IsType<StartRefusal>(StartDecision.Decide(disk, new StartFlags("data", identity, 1)));
         Assert.Contains("is damaged", refusal.Reason, StringComparison.Ordinal);
     }
@@ -159,18 +163,18 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     public void Messages_from_other_clusters_are_dropped()
     {
         var acceptor = Start();
-        acceptor.Tell(new PeerMessage(_node.ClusterId + 1, _node.Self, new Prepare(Ballot, Slot.Zero)));
-        acceptor.Tell(TestMember.MessageToSelf(_node, new Prepare(new Ballot(3, Ballot.Member), Slot.Zero)));
+        acceptor.Tell(new PeerMessage(_member.ClusterId + 1, _member.Self, new Prepare(Ballot, Slot.Zero)));
+        acceptor.Tell(TestMember.MessageToSelf(_member, new Prepare(new Ballot(3, Ballot.Member), Slot.Zero)));
         Assert.Equal(3, Message<Promise>(_proposer).Ballot.Round);
     }
 
     /// <summary>The process does not stop immediately, and must not vote in the meantime.</summary>
     [Fact]
-    public void A_node_that_learns_that_its_journal_is_outdated_stops_participating()
+    public void A_member_that_learns_that_its_journal_is_outdated_stops_participating()
     {
         var acceptor = Start();
-        var receipt = new JournalReceipt(_node.Self, Run: 7, Position: 1_000);
-        acceptor.Tell(new PeerMessage(_node.ClusterId, new MemberId(99), receipt));
+        var receipt = new JournalReceipt(_member.Self, Run: 7, Position: 1_000);
+        acceptor.Tell(new PeerMessage(_member.ClusterId, new MemberId(99), receipt));
         _parent.ExpectMsg<JournalOutdated>();
         acceptor.Tell(Accept(1));
         acceptor.Tell(new Identify(1), _parent);
@@ -186,10 +190,10 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     public void The_backlog_is_bounded_on_a_full_disk_and_drains_when_space_is_freed()
     {
         var acceptor = Start();
-        _node.Routes.Register(Role.Acceptor, acceptor);
-        using var ticks = _node.StartTicks();
+        _member.Routes.Register(Role.Acceptor, acceptor);
+        using var ticks = _member.StartTicks();
         Volatile.Write(ref _hasDiskSpace, false);
-        AwaitCondition(() => _node.Facts.Value.DiskLevel == DiskLevel.Full);
+        AwaitCondition(() => _member.Facts.Value.DiskLevel == DiskLevel.Full);
         var large = new byte[1 << 20];
         var bound = (int)new DiskBudget(0, 0).MaxBacklogBytes;
         var sent = (bound / large.Length) + 20;
@@ -200,10 +204,10 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
 
         for (var i = 0; i < 1_000; i++)
         {
-            acceptor.Tell(TestMember.MessageToSelf(_node, new Prepare(Ballot, Slot.Zero)));
+            acceptor.Tell(TestMember.MessageToSelf(_member, new Prepare(Ballot, Slot.Zero)));
         }
 
-        acceptor.Tell(TestMember.MessageToSelf(_node, new Confirm(Ballot, 7, Slot.Zero)));
+        acceptor.Tell(TestMember.MessageToSelf(_member, new Confirm(Ballot, 7, Slot.Zero)));
         Assert.Equal(7, Message<Confirmed>(_proposer).Number);
         var taken = 0;
         while (_learner.HasMessages)
@@ -262,32 +266,32 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         _roles = Roles(null);
         acceptor.Tell(new StartAcceptor(_roles));
         _parent.ExpectMsg<AcceptorStarted>();
-        Assert.Equal(_node.Identity.ToRecord("solo"), _journal.StartedWrites[0].Records[0]);
+        Assert.Equal(_member.Identity.ToRecord("solo"), _journal.StartedWrites[0].Records[0]);
         _written = _journal.Events.Count;
         return acceptor;
     }
 
-    private LogBase InitialBase => LogBase.Initial(MemberIdentity.FirstConfiguration(_node.Settings));
+    private LogBase InitialBase => LogBase.Initial(MemberIdentity.FirstConfiguration(_member.Settings));
 
     private Roles Roles(JournalSummary? journal) =>
-        new(new RolesStart(_node.Self, InitialBase) { Journal = journal }, _node.Settings.Paxos);
+        new(new RolesStart(_member.Self, InitialBase) { Journal = journal }, _member.Settings.Paxos);
 
     private IActorRef Create()
     {
-        var node = _node;
+        var member = _member;
         var parent = _parent.Ref;
         var disk = new DiskSpace(
             TimeProvider.System,
             () => (0, Volatile.Read(ref _hasDiskSpace) ? 1L << 40 : 0),
             () => 0
         );
-        return Sys.ActorOf(Props.Create(() => new AcceptorActor(node, parent, disk, NullLogger.Instance)));
+        return Sys.ActorOf(Props.Create(() => new AcceptorActor(member, parent, disk, NullLogger.Instance)));
     }
 
     private PeerMessage Accept(int slot) => Accept(slot, [(byte)slot]);
 
     private PeerMessage Accept(int slot, byte[] command) =>
-        TestMember.MessageToSelf(_node, new Accept(Ballot, new Slot(slot), [TestMember.Value(command)], Slot.Zero));
+        TestMember.MessageToSelf(_member, new Accept(Ballot, new Slot(slot), [TestMember.Value(command)], Slot.Zero));
 
     private static T Message<T>(TestProbe probe)
         where T : Message => (T)((PeerMessage)probe.FishForMessage(m => m is PeerMessage { Message: T })).Message;

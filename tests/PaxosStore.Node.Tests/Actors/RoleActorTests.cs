@@ -20,7 +20,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     private readonly DataDirectory _directory = DataDirectory.Open(
         Directory.CreateTempSubdirectory("paxosstore-roles-").FullName
     );
-    private readonly MemberContext _node = TestMember.Context();
+    private readonly MemberContext _member = TestMember.Context();
     private readonly KvStateMachine _state = new();
 
     public RoleActorTests()
@@ -32,19 +32,19 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     [Fact]
     public void The_learner_applies_chosen_values_and_notifies_the_facade_and_acceptor()
     {
-        var node = _node;
+        var member = _member;
         var facade = CreateTestProbe();
         var acceptor = CreateTestProbe();
-        node.Routes.Register(Role.Acceptor, acceptor);
+        member.Routes.Register(Role.Acceptor, acceptor);
         var learner = Learner(facade);
         var open = CommandCodec.Encode(7, 1, 1, new OpenClientSessionCommand());
-        learner.Tell(TestMember.MessageToSelf(node, new Entries(new Slot(1), [TestMember.Value(open)], new Slot(1))));
+        learner.Tell(TestMember.MessageToSelf(member, new Entries(new Slot(1), [TestMember.Value(open)], new Slot(1))));
 
         Assert.True(facade.ExpectMsg<ServingChange>().MayServe);
         var applied = facade.ExpectMsg<AppliedBatch>();
         Assert.Equal(1, applied.View.AppliedSlot);
         Assert.Equal(7UL, Assert.Single(applied.Commands).ClientId);
-        Assert.Same(applied.View, node.View);
+        Assert.Same(applied.View, member.View);
         Assert.Equal(new Slot(1), ((Learned)acceptor.ExpectMsg<PeerMessage>().Message).Through);
     }
 
@@ -54,12 +54,17 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     public void A_copy_at_another_address_can_not_report_a_position_for_the_original(string sender, bool isAccepted)
     {
         var peer = new Member(new MemberId(77), MemberKind.Voter, "http://127.0.0.1:1");
-        _node.Routes.Connect(Sys);
-        _node.SetConfigurations(LogBase.Initial(_node.Newest.With([.. _node.Newest.Members, peer], 1)).Configurations);
+        _member.Routes.Connect(Sys);
+        _member.SetConfigurations(
+            LogBase.Initial(_member.Newest.With([.. _member.Newest.Members, peer], 1)).Configurations
+        );
         var report = new JournalReport(Run: 1, Start: 9, Current: 9);
 
         Assert.True(PeerMessage.NeedsSenderUrl(report));
-        Assert.Equal(isAccepted, _node.Routes.Accepts(new(_node.ClusterId, peer.Id, report) { SenderUrl = sender }));
+        Assert.Equal(
+            isAccepted,
+            _member.Routes.Accepts(new(_member.ClusterId, peer.Id, report) { SenderUrl = sender })
+        );
     }
 
     [Fact]
@@ -70,7 +75,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         var snapshots = Sys.ActorOf(
             Props.Create(() =>
                 new SnapshotActor(
-                    _node,
+                    _member,
                     files,
                     new List<SnapshotManifest>(),
                     new DiskSpace(TimeProvider.System, () => ValueTuple.Create(0L, 1L << 40), () => 0),
@@ -105,25 +110,25 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var acceptor = CreateTestProbe();
         var facade = CreateTestProbe();
-        Lead(_node, acceptor, facade);
-        Assert.Equal(_node.Self, facade.ExpectMsg<LeaderChange>().Leader);
-        Assert.Equal(_node.Self.Value, _node.Facts.Value.Leader);
+        Lead(_member, acceptor, facade);
+        Assert.Equal(_member.Self, facade.ExpectMsg<LeaderChange>().Leader);
+        Assert.Equal(_member.Self.Value, _member.Facts.Value.Leader);
     }
 
     /// <summary>The heartbeat interval is ten minutes, so no regular tick can flush the batch.</summary>
     [Fact]
     public void The_proposer_flushes_a_partial_batch_without_waiting_for_a_tick()
     {
-        var node = TestMember.Context("heartbeat-interval = 10m, election-timeout = 50m");
+        var member = TestMember.Context("heartbeat-interval = 10m, election-timeout = 50m");
         var acceptor = CreateTestProbe();
-        var (proposer, ballot) = Lead(node, acceptor, CreateTestProbe());
+        var (proposer, ballot) = Lead(member, acceptor, CreateTestProbe());
         ReadOnlyMemory<byte> command = new byte[] { 1 };
-        proposer.Tell(TestMember.MessageToSelf(node, new Accepted(ballot, new Slot(1), 1)));
-        proposer.Tell(TestMember.MessageToSelf(node, new Propose(1, [command, command])));
+        proposer.Tell(TestMember.MessageToSelf(member, new Accepted(ballot, new Slot(1), 1)));
+        proposer.Tell(TestMember.MessageToSelf(member, new Propose(1, [command, command])));
         ExpectBatch(acceptor, new Slot(2), 2);
 
-        proposer.Tell(TestMember.MessageToSelf(node, new Propose(2, [command])));
-        proposer.Tell(TestMember.MessageToSelf(node, new Accepted(ballot, new Slot(2), 1)));
+        proposer.Tell(TestMember.MessageToSelf(member, new Propose(2, [command])));
+        proposer.Tell(TestMember.MessageToSelf(member, new Accepted(ballot, new Slot(2), 1)));
         ExpectBatch(acceptor, new Slot(3), 1);
     }
 
@@ -132,34 +137,36 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             m is PeerMessage { Message: Accept a } && a.First == slot && a.Values[0].Commands.Length == commands
         );
 
-    private (IActorRef Proposer, Ballot Ballot) Lead(MemberContext node, TestProbe acceptor, TestProbe facade)
+    private (IActorRef Proposer, Ballot Ballot) Lead(MemberContext member, TestProbe acceptor, TestProbe facade)
     {
-        var roles = Roles(node, []);
-        node.Routes.Register(Role.Acceptor, acceptor);
-        var proposer = Sys.ActorOf(Props.Create(() => new ProposerActor(node, roles, facade.Ref, NullLogger.Instance)));
-        node.Routes.Register(Role.Proposer, proposer);
-        var interval = node.Settings.HeartbeatInterval;
+        var roles = Roles(member, []);
+        member.Routes.Register(Role.Acceptor, acceptor);
+        var proposer = Sys.ActorOf(
+            Props.Create(() => new ProposerActor(member, roles, facade.Ref, NullLogger.Instance))
+        );
+        member.Routes.Register(Role.Proposer, proposer);
+        var interval = member.Settings.HeartbeatInterval;
         Sys.Scheduler.ScheduleTellRepeatedly(interval, interval, proposer, Tick.Instance, ActorRefs.NoSender);
         var prepare = (Prepare)acceptor.ExpectMsg<PeerMessage>().Message;
         proposer.Tell(
             TestMember.MessageToSelf(
-                node,
-                new Promise(prepare.Ballot, Slot.Zero, new Slot(1), Slot.End, [], node.ActiveConfigurations)
+                member,
+                new Promise(prepare.Ballot, Slot.Zero, new Slot(1), Slot.End, [], member.ActiveConfigurations)
             )
         );
         acceptor.FishForMessage(m =>
             m is PeerMessage { Message: Accept a } && a.Ballot == prepare.Ballot && a.Values[0].IsNoOp
         );
-        proposer.Tell(TestMember.MessageToSelf(node, new Confirmed(prepare.Ballot, 1, Slot.Zero)));
+        proposer.Tell(TestMember.MessageToSelf(member, new Confirmed(prepare.Ballot, 1, Slot.Zero)));
         return (proposer, prepare.Ballot);
     }
 
     [Fact]
-    public async Task A_role_that_breaks_an_invariant_stops_the_node()
+    public async Task A_role_that_breaks_an_invariant_stops_the_member()
     {
-        var (reason, supervisor) = await StartNodeAsync();
+        var (reason, supervisor) = await StartMemberAsync();
         Sys.ActorSelection(supervisor.Path / "acceptor")
-            .Tell(TestMember.MessageToSelf(_node, new Learned(new Slot(1), new Slot(1_000_000), [])));
+            .Tell(TestMember.MessageToSelf(_member, new Learned(new Slot(1), new Slot(1_000_000), [])));
         Assert.Contains(
             "a protocol invariant was violated",
             await reason.WaitAsync(TimeSpan.FromSeconds(10)),
@@ -168,16 +175,16 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     }
 
     [Fact]
-    public async Task A_role_that_throws_stops_the_node()
+    public async Task A_role_that_throws_stops_the_member()
     {
-        var (reason, supervisor) = await StartNodeAsync();
-        var far = new Slot(_node.View.AppliedSlot + 1);
+        var (reason, supervisor) = await StartMemberAsync();
+        var far = new Slot(_member.View.AppliedSlot + 1);
         var garbage = new Entries(
             far,
             [.. Enumerable.Range(0, 1_000).Select(_ => TestMember.Value([255, 254]))],
             far + 999
         );
-        Sys.ActorSelection(supervisor.Path / "learner").Tell(TestMember.MessageToSelf(_node, garbage));
+        Sys.ActorSelection(supervisor.Path / "learner").Tell(TestMember.MessageToSelf(_member, garbage));
         Assert.Contains(
             "paxosctl offline export",
             await reason.WaitAsync(TimeSpan.FromSeconds(10)),
@@ -186,7 +193,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     }
 
     [Fact]
-    public async Task A_journal_that_fails_stops_the_node()
+    public async Task A_journal_that_fails_stops_the_member()
     {
         JournalControl.Current.Failure = new InvalidOperationException("no space left");
         var reason = new TaskCompletionSource<string>();
@@ -201,37 +208,40 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     [Fact]
     public async Task A_journal_that_cannot_be_replayed_is_damaged()
     {
-        StoreBatch(new JournalBatch([_node.Identity.ToRecord("solo")]));
+        StoreBatch(new JournalBatch([_member.Identity.ToRecord("solo")]));
         JournalControl.Current.Unreadable = new JournalCorruptException("a journal record fails its checksum");
-        var journal = await JournalReader.ReadAsync(Sys, _node.Identity);
+        var journal = await JournalReader.ReadAsync(Sys, _member.Identity);
         Assert.Equal("a journal record fails its checksum", journal.Damage);
     }
 
     private void StoreBatch(JournalBatch batch) =>
         JournalControl.Current.Store(
-            new Akka.Persistence.Persistent(batch, 1, _node.Identity.PersistenceId, null, false, null, "w", 0)
+            new Akka.Persistence.Persistent(batch, 1, _member.Identity.PersistenceId, null, false, null, "w", 0)
         );
 
-    private static Roles Roles(MemberContext node, params JournalRecord[] journal)
+    private static Roles Roles(MemberContext member, params JournalRecord[] journal)
     {
-        var beginning = LogBase.Initial(MemberIdentity.FirstConfiguration(node.Settings));
+        var beginning = LogBase.Initial(MemberIdentity.FirstConfiguration(member.Settings));
         return new Roles(
-            new RolesStart(node.Self, beginning) { Journal = JournalSummary.From([new JournalWrite(1, [.. journal])]) },
-            node.Settings.Paxos
+            new RolesStart(member.Self, beginning)
+            {
+                Journal = JournalSummary.From([new JournalWrite(1, [.. journal])]),
+            },
+            member.Settings.Paxos
         );
     }
 
     private IActorRef Learner(IActorRef facade, params JournalRecord[] journal)
     {
-        var node = _node;
-        var startup = new StartupState(Roles(_node, journal), null, []);
+        var member = _member;
+        var startup = new StartupState(Roles(_member, journal), null, []);
         var directory = _directory;
         var state = _state;
         var unused = CreateTestProbe().Ref;
         return Sys.ActorOf(
             Props.Create(() =>
                 new LearnerActor(
-                    node,
+                    member,
                     startup,
                     directory,
                     state,
@@ -253,20 +263,20 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         Directory.Delete(_directory.Path, recursive: true);
     }
 
-    private async Task<(Task<string> Reason, IActorRef Supervisor)> StartNodeAsync()
+    private async Task<(Task<string> Reason, IActorRef Supervisor)> StartMemberAsync()
     {
         var reason = new TaskCompletionSource<string>();
         var supervisor = StartSupervisor(reason);
-        await AwaitConditionAsync(() => Task.FromResult(_node.View.AppliedSlot > 0), TimeSpan.FromSeconds(10));
+        await AwaitConditionAsync(() => Task.FromResult(_member.View.AppliedSlot > 0), TimeSpan.FromSeconds(10));
         return (reason.Task, supervisor);
     }
 
     private IActorRef StartSupervisor(TaskCompletionSource<string> reason)
     {
-        var node = _node;
-        var store = new PaxosKvStore(node, _state, () => 0);
+        var member = _member;
+        var store = new PaxosKvStore(member, _state, () => 0);
         var start = new MemberStart(
-            node.Settings with
+            member.Settings with
             {
                 DataDirectory = _directory.Path,
             },
@@ -283,6 +293,6 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             r => reason.TrySetResult(r),
             CancellationToken.None
         );
-        return Sys.ActorOf(Props.Create(() => new MemberSupervisor(node, services)), AkkaNames.RootActor);
+        return Sys.ActorOf(Props.Create(() => new MemberSupervisor(member, services)), AkkaNames.RootActor);
     }
 }

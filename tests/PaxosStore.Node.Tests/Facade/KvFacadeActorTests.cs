@@ -16,7 +16,7 @@ namespace PaxosStore.Node.Tests.Facade;
 /// <summary>Tests reads and writes through the facade actor, with a test probe as the proposer.</summary>
 public sealed class KvFacadeActorTests : LongTimeoutTestKit
 {
-    private readonly MemberContext _node = TestMember.Context("request-timeout = 2s");
+    private readonly MemberContext _member = TestMember.Context("request-timeout = 2s");
     private readonly KvStateMachine _state = new();
     private readonly TestProbe _proposer;
     private readonly IActorRef _facade;
@@ -25,17 +25,17 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
     public KvFacadeActorTests()
     {
         _proposer = CreateTestProbe();
-        _node.Routes.Register(Role.Proposer, _proposer);
-        _node.Facts.Update(facts => facts with { HasCaughtUp = true });
-        var node = _node;
-        var store = new PaxosKvStore(_node, _state, () => 0);
-        _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(node, store, null)));
+        _member.Routes.Register(Role.Proposer, _proposer);
+        _member.Facts.Update(facts => facts with { HasCaughtUp = true });
+        var member = _member;
+        var store = new PaxosKvStore(_member, _state, () => 0);
+        _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(member, store, null)));
         _store = store;
         store.Attach(_facade);
-        _node.Routes.Register(Role.Facade, _facade);
-        Sys.RegisterOnTermination(_node.StartTicks().Dispose);
+        _member.Routes.Register(Role.Facade, _facade);
+        Sys.RegisterOnTermination(_member.StartTicks().Dispose);
         _facade.Tell(new ServingChange(MayServe: true));
-        _facade.Tell(new LeaderChange(_node.Self));
+        _facade.Tell(new LeaderChange(_member.Self));
     }
 
     [Fact]
@@ -83,7 +83,7 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
         var asked = _proposer.FishForMessage<PeerMessage>(m => m.Message is ReadBarrierRequest);
         Assert.False(read.IsCompleted);
         _facade.Tell(
-            TestMember.MessageToSelf(_node, new ReadBarrier(((ReadBarrierRequest)asked.Message).Number, new Slot(1)))
+            TestMember.MessageToSelf(_member, new ReadBarrier(((ReadBarrierRequest)asked.Message).Number, new Slot(1)))
         );
         Assert.Equal("value", Text((await read).Range(Range("key"))));
     }
@@ -120,7 +120,7 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
     private void Apply(ReadOnlyMemory<byte>[] commands)
     {
         var applied = _state.Apply(new LogBatch(_state.View.AppliedSlot + 1, 1, TimeSpan.Zero, 0, commands));
-        _node.RecordApplied(_state.View, _node.Elapsed);
+        _member.RecordApplied(_state.View, _member.Elapsed);
         _facade.Tell(new AppliedBatch(_state.View, applied));
     }
 }

@@ -87,7 +87,7 @@ public sealed class JoinTests
     [Theory]
     [InlineData(null)]
     [InlineData(6UL)]
-    public void An_empty_node_that_does_not_found_the_same_cluster_does_not_count(ulong? founding)
+    public void An_empty_member_that_does_not_found_the_same_cluster_does_not_count(ulong? founding)
     {
         RunEmpty("c");
         var other = Attempt(Founder with { Name = "b", PeerUrl = "url-b", Founding = founding });
@@ -170,7 +170,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_node_at_another_address_replaces_nobody()
+    public void A_member_at_another_address_replaces_nobody()
     {
         RunMembers(Voters("a", "b", "c"), "abc");
 
@@ -185,7 +185,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_node_that_has_missed_the_leader_asks_it_again_after_a_majority_has_agreed()
+    public void A_member_that_has_missed_the_leader_asks_it_again_after_a_majority_has_agreed()
     {
         var members = Voters("a", "b", "c", "d", "e");
         RunMembers(members, "bde");
@@ -223,7 +223,7 @@ public sealed class JoinTests
 
     /// <summary>An administrator has added the member, so the peer port needs no certificate for it.</summary>
     [Fact]
-    public void A_node_claims_the_place_that_was_added_for_it()
+    public void A_member_claims_the_place_that_was_added_for_it()
     {
         var two = Voters("a", "b");
         var added = new Member(new MemberId(50), MemberKind.Candidate, "url-c");
@@ -235,7 +235,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_new_node_adds_itself_without_a_vote_through_one_member()
+    public void A_new_member_adds_itself_without_a_vote_through_one_peer()
     {
         RunMembers(Voters("a", "b", "d"), "abd");
 
@@ -254,7 +254,7 @@ public sealed class JoinTests
     [InlineData("new, off there", "--auto-join is off, so add it first")]
     [InlineData("new, users", "the peer port requires no certificate")]
     [InlineData("new, too many", "--max-learners allows no further member")]
-    public void A_node_without_a_place_stops_with_advice(string mistake, string advice)
+    public void A_member_without_a_place_stops_with_advice(string mistake, string advice)
     {
         var isOff = mistake.EndsWith("off there", StringComparison.Ordinal);
         RunMembers(Voters("a", "b", "c"), "ab", policy =>

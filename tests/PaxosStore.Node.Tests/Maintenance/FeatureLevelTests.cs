@@ -104,7 +104,7 @@ public sealed class FeatureLevelTests
     /// <summary>Restarts a member in another version, and waits until it has published its level.</summary>
     private static async Task RestartAsync(InProcessCluster cluster, string name, int level)
     {
-        var members = cluster.Nodes.Select(cluster.NameOf).ToArray();
+        var members = cluster.Members.Select(cluster.NameOf).ToArray();
         await cluster.StopAsync(name);
         var store = cluster.Start(name, members, adjust: Version(level)).Store;
         await cluster.ReadyAsync(name);
@@ -115,7 +115,7 @@ public sealed class FeatureLevelTests
 
     private static Task WaitForLevelAsync(InProcessCluster cluster, int level) =>
         cluster.EventuallyAsync($"the cluster is at level {level}", () =>
-            cluster.Nodes.All(node => node.Store.View.Cluster.Settings.FeatureLevel == level)
+            cluster.Members.All(member => member.Store.View.Cluster.Settings.FeatureLevel == level)
         );
 
     private static Dictionary<string, string> HashFiles(string directory) =>

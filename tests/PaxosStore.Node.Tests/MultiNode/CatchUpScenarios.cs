@@ -20,7 +20,7 @@ public sealed class CatchUpScenarios
         }
 
         await cluster.EventuallyAsync("every member votes", () =>
-            cluster.Nodes.All(node => node.Store.HasState && !node.Store.Status.LacksVote)
+            cluster.Members.All(member => member.Store.HasState && !member.Store.Status.LacksVote)
         );
         await cluster.StopAsync("c");
         await cluster.FillAsync("a", "missed/", 200);
@@ -51,7 +51,9 @@ public sealed class CatchUpScenarios
             );
     }
 
-    /// <summary>Akka's usual check: it serializes each local message that is not marked, and fails if it can't.</summary>
+    /// <summary>
+    /// Akka's usual check: it serializes each local message that is not marked, and fails if it can't.
+    /// </summary>
     [Fact]
     public async Task Members_found_catch_up_and_heal_with_serialize_messages_on()
     {
@@ -78,7 +80,7 @@ public sealed class CatchUpScenarios
         await cluster.VotesAsync("c", voters: 3);
 
         await cluster.EqualDigestsAsync();
-        Assert.All(cluster.Nodes, node => Assert.True(node.System.Settings.SerializeAllMessages));
+        Assert.All(cluster.Members, member => Assert.True(member.System.Settings.SerializeAllMessages));
         Assert.DoesNotContain(Names.SelectMany(cluster.LogOf), line =>
             line.Contains("serializ", StringComparison.OrdinalIgnoreCase)
         );

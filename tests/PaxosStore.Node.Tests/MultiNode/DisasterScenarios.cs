@@ -69,7 +69,7 @@ public sealed class DisasterScenarios
 
     /// <summary>Both backups have the same revision, so only the state checksums reveal the difference.</summary>
     [Fact]
-    public async Task A_node_restored_from_a_different_backup_stops()
+    public async Task A_member_restored_from_a_different_backup_stops()
     {
         await using var cluster = new InProcessCluster();
         foreach (var (name, value) in Three.Zip((string[])["same", "same", "other"]))
@@ -180,7 +180,7 @@ public sealed class DisasterScenarios
     }
 
     [Fact]
-    public async Task A_single_node_with_a_damaged_journal_fails_with_restore_instructions()
+    public async Task A_single_member_with_a_damaged_journal_fails_with_restore_instructions()
     {
         await using var cluster = await InProcessCluster.FormAsync("", "a");
         await cluster.FillAsync("a", "k", 60);
@@ -192,7 +192,7 @@ public sealed class DisasterScenarios
     }
 
     [Fact]
-    public async Task A_node_with_a_damaged_snapshot_falls_back_to_the_previous_snapshot()
+    public async Task A_member_with_a_damaged_snapshot_falls_back_to_the_previous_snapshot()
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         var count = await cluster.FillUntilTruncatedAsync("a");
@@ -209,7 +209,7 @@ public sealed class DisasterScenarios
     }
 
     [Fact]
-    public async Task A_single_node_without_a_valid_snapshot_fails_with_restore_instructions()
+    public async Task A_single_member_without_a_valid_snapshot_fails_with_restore_instructions()
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         await cluster.FillUntilTruncatedAsync("a");
@@ -316,18 +316,18 @@ public sealed class DisasterScenarios
             await cluster.PutAsync("one", "key", $"{i}");
         }
 
-        var node = cluster["one"];
+        var member = cluster["one"];
         Task defragmentation;
-        using (node.Admin.OpenBackup())
+        using (member.Admin.OpenBackup())
         {
-            await node.Store.ExecuteAsync(new CompactCommand(node.Store.View.Revision), cluster.End);
-            defragmentation = node.Admin.DefragmentAsync(cluster.End).AsTask();
+            await member.Store.ExecuteAsync(new CompactCommand(member.Store.View.Revision), cluster.End);
+            defragmentation = member.Admin.DefragmentAsync(cluster.End).AsTask();
             await Task.WhenAny(defragmentation, Task.Delay(300, cluster.End));
             Assert.False(defragmentation.IsCompleted);
         }
 
         await defragmentation;
-        Assert.False(node.Store.View.HoldsCompacted);
+        Assert.False(member.Store.View.HoldsCompacted);
     }
 
     /// <summary>

@@ -74,8 +74,14 @@ public sealed class HealingScenarios
         await cluster.StopAsync("b");
         await cluster.PutAsync("c", "k", "v");
 
-        void StartAsC(string node, params Uri[] join) =>
-            cluster.Start(node, ["a", "b", node], adjust: settings => settings with { Name = "c", JoinUrls = join });
+        void StartAsC(string member, params Uri[] join) =>
+            cluster.Start(member, ["a", "b", member], adjust: settings =>
+                settings with
+                {
+                    Name = "c",
+                    JoinUrls = join,
+                }
+            );
     }
 
     /// <summary>A restore of a whole Kubernetes namespace under another name starts such a copy.</summary>

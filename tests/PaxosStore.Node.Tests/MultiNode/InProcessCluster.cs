@@ -20,7 +20,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     private readonly string _common;
     private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-cluster-").FullName;
     private readonly Dictionary<string, string> _urls = [];
-    private readonly ConcurrentDictionary<string, PaxosMember> _nodes = new();
+    private readonly ConcurrentDictionary<string, PaxosMember> _members = new();
     private readonly ConcurrentDictionary<string, FakeLogger> _logs = new();
     private readonly CancellationTokenSource _end = new(TimeSpan.FromSeconds(90));
 
@@ -30,9 +30,9 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     /// <summary>Cancelled when the scenario takes too long.</summary>
     public CancellationToken End => _end.Token;
 
-    public PaxosMember this[string name] => _nodes[name];
+    public PaxosMember this[string name] => _members[name];
 
-    public IEnumerable<PaxosMember> Nodes => _nodes.Values;
+    public IEnumerable<PaxosMember> Members => _members.Values;
 
     /// <summary>Forms a cluster of these members, and waits until all of them serve and vote.</summary>
     public static Task<InProcessCluster> FormAsync(string common, params string[] names) =>
@@ -50,11 +50,11 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
             await ReadyAsync(name);
         }
 
-        await EventuallyAsync("every member votes", () => Nodes.All(n => !n.Store.Status.LacksVote));
+        await EventuallyAsync("every member votes", () => Members.All(n => !n.Store.Status.LacksVote));
         return this;
     }
 
-    public string NameOf(PaxosMember node) => _nodes.Single(entry => entry.Value == node).Key;
+    public string NameOf(PaxosMember member) => _members.Single(entry => entry.Value == member).Key;
 
     public string DirectoryOf(string name) => Path.Combine(_root, name);
 
@@ -99,7 +99,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
                 """
             )
         );
-        return _nodes[name] = PaxosMember.Start(
+        return _members[name] = PaxosMember.Start(
             adjust?.Invoke(settings) ?? settings,
             _logs.GetOrAdd(name, _ => new FakeLogger()),
             throttler: _roles.Length > 0
@@ -154,9 +154,9 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
 
     public async Task StopAsync(string name)
     {
-        if (_nodes.TryRemove(name, out var node))
+        if (_members.TryRemove(name, out var member))
         {
-            await node.DisposeAsync();
+            await member.DisposeAsync();
         }
     }
 
@@ -275,7 +275,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     public async Task<int> FillUntilTruncatedAsync(string name)
     {
         var count = 0;
-        for (; !_nodes.Keys.All(IsTruncated); count++)
+        for (; !_members.Keys.All(IsTruncated); count++)
         {
             if (count == 10_000)
             {
@@ -294,9 +294,9 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
         string? leader = null;
         await EventuallyAsync("a leader that all follow", () =>
         {
-            var followed = _nodes.Values.Select(n => n.Store.Status.LeaderId).Distinct().ToArray();
+            var followed = _members.Values.Select(n => n.Store.Status.LeaderId).Distinct().ToArray();
             leader = followed is [not 0]
-                ? _nodes.FirstOrDefault(n => n.Value.Store.Status.MemberId == followed[0]).Key
+                ? _members.FirstOrDefault(n => n.Value.Store.Status.MemberId == followed[0]).Key
                 : null;
             return leader is not null;
         });
@@ -308,7 +308,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     /// <summary>Waits until all running members have applied the same slots and hold the same state.</summary>
     public Task EqualDigestsAsync() =>
         EventuallyAsync("equal digests", () =>
-            _nodes
+            _members
                 .Values.Select(n => n.Store.View)
                 .Select(v => (v.AppliedSlot, Convert.ToHexString(v.ComputeDigest())))
                 .Distinct()
@@ -323,7 +323,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _end.CancelAsync();
-        await Task.WhenAll(_nodes.Values.Select(n => n.DisposeAsync().AsTask()));
+        await Task.WhenAll(_members.Values.Select(n => n.DisposeAsync().AsTask()));
         _end.Dispose();
         Directory.Delete(_root, recursive: true);
     }

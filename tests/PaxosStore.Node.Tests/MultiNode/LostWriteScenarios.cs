@@ -95,10 +95,10 @@ public sealed class LostWriteScenarios
 
     private static async Task AllVoteAndHoldAsync(InProcessCluster cluster, string key)
     {
-        foreach (var node in cluster.Nodes)
+        foreach (var member in cluster.Members)
         {
-            var name = cluster.NameOf(node);
-            await cluster.VotesAsync(name, cluster.Nodes.Count());
+            var name = cluster.NameOf(member);
+            await cluster.VotesAsync(name, cluster.Members.Count());
             Assert.Equal("1", cluster.Local(name, key));
         }
     }

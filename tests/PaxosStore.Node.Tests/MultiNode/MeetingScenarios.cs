@@ -122,7 +122,7 @@ public sealed class MeetingScenarios
 
         Assert.Equal("original", await cluster.GetAsync("a", "color"));
         Assert.Equal("copy", await cluster.GetAsync("copy", "color"));
-        Assert.DoesNotContain(cluster.Nodes, member => member.Failed.IsCompleted);
+        Assert.DoesNotContain(cluster.Members, member => member.Failed.IsCompleted);
     }
 
     [Fact]
@@ -143,7 +143,7 @@ public sealed class MeetingScenarios
         cluster.Start("a", Three);
         await cluster.ReadyAsync("a");
         await cluster.PutAsync("a", "k", "w");
-        Assert.DoesNotContain(cluster.Nodes, member => member.Failed.IsCompleted);
+        Assert.DoesNotContain(cluster.Members, member => member.Failed.IsCompleted);
     }
 
     [Fact]
@@ -216,7 +216,7 @@ public sealed class MeetingScenarios
 
         async Task MountAsync(string name)
         {
-            Assert.DoesNotContain(cluster.Nodes, member => member.Failed.IsCompleted);
+            Assert.DoesNotContain(cluster.Members, member => member.Failed.IsCompleted);
             await cluster.StopAsync(name);
             Directory.Delete(cluster.DirectoryOf(name), recursive: true);
             Directory.Move(cluster.DirectoryOf($"volume-{name}"), cluster.DirectoryOf(name));

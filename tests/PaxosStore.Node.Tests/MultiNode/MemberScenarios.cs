@@ -59,7 +59,7 @@ public sealed class MemberScenarios
     }
 
     [Fact]
-    public async Task One_node_grows_to_three_and_shrinks_to_one_while_a_client_writes()
+    public async Task One_member_grows_to_three_and_shrinks_to_one_while_a_client_writes()
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         using var cancellation = new CancellationTokenSource();
@@ -386,7 +386,7 @@ public sealed class MemberScenarios
 
     /// <summary>None of the new members runs yet. The permanent non-voting member counts towards the limit.</summary>
     [Fact]
-    public async Task Concurrent_member_additions_through_different_nodes_all_succeed()
+    public async Task Concurrent_additions_through_different_members_all_succeed()
     {
         await using var cluster = await InProcessCluster.FormAsync("", Three);
         var adding = Enumerable
@@ -440,7 +440,7 @@ public sealed class MemberScenarios
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_single_node_keeps_its_data_after_an_address_change(bool truncateLog)
+    public async Task A_single_member_keeps_its_data_after_an_address_change(bool truncateLog)
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         await cluster.PutAsync("a", "k0", "0");

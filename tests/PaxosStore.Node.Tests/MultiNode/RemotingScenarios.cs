@@ -32,11 +32,11 @@ public sealed class RemotingScenarios
     public async Task Members_that_quarantine_each_other_connect_again()
     {
         await using var cluster = await InProcessCluster.FormAsync("", "n1", "n2", "n3");
-        foreach (var node in cluster.Nodes)
+        foreach (var member in cluster.Members)
         {
-            foreach (var peer in cluster.Nodes.Except([node]))
+            foreach (var peer in cluster.Members.Except([member]))
             {
-                ProviderOf(node).Quarantine(ProviderOf(peer).DefaultAddress, AddressUidExtension.Uid(peer.System));
+                ProviderOf(member).Quarantine(ProviderOf(peer).DefaultAddress, AddressUidExtension.Uid(peer.System));
             }
         }
 
@@ -56,19 +56,19 @@ public sealed class RemotingScenarios
         await AssertAllServeAsync(cluster);
     }
 
-    private static RemoteActorRefProvider ProviderOf(PaxosMember node) =>
-        (RemoteActorRefProvider)((ExtendedActorSystem)node.System).Provider;
+    private static RemoteActorRefProvider ProviderOf(PaxosMember member) =>
+        (RemoteActorRefProvider)((ExtendedActorSystem)member.System).Provider;
 
-    private static ActorPath RootOf(PaxosMember node) =>
-        new RootActorPath(ProviderOf(node).DefaultAddress) / "user" / AkkaNames.RootActor;
+    private static ActorPath RootOf(PaxosMember member) =>
+        new RootActorPath(ProviderOf(member).DefaultAddress) / "user" / AkkaNames.RootActor;
 
     private static async Task AssertAllServeAsync(InProcessCluster cluster)
     {
-        foreach (var node in cluster.Nodes)
+        foreach (var member in cluster.Members)
         {
-            Assert.False(node.System.WhenTerminated.IsCompleted);
-            await cluster.PutAsync(cluster.NameOf(node), "key", "value");
-            Assert.False(node.Failed.IsCompleted);
+            Assert.False(member.System.WhenTerminated.IsCompleted);
+            await cluster.PutAsync(cluster.NameOf(member), "key", "value");
+            Assert.False(member.Failed.IsCompleted);
         }
     }
 }

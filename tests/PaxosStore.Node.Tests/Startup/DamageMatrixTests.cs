@@ -82,7 +82,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
     [Theory]
     [MemberData(nameof(FileCases))]
-    public async Task A_node_with_damaged_files_recovers_or_fails_safely(
+    public async Task A_member_with_damaged_files_recovers_or_fails_safely(
         int size,
         string target,
         string fault,
@@ -119,7 +119,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
     [Theory]
     [MemberData(nameof(FlagCases))]
-    public async Task A_node_with_wrong_flags_starts_or_fails_safely(int size, string flag, string outcome)
+    public async Task A_member_with_wrong_flags_starts_or_fails_safely(int size, string flag, string outcome)
     {
         await using var cluster = clusters.Copy(size);
         if (flag.EndsWith("peer URL", StringComparison.Ordinal))
@@ -266,7 +266,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         var written = StoppedClusters.Keys;
         for (var start = 0; start < 3; start++)
         {
-            var node = cluster.Start(Victim, names, adjust: adjust);
+            var member = cluster.Start(Victim, names, adjust: adjust);
             await cluster.ReadyAsync(Victim);
             for (var i = 0; i < written; i++)
             {
@@ -274,7 +274,7 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
             }
 
             await cluster.EventuallyAsync("the member votes", () =>
-                node.Store.Status is { LacksVote: false, IsNonVoting: false }
+                member.Store.Status is { LacksVote: false, IsNonVoting: false }
             );
 
             // Enough for a snapshot and the clean-up after it.

@@ -113,10 +113,10 @@ internal static class DiskDamage
         {
             try
             {
-                await using var node = start();
-                var first = await Task.WhenAny(node.Ready, node.Failed).WaitAsync(TimeSpan.FromSeconds(30));
-                Assert.True(first == node.Failed, $"start {attempt} serves");
-                reasons.Add(await node.Failed);
+                await using var member = start();
+                var first = await Task.WhenAny(member.Ready, member.Failed).WaitAsync(TimeSpan.FromSeconds(30));
+                Assert.True(first == member.Failed, $"start {attempt} serves");
+                reasons.Add(await member.Failed);
             }
             catch (MemberStartupException e)
             {

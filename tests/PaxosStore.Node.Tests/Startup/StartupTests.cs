@@ -61,8 +61,8 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [InlineData(false, true)]
     public void A_damaged_former_sole_member_replaces_itself_if_it_has_a_sign_of_peers(bool hasPeers, bool hasBegun)
     {
-        var node = new MemberIdentity(ClusterId: 1, new(1), DirectoryId: 1);
-        var identity = new DirectoryIdentity(node, "a", Consensus.LogBase.Initial(new([node.Self])))
+        var member = new MemberIdentity(ClusterId: 1, new(1), DirectoryId: 1);
+        var identity = new DirectoryIdentity(member, "a", Consensus.LogBase.Initial(new([member.Self])))
         {
             Extent = new JournalExtent { LastWrite = 1 },
         };
@@ -127,7 +127,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_single_node_with_a_corrupt_journal_never_starts_empty()
+    public async Task A_single_member_with_a_corrupt_journal_never_starts_empty()
     {
         await StartAsync();
         await _cluster.FillAsync("a", "k", 100);
@@ -324,7 +324,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_new_node_does_not_adopt_the_sql_journal_of_another_node()
+    public async Task A_new_member_does_not_adopt_the_sql_journal_of_another_member()
     {
         await StartAsync(settings => settings with { Sql = Database });
         var other = _cluster.DirectoryOf("other");
@@ -340,7 +340,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_restored_node_that_lost_its_directory_founds_no_cluster_beside_its_sql_journal()
+    public async Task A_restored_member_that_lost_its_directory_founds_no_cluster_beside_its_sql_journal()
     {
         await StartAsync();
         await RestoreAsync();
@@ -452,10 +452,10 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     private async Task<StoreStatus> StartAsync(Func<MemberSettings, MemberSettings>? adjust = null)
     {
         await _cluster.StopAsync("a");
-        var node = _cluster.Start("a", ["a"], adjust: adjust);
+        var member = _cluster.Start("a", ["a"], adjust: adjust);
         await _cluster.ReadyAsync("a");
         await _cluster.PutAsync("a", "started", "1");
-        return node.Store.Status;
+        return member.Store.Status;
     }
 
     private async Task RefusedAsync(string step, Func<MemberSettings, MemberSettings>? adjust = null)

@@ -3,7 +3,7 @@ using PaxosStore.Node.Tests.MultiNode;
 namespace PaxosStore.Node.Tests.Startup;
 
 /// <summary>
-/// Provides the data directories of a one-node and a three-node cluster, with snapshots and truncated journals.
+/// Provides the data directories of a one-member and a three-member cluster, with snapshots and truncated journals.
 /// </summary>
 public sealed class StoppedClusters : IAsyncLifetime
 {

@@ -26,16 +26,16 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         var settings = Settings(await DatabaseAsync(provider));
         for (var round = 0; round < 3; round++)
         {
-            await using var node = PaxosMember.Start(settings, NullLogger.Instance);
-            await node.Ready.WaitAsync(MaxWait);
+            await using var member = PaxosMember.Start(settings, NullLogger.Instance);
+            await member.Ready.WaitAsync(MaxWait);
             for (var i = 0; i < 60; i++)
             {
                 var key = $"{round}/{i}";
                 var put = new WriteCommand(new PutOp(Bytes(key), Bytes(key)));
-                await node.Store.ExecuteAsync(put, CancellationToken.None).AsTask().WaitAsync(MaxWait);
+                await member.Store.ExecuteAsync(put, CancellationToken.None).AsTask().WaitAsync(MaxWait);
             }
 
-            var view = await node
+            var view = await member
                 .Store.ReadAsync(ReadConsistency.Linearizable, CancellationToken.None)
                 .AsTask()
                 .WaitAsync(MaxWait);
@@ -56,10 +56,10 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     {
         var settings = Settings(await DatabaseAsync(provider)) with { RequestTimeout = MaxWait };
         var value = new string('x', Kv.CommandCodec.MaxRequestBytes);
-        await using (var node = PaxosMember.Start(settings, NullLogger.Instance))
+        await using (var member = PaxosMember.Start(settings, NullLogger.Instance))
         {
-            await node.Ready.WaitAsync(MaxWait);
-            await node.Store.ExecuteAsync(Commands.Put("key", value), CancellationToken.None);
+            await member.Ready.WaitAsync(MaxWait);
+            await member.Store.ExecuteAsync(Commands.Put("key", value), CancellationToken.None);
         }
 
         await using var restarted = PaxosMember.Start(settings, NullLogger.Instance);
@@ -71,7 +71,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     public async Task Members_can_start_concurrently_on_one_empty_database()
     {
         var sql = await DatabaseAsync("PostgreSQL.15");
-        var nodes = await Task.WhenAll(
+        var members = await Task.WhenAll(
             Enumerable
                 .Range(0, 3)
                 .Select(n =>
@@ -89,27 +89,27 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         );
         try
         {
-            await Task.WhenAll(nodes.Select(n => n.Ready)).WaitAsync(MaxWait);
+            await Task.WhenAll(members.Select(n => n.Ready)).WaitAsync(MaxWait);
         }
         finally
         {
-            foreach (var node in nodes)
+            foreach (var member in members)
             {
-                await node.DisposeAsync();
+                await member.DisposeAsync();
             }
         }
     }
 
     [SkippableFact]
     [Trait("Suite", "Long")]
-    public async Task An_idle_node_reports_a_crash_of_the_database_and_continues_after_it()
+    public async Task An_idle_member_reports_a_crash_of_the_database_and_continues_after_it()
     {
         // Without its peer and without a leader, the member writes nothing, so the crash interrupts no write.
         var sql = await DatabaseAsync("PostgreSQL.15");
         var (first, second) = (Settings(sql), Settings(sql));
         var members = new Dictionary<string, Uri> { ["a"] = first.ListenPeerUrl, ["b"] = second.ListenPeerUrl };
         using var log = FakeLogs.Warnings();
-        await using var node = PaxosMember.Start(Member(first, "a"), log.CreateLogger("a"));
+        await using var member = PaxosMember.Start(Member(first, "a"), log.CreateLogger("a"));
         var identity = Path.Combine(_path, "a", DataDirectory.IdentityName);
         await using (
             PaxosMember.Start(MultiNode.InProcessCluster.ListenUntilCalled(Member(second, "b")), NullLogger.Instance)
@@ -121,12 +121,14 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         }
 
         // The member may still record what its peer has sent last.
-        await UntilAsync(() => node.Store.Status is { LeaderId: 0 } status && status.Members.Any(m => m.IsUnreachable));
+        await UntilAsync(() =>
+            member.Store.Status is { LeaderId: 0 } status && status.Members.Any(m => m.IsUnreachable)
+        );
         await server.CrashAsync();
         try
         {
             await UntilAsync(() =>
-                node.Store.Status.DiskProblem?.Contains("database", StringComparison.Ordinal) == true
+                member.Store.Status.DiskProblem?.Contains("database", StringComparison.Ordinal) == true
             );
             Assert.Contains(log.Lines(), line => line.Contains("database can't be used", StringComparison.Ordinal));
         }
@@ -135,14 +137,14 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
             await server.StartAsync();
         }
 
-        await UntilAsync(() => node.Store.Status.DiskProblem is null);
+        await UntilAsync(() => member.Store.Status.DiskProblem is null);
         await using var peer = PaxosMember.Start(Member(second, "b"), log.CreateLogger("b"));
         await Poll.UntilAsync(
             "the member is ready",
-            () => node.Ready.IsCompletedSuccessfully,
+            () => member.Ready.IsCompletedSuccessfully,
             details: () => string.Join('\n', log.Lines())
         );
-        await node.Store.ExecuteAsync(Commands.Put("after", "1"), CancellationToken.None);
+        await member.Store.ExecuteAsync(Commands.Put("after", "1"), CancellationToken.None);
 
         MemberSettings Member(MemberSettings settings, string name) =>
             settings with
@@ -155,20 +157,20 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
 
     [SkippableFact]
     [Trait("Suite", "Long")]
-    public async Task A_failed_write_stops_the_node_and_its_next_start_has_every_acknowledged_write()
+    public async Task A_failed_write_stops_the_member_and_its_next_start_has_every_acknowledged_write()
     {
         var sql = await DatabaseAsync("PostgreSQL.15");
         var database = new NpgsqlConnectionStringBuilder(sql.Connection).Database!;
         var settings = Settings(sql);
-        await using (var node = PaxosMember.Start(settings, NullLogger.Instance))
+        await using (var member = PaxosMember.Start(settings, NullLogger.Instance))
         {
-            await node.Ready.WaitAsync(MaxWait);
-            await node.Store.ExecuteAsync(Commands.Put("before", "1"), CancellationToken.None);
+            await member.Ready.WaitAsync(MaxWait);
+            await member.Store.ExecuteAsync(Commands.Put("before", "1"), CancellationToken.None);
 
             await server.ExecuteAsync(database, "ALTER SCHEMA public RENAME TO hidden");
 
-            var write = node.Store.ExecuteAsync(Commands.Put("after", "2"), CancellationToken.None).AsTask();
-            var reason = await node.Failed.WaitAsync(MaxWait);
+            var write = member.Store.ExecuteAsync(Commands.Put("after", "2"), CancellationToken.None).AsTask();
+            var reason = await member.Failed.WaitAsync(MaxWait);
             Assert.Matches("does not exist(.|\n)*the database, then start the member again", reason);
             await Assert.ThrowsAsync<KvException>(() => write);
         }
@@ -188,8 +190,8 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
     {
         var directory = Path.Combine(_path, "new");
         var settings = Settings(new SqlStorage("SQLite.MS", $"Data Source={Path.Combine(directory, "any.db")}"));
-        await using var node = PaxosMember.Start(settings with { DataDirectory = directory }, NullLogger.Instance);
-        await node.Ready.WaitAsync(MaxWait);
+        await using var member = PaxosMember.Start(settings with { DataDirectory = directory }, NullLogger.Instance);
+        await member.Ready.WaitAsync(MaxWait);
     }
 
     [Theory]

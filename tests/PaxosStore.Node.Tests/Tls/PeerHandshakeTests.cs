@@ -28,14 +28,14 @@ public sealed class PeerHandshakeTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_node_reconnects_after_an_untrusted_certificate_or_an_aborted_handshake(bool sendsCertificate)
+    public async Task A_member_reconnects_after_an_untrusted_certificate_or_an_aborted_handshake(bool sendsCertificate)
     {
         using var timeout = new CancellationTokenSource(Limit);
         using var peer = new TcpListener(IPAddress.Loopback, 0);
         peer.Start();
-        await using var node = PaxosMember.Start(Settings(), new FakeLogger());
-        await node.Ready.WaitAsync(timeout.Token);
-        await node.Admin.AddMemberAsync($"https://{peer.LocalEndpoint}", true, timeout.Token);
+        await using var member = PaxosMember.Start(Settings(), new FakeLogger());
+        await member.Ready.WaitAsync(timeout.Token);
+        await member.Admin.AddMemberAsync($"https://{peer.LocalEndpoint}", true, timeout.Token);
 
         // Repeated connection attempts show that the member is still running.
         for (var call = 0; call < 3; call++)
@@ -43,16 +43,16 @@ public sealed class PeerHandshakeTests : IDisposable
             await AnswerAsync(peer, sendsCertificate, timeout.Token);
         }
 
-        await node.Store.ExecuteAsync(Commands.Put("key", "1"), timeout.Token);
-        Assert.False(node.Failed.IsCompleted);
+        await member.Store.ExecuteAsync(Commands.Put("key", "1"), timeout.Token);
+        Assert.False(member.Failed.IsCompleted);
     }
 
     [Fact]
-    public async Task A_node_reports_an_unexpected_actor_system_shutdown()
+    public async Task A_member_reports_an_unexpected_actor_system_shutdown()
     {
-        await using var node = PaxosMember.Start(Settings(), new FakeLogger());
-        await node.System.Terminate().WaitAsync(Limit);
-        Assert.Contains("terminated", await node.Failed.WaitAsync(Limit), StringComparison.Ordinal);
+        await using var member = PaxosMember.Start(Settings(), new FakeLogger());
+        await member.System.Terminate().WaitAsync(Limit);
+        Assert.Contains("terminated", await member.Failed.WaitAsync(Limit), StringComparison.Ordinal);
     }
 
     private async Task AnswerAsync(TcpListener peer, bool sendsCertificate, CancellationToken timeout)

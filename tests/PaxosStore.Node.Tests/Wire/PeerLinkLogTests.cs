@@ -27,16 +27,16 @@ public sealed class PeerLinkLogTests : IDisposable
         await WaitForLineAsync(log, $"lost the connection to peer=127.0.0.1:{_ports[1]};");
     }
 
-    private MemberSettings Settings(int node) =>
+    private MemberSettings Settings(int member) =>
         MemberSettings.FromConfig(
             ConfigurationFactory.ParseString(
                 $$"""
                 akka.coordinated-shutdown.run-by-actor-system-terminate = off
                 paxosstore {
-                  name = "n{{node}}"
-                  data-dir = "{{Path.Combine(_directory, $"n{node}")}}"
-                  listen-peer-urls = "http://127.0.0.1:{{_ports[node]}}"
-                  initial-advertise-peer-urls = "http://127.0.0.1:{{_ports[node]}}"
+                  name = "n{{member}}"
+                  data-dir = "{{Path.Combine(_directory, $"n{member}")}}"
+                  listen-peer-urls = "http://127.0.0.1:{{_ports[member]}}"
+                  initial-advertise-peer-urls = "http://127.0.0.1:{{_ports[member]}}"
                   initial-cluster = "n0=http://127.0.0.1:{{_ports[0]}},n1=http://127.0.0.1:{{_ports[1]}}"
                 }
                 """

@@ -80,7 +80,7 @@ public sealed class PeerLinkTests : IDisposable
     }
 
     [Fact]
-    public async Task A_peer_leaves_another_node_that_a_stale_name_led_to()
+    public async Task A_peer_leaves_another_member_that_a_stale_name_led_to()
     {
         using var toSecond = new FaultyLink(UrlOf(_ports[1]), _ports[2]);
         await using var stranger = new Peer(Settings("stranger", _ports[1], _ports[1], _ports[3]), _directory);

@@ -312,7 +312,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void A_generated_certificate_is_reused_while_it_is_valid_for_the_node()
+    public void A_generated_certificate_is_reused_while_it_is_valid_for_the_member()
     {
         TlsSettings Provide(params string[] hosts) =>
             SelfSigned.Provide(new TlsSettings { Auto = true, SelfSignedYears = 1 }, At("fixtures"), hosts, _clock);

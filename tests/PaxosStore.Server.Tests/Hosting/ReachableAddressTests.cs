@@ -5,7 +5,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Server.Tests;
 
-/// <summary>Real nodes with addresses as operators write them.</summary>
+/// <summary>Real members with addresses as operators write them.</summary>
 [Trait("Suite", "Long")]
 public sealed class ReachableAddressTests : IDisposable
 {
@@ -14,7 +14,7 @@ public sealed class ReachableAddressTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [SkippableFact]
-    public async Task A_typical_compose_command_starts_a_reachable_node_that_survives_an_address_change()
+    public async Task A_typical_compose_command_starts_a_reachable_member_that_survives_an_address_change()
     {
         var ports = FreePorts.Take(3);
         string[] Flags(int peer) =>
@@ -58,7 +58,7 @@ public sealed class ReachableAddressTests : IDisposable
             Assert.Equal(0, await server.StopAsync());
         }
 
-        // If the name also differs, the node is a different member.
+        // If the name also differs, it is a different member.
         await using var other = ServerProcess.Start(
             [],
             "--name",

@@ -5,7 +5,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Server.Tests;
 
-/// <summary>A node's messages to systemd, and the units that start a node.</summary>
+/// <summary>A member's messages to systemd, and the units that start a member.</summary>
 [Trait("Suite", "Long")]
 public sealed class ServiceManagerTests : IDisposable
 {

@@ -8,7 +8,7 @@ public sealed class AddressTests
     private const string Three = "n1=http://127.0.0.1:2380,n2=http://127.0.0.1:22380,n3=http://127.0.0.1:32380";
 
     [Fact]
-    public void The_peer_address_is_taken_from_the_nodes_entry_in_the_cluster()
+    public void The_peer_address_is_taken_from_the_members_entry_in_the_cluster()
     {
         var member = TestOptions.From("--name=n2", "--initial-cluster", Three).Member;
 
@@ -115,7 +115,7 @@ public sealed class AddressTests
     }
 
     [Fact]
-    public void The_advertised_address_replaces_this_nodes_wildcard_in_the_initial_cluster()
+    public void The_advertised_address_replaces_this_members_wildcard_in_the_initial_cluster()
     {
         var member = TestOptions
             .From(

@@ -178,7 +178,11 @@ public sealed class BadInputTests
     [Theory]
     [InlineData("n4", null, "n4")]
     [InlineData("n1", "http://127.0.0.1:9999", "http://127.0.0.1:9999")]
-    public void A_node_must_be_in_the_cluster_under_its_own_peer_url(string name, string? advertised, string mentioned)
+    public void A_member_must_be_in_the_cluster_under_its_own_peer_url(
+        string name,
+        string? advertised,
+        string mentioned
+    )
     {
         string[] flags = ["--name", name, "--initial-cluster", ThreeMemberCluster];
         if (advertised is not null)

@@ -3,8 +3,8 @@ using System.Text.RegularExpressions;
 namespace PaxosStore.Server.Tests;
 
 /// <summary>
-/// Real command lines and environments of etcd, from guides, compose files, packages and manifests. Each starts a node
-/// here unchanged.
+/// Real command lines and environments of etcd, from guides, compose files, packages and manifests. Each starts a
+/// member here unchanged.
 /// </summary>
 public sealed class DeploymentTests
 {
@@ -29,14 +29,14 @@ public sealed class DeploymentTests
         1
     )]
     [InlineData(
-        "Bitnami, one node",
+        "Bitnami, one member",
         1,
         "ALLOW_NONE_AUTHENTICATION=yes ETCD_ADVERTISE_CLIENT_URLS=http://0.0.0.0:2379 "
             + "ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379",
         1
     )]
     [InlineData(
-        "Bitnami, three nodes",
+        "Bitnami, three members",
         0,
         "ALLOW_NONE_AUTHENTICATION=yes ETCD_NAME=etcd1 ETCD_INITIAL_ADVERTISE_PEER_URLS=http://etcd1:2380 "
             + "ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380 ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 "
@@ -133,7 +133,7 @@ public sealed class DeploymentTests
             + "--initial-cluster-state new --data-dir=/var/lib/etcd",
         2
     )]
-    public void An_etcd_command_line_starts_a_node(string where, int warnings, string line, int members)
+    public void An_etcd_command_line_starts_a_member(string where, int warnings, string line, int members)
     {
         var words = line.Split(' ');
         var environment = words

@@ -7,7 +7,7 @@ public sealed class LayerTests
     private static readonly TimeSpan RequestTimeoutByDefault = new OptionValues().Get<TimeSpan>("request-timeout");
 
     [Fact]
-    public void Without_any_option_one_node_runs_on_the_loopback_interface()
+    public void Without_any_option_one_member_runs_on_the_loopback_interface()
     {
         var options = TestOptions.From();
 

@@ -11,7 +11,7 @@ namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
 /// Runs clients against real server processes before, during and after the faults of a plan. Then reads the log back,
-/// compares all nodes and runs the checkers.
+/// compares all members and runs the checkers.
 /// </summary>
 public sealed class BlackboxRun
 {
@@ -73,10 +73,10 @@ public sealed class BlackboxRun
             FlagsOf = index => _ports.Allocate($"n{index + 1}"),
             UsesSql = _plan.UsesSql,
             Token = () => _credentials.Token,
-            Wrapper = node =>
+            Wrapper = member =>
                 [
-                    .. _plan.Has("full-disk") && FaultTools.OwnNamespaces ? DiskFaults.SmallDiskWrapper(node) : [],
-                    .. _plan.Has("clock") && FaultTools.FakeTime is not null ? MemberFaults.ClockWrapper(node) : [],
+                    .. _plan.Has("full-disk") && FaultTools.OwnNamespaces ? DiskFaults.SmallDiskWrapper(member) : [],
+                    .. _plan.Has("clock") && FaultTools.FakeTime is not null ? MemberFaults.ClockWrapper(member) : [],
                 ],
         };
 
@@ -93,7 +93,7 @@ public sealed class BlackboxRun
         {
             if (_plan.IsOld)
             {
-                OldBackup.RestoreInto(cluster.Nodes.Select(node => node.DataDirectory));
+                OldBackup.RestoreInto(cluster.Members.Select(member => member.DataDirectory));
             }
 
             await cluster.StartAllAsync();
@@ -112,7 +112,7 @@ public sealed class BlackboxRun
 
             watching = Task.WhenAll(
                 _leaders.RunAsync(cluster, stop.Token),
-                context.MonitorNodesAsync(stop.Token),
+                context.MonitorMembersAsync(stop.Token),
                 CompactAsync(cluster, stop.Token)
             );
             await using var watchers = new Watchers(cluster, _logRecorder, _plan.Seed);
@@ -127,7 +127,7 @@ public sealed class BlackboxRun
                         watchers,
                         _findings
                     );
-                    recording.Dumps = await checker.RunAsync(includeNodeLogs: _plan.CompactEvery == 0);
+                    recording.Dumps = await checker.RunAsync(includeMemberLogs: _plan.CompactEvery == 0);
                 }
             }
             finally
@@ -267,9 +267,9 @@ public sealed class BlackboxRun
 
     private async Task WaitServingAsync(FaultContext context)
     {
-        foreach (var node in context.Cluster.Nodes)
+        foreach (var member in context.Cluster.Members)
         {
-            await context.Cluster.WaitServingAsync(node, _options.RecoveryTimeout);
+            await context.Cluster.WaitServingAsync(member, _options.RecoveryTimeout);
         }
     }
 
@@ -338,9 +338,9 @@ public sealed class BlackboxRun
             return outcome;
         }
 
-        foreach (var node in cluster.Created.Where(n => n.IsRunning))
+        foreach (var member in cluster.Created.Where(n => n.IsRunning))
         {
-            node.Kill();
+            member.Kill();
         }
 
         return outcome with
@@ -351,16 +351,16 @@ public sealed class BlackboxRun
 
     private async Task TearDownAsync(TestCluster cluster)
     {
-        foreach (var node in cluster.Created.Where(n => n.IsRunning))
+        foreach (var member in cluster.Created.Where(n => n.IsRunning))
         {
-            node.Kill();
+            member.Kill();
         }
 
         if (_plan.Has("full-disk") && FaultTools.OwnNamespaces)
         {
-            foreach (var node in cluster.Created)
+            foreach (var member in cluster.Created)
             {
-                DiskFaults.Unmount(node);
+                DiskFaults.Unmount(member);
             }
         }
 

@@ -6,7 +6,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>The start and end time of a fault, on the history's clock.</summary>
-internal sealed record FaultMark(string What, string Nodes, long From, long To);
+internal sealed record FaultMark(string What, string Members, long From, long To);
 
 /// <summary>Gives faults access to the cluster, the peer network and the current leader.</summary>
 internal sealed class FaultContext(
@@ -41,7 +41,7 @@ internal sealed class FaultContext(
     /// <summary>Gets the faults so far.</summary>
     public IReadOnlyCollection<FaultMark> Marks => _marks;
 
-    /// <summary>Gets the violations that the harness observed on nodes, even if no client noticed them.</summary>
+    /// <summary>Gets the violations that the harness observed on members, even if no client noticed them.</summary>
     public IReadOnlyCollection<string> Violations => _violations;
 
     /// <summary>Runs a change of the members after the earlier ones. Two at once could cost the quorum.</summary>
@@ -61,19 +61,19 @@ internal sealed class FaultContext(
 
     public void AddViolation(string what) => _violations.Enqueue(what);
 
-    public void Mark(string what, string nodes, long from) =>
-        _marks.Enqueue(new FaultMark(what, nodes, from, HistoryRecorder.Now));
+    public void Mark(string what, string members, long from) =>
+        _marks.Enqueue(new FaultMark(what, members, from, HistoryRecorder.Now));
 
-    /// <summary>Returns the current nodes in random order.</summary>
+    /// <summary>Returns the current members in random order.</summary>
     public MemberProcess[] Shuffle()
     {
-        var nodes = cluster.Nodes.ToArray();
+        var members = cluster.Members.ToArray();
         lock (_random)
         {
-            _random.Shuffle(nodes);
+            _random.Shuffle(members);
         }
 
-        return nodes;
+        return members;
     }
 
     /// <summary>Returns true or false at random.</summary>
@@ -85,61 +85,61 @@ internal sealed class FaultContext(
         }
     }
 
-    /// <summary>Resolves a fault's target to the current nodes. A single member also counts as a follower.</summary>
+    /// <summary>Resolves a fault's target to the current members. A single member also counts as a follower.</summary>
     public IReadOnlyList<MemberProcess> Find(string target)
     {
-        var nodes = cluster.Nodes;
+        var members = cluster.Members;
         var shuffled = Shuffle();
-        var leader = nodes.FirstOrDefault(n => n.Name == leaders.Current) ?? shuffled[0];
+        var leader = members.FirstOrDefault(n => n.Name == leaders.Current) ?? shuffled[0];
         return target switch
         {
-            "all" => nodes,
-            "majority" => [.. shuffled.Take(nodes.Length / 2 + 1)],
-            "minority" => [.. shuffled.OrderBy(n => n != leader).Take((nodes.Length - 1) / 2)],
+            "all" => members,
+            "majority" => [.. shuffled.Take(members.Length / 2 + 1)],
+            "minority" => [.. shuffled.OrderBy(n => n != leader).Take((members.Length - 1) / 2)],
             "leader" => [leader],
             "follower" => [shuffled.FirstOrDefault(n => n != leader, leader)],
-            _ => [nodes.FirstOrDefault(n => n.Name == target) ?? shuffled[0]],
+            _ => [members.FirstOrDefault(n => n.Name == target) ?? shuffled[0]],
         };
     }
 
-    /// <summary>Reserves the target's nodes for one fault, except those that another fault has reserved.</summary>
+    /// <summary>Reserves the target's members for one fault, except those that another fault has reserved.</summary>
     public IReadOnlyList<MemberProcess> Reserve(string target) => [.. Find(target).Where(TryReserve)];
 
-    /// <summary>Reserves one node, if it runs and no other fault has reserved it.</summary>
-    public bool TryReserve(MemberProcess node) => node.IsRunning && _reserved.TryAdd(node, true);
+    /// <summary>Reserves one member, if it runs and no other fault has reserved it.</summary>
+    public bool TryReserve(MemberProcess member) => member.IsRunning && _reserved.TryAdd(member, true);
 
-    /// <summary>Releases nodes, and starts those that are down and still members.</summary>
-    public void Release(IEnumerable<MemberProcess> nodes)
+    /// <summary>Releases members, and starts those that are down and not removed.</summary>
+    public void Release(IEnumerable<MemberProcess> members)
     {
-        foreach (var node in nodes)
+        foreach (var member in members)
         {
-            if (!node.IsRunning && cluster.Nodes.Contains(node))
+            if (!member.IsRunning && cluster.Members.Contains(member))
             {
-                node.Start();
+                member.Start();
             }
 
-            _reserved.TryRemove(node, out _);
+            _reserved.TryRemove(member, out _);
         }
     }
 
-    /// <summary>Reports and restarts nodes that exit unexpectedly.</summary>
-    public async Task MonitorNodesAsync(CancellationToken stop)
+    /// <summary>Reports and restarts members that exit unexpectedly.</summary>
+    public async Task MonitorMembersAsync(CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
         {
             foreach (
-                var node in cluster.Nodes.Where(n =>
+                var member in cluster.Members.Where(n =>
                     n is { WasStarted: true, IsRunning: false } && _reserved.TryAdd(n, true)
                 )
             )
             {
-                // A fault may have released the node, and started it again, a moment ago.
-                if (!node.IsRunning && cluster.Nodes.Contains(node))
+                // A fault may have released the member, and started it again, a moment ago.
+                if (!member.IsRunning && cluster.Members.Contains(member))
                 {
-                    AddViolation($"{node} ended unexpectedly: exit code {node.ExitCode}\n{node.LogTail}");
+                    AddViolation($"{member} ended unexpectedly: exit code {member.ExitCode}\n{member.LogTail}");
                 }
 
-                Release([node]);
+                Release([member]);
             }
 
             await Task.WhenAny(Task.Delay(100, stop));

@@ -32,7 +32,7 @@ internal static class FaultTools
     {
         if (!Strace)
         {
-            yield return "no strace: disks don't fail and nodes are not killed within a flush";
+            yield return "no strace: disks don't fail and members are not killed within a flush";
         }
 
         if (FakeTime is null)

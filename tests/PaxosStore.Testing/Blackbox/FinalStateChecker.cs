@@ -8,8 +8,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// Verifies the final state after the load stops: all leases expire, all watchers and nodes reach the same revision,
-/// and each node's state matches the log.
+/// Verifies the final state after the load stops: all leases expire, all watchers and members reach the same revision,
+/// and each member's state matches the log.
 /// </summary>
 internal sealed class FinalStateChecker(
     FaultContext context,
@@ -24,10 +24,10 @@ internal sealed class FinalStateChecker(
     private static readonly ByteString FromFirstKey = ByteString.CopyFrom(0);
 
     /// <summary>
-    /// Runs the checks and returns the log that the watchers recorded. If <paramref name="includeNodeLogs"/> is true,
-    /// also returns each node's log since the start or the restore, which requires uncompacted history.
+    /// Runs the checks and returns the log that the watchers recorded. If <paramref name="includeMemberLogs"/> is true,
+    /// also returns each member's log since the start or the restore, which requires uncompacted history.
     /// </summary>
-    public async Task<IReadOnlyList<(string Node, LogDump Log)>> RunAsync(bool includeNodeLogs)
+    public async Task<IReadOnlyList<(string Member, LogDump Log)>> RunAsync(bool includeMemberLogs)
     {
         var client = context.Cluster.Clients[0];
         if (
@@ -64,7 +64,7 @@ internal sealed class FinalStateChecker(
 
         findings.AddRange(logRecorder.Conflicts.Select(c => $"watch: {c}"));
         var restore = findRestore();
-        await CompareNodesAsync(revision, restore);
+        await CompareMembersAsync(revision, restore);
 
         // Sessions without locks may still expire. That uses revisions, but changes no key.
         await watchers.StopAsync();
@@ -75,59 +75,59 @@ internal sealed class FinalStateChecker(
         };
         var first = restore?.Revision ?? logRecorder.First;
         var dumps = new List<(string, LogDump)> { ("the log recorder", log) };
-        foreach (var node in includeNodeLogs ? context.Cluster.Clients : [])
+        foreach (var member in includeMemberLogs ? context.Cluster.Clients : [])
         {
-            dumps.Add((node.Name, await node.DumpAsync(Timeout, logRecorder.LastChange, first)));
+            dumps.Add((member.Name, await member.DumpAsync(Timeout, logRecorder.LastChange, first)));
         }
 
         return dumps;
     }
 
-    private async Task CompareNodesAsync(long revision, Restore? restore)
+    private async Task CompareMembersAsync(long revision, Restore? restore)
     {
         var state = new Replay(logRecorder.Dump() with { Restore = restore }).State;
         var caughtUp = new List<MemberClient>();
-        foreach (var node in context.Cluster.Clients)
+        foreach (var member in context.Cluster.Clients)
         {
-            if (!await WaitUntilAsync(async () => (await ReadStateAsync(node)).Header.Revision >= revision))
+            if (!await WaitUntilAsync(async () => (await ReadStateAsync(member)).Header.Revision >= revision))
             {
-                findings.Add($"liveness: {node.Name} is not at revision {revision} after {Timeout.TotalSeconds} s");
+                findings.Add($"liveness: {member.Name} is not at revision {revision} after {Timeout.TotalSeconds} s");
                 continue;
             }
 
-            caughtUp.Add(node);
-            CompareState(node.Name, await ReadStateAsync(node), state);
+            caughtUp.Add(member);
+            CompareState(member.Name, await ReadStateAsync(member), state);
         }
 
         await CompareHashesAsync(caughtUp, revision);
     }
 
     /// <summary>
-    /// Compares the nodes' hashes once all nodes have applied the last compaction, because a hash covers only the
+    /// Compares the members' hashes once all members have applied the last compaction, because a hash covers only the
     /// history above the compacted revision.
     /// </summary>
-    private async Task CompareHashesAsync(List<MemberClient> nodes, long revision)
+    private async Task CompareHashesAsync(List<MemberClient> members, long revision)
     {
         MemberHash[] hashes = [];
         if (
             !await WaitUntilAsync(async () =>
-                MemberHash.AreComparable(hashes = await Task.WhenAll(nodes.Select(HashAsync)))
+                MemberHash.AreComparable(hashes = await Task.WhenAll(members.Select(HashAsync)))
             )
         )
         {
             findings.Add(
-                $"liveness: the nodes have different compact revisions after {Timeout.TotalSeconds} s: "
+                $"liveness: the members have different compact revisions after {Timeout.TotalSeconds} s: "
                     + $"{string.Join(", ", hashes)}"
             );
         }
         else if (hashes.Distinct().Count() > 1)
         {
-            findings.Add($"state: the nodes' hashes at revision {revision} differ: {string.Join(", ", hashes)}");
+            findings.Add($"state: the members' hashes at revision {revision} differ: {string.Join(", ", hashes)}");
         }
 
-        async Task<MemberHash> HashAsync(MemberClient node)
+        async Task<MemberHash> HashAsync(MemberClient member)
         {
-            var reply = await node.Maintenance.HashKVAsync(
+            var reply = await member.Maintenance.HashKVAsync(
                 new HashKVRequest { Revision = revision },
                 deadline: MemberClient.Within(CallTimeout)
             );
@@ -135,7 +135,7 @@ internal sealed class FinalStateChecker(
         }
     }
 
-    private void CompareState(string node, RangeResponse reply, IReadOnlyDictionary<string, SeenEvent> state)
+    private void CompareState(string member, RangeResponse reply, IReadOnlyDictionary<string, SeenEvent> state)
     {
         var holds = reply.Kvs.ToDictionary(
             kv => kv.Key.ToStringUtf8(),
@@ -152,14 +152,14 @@ internal sealed class FinalStateChecker(
         if (wrong.Length > 0)
         {
             findings.Add(
-                $"state: {node} holds {holds.GetValueOrDefault(wrong[0])} at {wrong[0]}, the log says "
+                $"state: {member} holds {holds.GetValueOrDefault(wrong[0])} at {wrong[0]}, the log says "
                     + $"{expected.GetValueOrDefault(wrong[0])} ({wrong.Length} keys differ)"
             );
         }
     }
 
-    private static async Task<RangeResponse> ReadStateAsync(MemberClient node) =>
-        await node.Kv.RangeAsync(
+    private static async Task<RangeResponse> ReadStateAsync(MemberClient member) =>
+        await member.Kv.RangeAsync(
             new RangeRequest
             {
                 Key = FromFirstKey,
@@ -173,7 +173,7 @@ internal sealed class FinalStateChecker(
         Poll.TryUntilAsync(() => Poll.RetryAsync(holds, e => e is RpcException, Timeout), Timeout);
 }
 
-/// <summary>A node's hash of the keys' history above its compacted revision.</summary>
+/// <summary>A member's hash of the keys' history above its compacted revision.</summary>
 internal readonly record struct MemberHash(uint Hash, long CompactRevision)
 {
     /// <summary>Returns whether the hashes cover histories that begin at the same revision.</summary>

@@ -5,10 +5,10 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>Records when a node became the leader.</summary>
-internal readonly record struct LeaderChange(long Time, string Node, ulong Term);
+/// <summary>Records when a member became the leader.</summary>
+internal readonly record struct LeaderChange(long Time, string Member, ulong Term);
 
-/// <summary>Polls all nodes and records leader changes.</summary>
+/// <summary>Polls all members and records leader changes.</summary>
 internal sealed class LeaderTracker
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
@@ -22,7 +22,7 @@ internal sealed class LeaderTracker
         {
             lock (_gate)
             {
-                return _changes.Count == 0 ? "" : _changes[^1].Node;
+                return _changes.Count == 0 ? "" : _changes[^1].Member;
             }
         }
     }
@@ -45,7 +45,7 @@ internal sealed class LeaderTracker
         while (!stop.IsCancellationRequested)
         {
             var answers = await Task.WhenAll(
-                cluster.Nodes.Zip(cluster.Clients).Where(p => p.First.IsRunning).Select(p => AskAsync(p.Second))
+                cluster.Members.Zip(cluster.Clients).Where(p => p.First.IsRunning).Select(p => AskAsync(p.Second))
             );
             if (answers.Where(a => a.Leads).DefaultIfEmpty().MaxBy(a => a.Term) is { Leads: true } leader)
             {
@@ -61,7 +61,7 @@ internal sealed class LeaderTracker
         lock (_gate)
         {
             var last = _changes.LastOrDefault();
-            var isNewLeader = term > last.Term || (term == last.Term && name != last.Node);
+            var isNewLeader = term > last.Term || (term == last.Term && name != last.Member);
             if (_changes.Count == 0 || isNewLeader)
             {
                 _changes.Add(new LeaderChange(HistoryRecorder.Now, name, term));

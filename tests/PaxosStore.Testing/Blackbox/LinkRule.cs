@@ -1,9 +1,9 @@
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>A rule for the traffic from one node to another. The default rule forwards traffic unchanged.</summary>
+/// <summary>A rule for the traffic from one member to another. The default rule forwards traffic unchanged.</summary>
 /// <param name="Delay">Additional time until the bytes arrive.</param>
 /// <param name="Stalled">Whether traffic is held back without closing the connection.</param>
-/// <param name="Refused">Whether connections between the two nodes are cut and refused.</param>
+/// <param name="Refused">Whether connections between the two members are cut and refused.</param>
 /// <param name="BytesPerSecond">Bandwidth, or 0 for no limit.</param>
 internal readonly record struct LinkRule(TimeSpan Delay, bool Stalled, bool Refused, int BytesPerSecond)
 {

@@ -7,8 +7,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// A TCP proxy between the nodes that applies fault rules to each direction of each link. Connections can break, stall
-/// or slow down, but no data is lost or changed within a connection.
+/// A TCP proxy between the members that applies fault rules to each direction of each link. Connections can break,
+/// stall or slow down, but no data is lost or changed within a connection.
 /// </summary>
 internal sealed class PeerNetwork : IDisposable
 {
@@ -17,15 +17,15 @@ internal sealed class PeerNetwork : IDisposable
     private readonly ConcurrentDictionary<ProxiedConnection, bool> _connections = [];
     private readonly Lock _gate = new();
     private readonly FaultCounts _counts;
-    private Func<IReadOnlyList<MemberProcess>> _nodes = () => [];
+    private Func<IReadOnlyList<MemberProcess>> _members = () => [];
     private ImmutableList<Imposed> _imposed = [];
 
     public PeerNetwork(FaultCounts counts) => _counts = counts;
 
-    /// <summary>Sets the nodes that the network connects.</summary>
-    public void Serve(Func<IReadOnlyList<MemberProcess>> nodes) => _nodes = nodes;
+    /// <summary>Sets the members that the network connects.</summary>
+    public void Serve(Func<IReadOnlyList<MemberProcess>> members) => _members = members;
 
-    /// <summary>Allocates ports for a new node and starts proxying its peer port.</summary>
+    /// <summary>Allocates ports for a new member and starts proxying its peer port.</summary>
     public MemberPorts NewPorts()
     {
         var ports = new MemberPorts(FreePorts.One(), FreePorts.One(), FreePorts.One());
@@ -41,7 +41,7 @@ internal sealed class PeerNetwork : IDisposable
     }
 
     /// <summary>
-    /// Imposes a rule on everything that nodes matching <paramref name="from"/> send to nodes matching
+    /// Imposes a rule on everything that members matching <paramref name="from"/> send to members matching
     /// <paramref name="to"/>, until the result is disposed.
     /// </summary>
     public IDisposable Impose(LinkRule rule, Func<MemberProcess, bool> from, Func<MemberProcess, bool> to)
@@ -56,7 +56,7 @@ internal sealed class PeerNetwork : IDisposable
         return imposed;
     }
 
-    /// <summary>Resets or closes all connections between two groups of nodes. Returns their number.</summary>
+    /// <summary>Resets or closes all connections between two groups of members. Returns their number.</summary>
     public int Break(Func<MemberProcess, bool> from, Func<MemberProcess, bool> to, bool reset)
     {
         var broken = 0;
@@ -115,15 +115,15 @@ internal sealed class PeerNetwork : IDisposable
     }
 
     /// <summary>
-    /// Proxies one connection. If the calling node cannot be identified, closes the connection so that the node
+    /// Proxies one connection. If the calling member cannot be identified, closes the connection so that the member
     /// retries.
     /// </summary>
     private async Task ForwardAsync(Socket socket, int port)
     {
         using var incoming = socket;
-        var nodes = _nodes();
-        var callee = nodes.FirstOrDefault(n => n.Ports.Peer == port);
-        var caller = SocketOwners.Of(((IPEndPoint)incoming.RemoteEndPoint!).Port, nodes);
+        var members = _members();
+        var callee = members.FirstOrDefault(n => n.Ports.Peer == port);
+        var caller = SocketOwners.Of(((IPEndPoint)incoming.RemoteEndPoint!).Port, members);
         if (caller is null || callee is null)
         {
             _counts.Add("connections of unknown origin", 1);
@@ -144,7 +144,7 @@ internal sealed class PeerNetwork : IDisposable
         }
         catch (Exception e) when (e is SocketException or OperationCanceledException)
         {
-            return; // the node is down; the caller sees its connection end
+            return; // the member is down; the caller sees its connection end
         }
 
         using var connection = new ProxiedConnection(this, _counts, caller, callee, incoming, outgoing);

@@ -3,7 +3,7 @@ namespace PaxosStore.Testing.Blackbox;
 /// <summary>Generates random fault plans.</summary>
 internal static class PlanGenerator
 {
-    private static readonly string[] SingleNodeTargets = ["leader", "leader", "follower", "n1", "n2", "n3"];
+    private static readonly string[] SingleMemberTargets = ["leader", "leader", "follower", "n1", "n2", "n3"];
     private static readonly int[] SnapshotCounts = [50, 500, 5_000];
 
     /// <summary>The kinds of faults with their relative frequencies.</summary>
@@ -38,10 +38,10 @@ internal static class PlanGenerator
     public static RunPlan FromSeed(int seed)
     {
         var random = new Random(seed);
-        var nodes = random.Next(4) == 0 ? 5 : 3;
+        var members = random.Next(4) == 0 ? 5 : 3;
         var faulty = 4 + random.NextDouble() * 8;
         var count = random.Next(1, 5);
-        var drawn = Enumerable.Range(0, count).Select(_ => DrawFault(random, nodes, faulty)).ToArray();
+        var drawn = Enumerable.Range(0, count).Select(_ => DrawFault(random, members, faulty)).ToArray();
 
         // The checkers allow one restore, and a second resize would only prolong the run.
         var faults = drawn
@@ -51,7 +51,7 @@ internal static class PlanGenerator
         return new RunPlan
         {
             Seed = seed,
-            Nodes = nodes,
+            Nodes = members,
             Flags =
             [
                 "--snapshot-count",
@@ -72,11 +72,11 @@ internal static class PlanGenerator
     private static bool IsDiskFault(PlannedFault fault) =>
         fault.Kind == "kill-at-sync" || fault.Kind.Contains("disk", StringComparison.Ordinal);
 
-    private static PlannedFault DrawFault(Random random, int nodes, double faulty)
+    private static PlannedFault DrawFault(Random random, int members, double faulty)
     {
         var at = Math.Round(random.NextDouble() * faulty * 0.6, 1);
         double Duration(double min, double max) => Math.Round(min + random.NextDouble() * (max - min), 1);
-        string Any() => SingleNodeTargets[random.Next(SingleNodeTargets.Length)];
+        string Any() => SingleMemberTargets[random.Next(SingleMemberTargets.Length)];
         string AnyOrAll() => random.Next(4) == 0 ? "all" : Any();
         return Pick(random) switch
         {
@@ -107,7 +107,7 @@ internal static class PlanGenerator
             "full-disk" => new(at, "full-disk", Any(), Duration(2, 6)),
             "clock" => new(at, "clock", Any(), Duration(2, 6), (random.Next(2) == 0 ? 1 : -1) * random.Next(5, 7_200)),
             "members" => new(at, "members", Any()),
-            "resize" => new(at, "resize", AnyOrAll(), Duration(0.1, 1), nodes - (random.Next(4) == 0 ? 1 : 2)),
+            "resize" => new(at, "resize", AnyOrAll(), Duration(0.1, 1), members - (random.Next(4) == 0 ? 1 : 2)),
             "restore" => new(
                 at,
                 "restore",

@@ -6,7 +6,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// Proxies one connection between two nodes. Each direction has a short queue of data that is waiting to be forwarded.
+/// Proxies one connection between two members. Each direction has a short queue of data that is waiting to be
+/// forwarded.
 /// </summary>
 internal sealed class ProxiedConnection(
     PeerNetwork network,
@@ -22,10 +23,10 @@ internal sealed class ProxiedConnection(
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(5);
     private readonly CancellationTokenSource _closed = new();
 
-    /// <summary>Gets the node that opened the connection.</summary>
+    /// <summary>Gets the member that opened the connection.</summary>
     public MemberProcess Caller => caller;
 
-    /// <summary>Gets the node that accepted the connection.</summary>
+    /// <summary>Gets the member that accepted the connection.</summary>
     public MemberProcess Callee => callee;
 
     /// <summary>Forwards data until one side closes the connection.</summary>
@@ -41,7 +42,7 @@ internal sealed class ProxiedConnection(
         await Task.WhenAll(directions);
     }
 
-    /// <summary>Closes both sides. A reset discards in-flight data and causes a socket error on both nodes.</summary>
+    /// <summary>Closes both sides. A reset discards in-flight data and causes a socket error on both members.</summary>
     public void Close(bool reset)
     {
         if (_closed.IsCancellationRequested)
@@ -72,7 +73,7 @@ internal sealed class ProxiedConnection(
         }
         catch (Exception e) when (e is SocketException or OperationCanceledException or ObjectDisposedException)
         {
-            Close(reset: false); // the nodes notice the end themselves
+            Close(reset: false); // the members notice the end themselves
         }
 
         await reading;

@@ -73,6 +73,6 @@ public sealed record RunOptions
     /// <summary>Gets a value indicating whether to keep the files of all runs.</summary>
     public bool KeepAll { get; init; }
 
-    /// <summary>Gets the time within which all nodes must serve again after the faults.</summary>
+    /// <summary>Gets the time within which all members must serve again after the faults.</summary>
     public TimeSpan RecoveryTimeout { get; init; } = TimeSpan.FromSeconds(60);
 }

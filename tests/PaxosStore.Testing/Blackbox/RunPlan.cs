@@ -6,7 +6,7 @@ namespace PaxosStore.Testing.Blackbox;
 /// <summary>One fault of a plan.</summary>
 /// <param name="At">The start time, in seconds from the start of the fault phase.</param>
 /// <param name="Kind">The name of the kind in <see cref="FaultTable"/>.</param>
-/// <param name="Target">The affected nodes: n1 to n5, leader, follower, minority, majority or all.</param>
+/// <param name="Target">The affected members: n1 to n5, leader, follower, minority, majority or all.</param>
 /// <param name="Seconds">The duration in seconds, or 0 if the fault has no duration.</param>
 /// <param name="Amount">The intensity of the fault. The unit depends on the kind.</param>
 public sealed record PlannedFault(double At, string Kind, string Target, double Seconds = 0, int Amount = 0)
@@ -31,13 +31,13 @@ public sealed record RunPlan
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public required int Seed { get; init; }
 
-    /// <summary>Gets the number of nodes.</summary>
+    /// <summary>Gets the number of members.</summary>
     public required int Nodes { get; init; }
 
-    /// <summary>Gets the flags of all nodes.</summary>
+    /// <summary>Gets the flags of all members.</summary>
     public required IReadOnlyList<string> Flags { get; init; }
 
-    /// <summary>Gets whether each node keeps its journal in a SQLite database.</summary>
+    /// <summary>Gets whether each member keeps its journal in a SQLite database.</summary>
     public bool UsesSql { get; init; }
 
     /// <summary>Gets whether the cluster starts from an <see cref="OldBackup"/>.</summary>

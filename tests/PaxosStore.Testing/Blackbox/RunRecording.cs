@@ -17,7 +17,7 @@ internal sealed class RunRecording(
     public IReadOnlyList<Subscription> Subscriptions { get; set; } = [];
 
     /// <summary>Gets or sets the log as read from each source. The list is empty if the run was aborted.</summary>
-    public IReadOnlyList<(string Node, LogDump Log)> Dumps { get; set; } = [];
+    public IReadOnlyList<(string Member, LogDump Log)> Dumps { get; set; } = [];
 
     /// <summary>Runs all checkers on a directory that <see cref="SaveAsync"/> wrote.</summary>
     public static IEnumerable<string> Check(string directory)
@@ -64,7 +64,7 @@ internal sealed class RunRecording(
         var log = Dumps[0].Log;
         return Dumps
             .Skip(1)
-            .Select(d => FindDifference(d.Node, d.Log, log))
+            .Select(d => FindDifference(d.Member, d.Log, log))
             .Append(CheckOutcome(context.Restore, restore))
             .OfType<string>()
             .Concat(Check(operations, log, Subscriptions, logRecorder.SeenAt()))
@@ -109,9 +109,9 @@ internal sealed class RunRecording(
             File.Copy(file, At(Path.GetFileName(file)));
         }
 
-        foreach (var node in cluster.Created.Where(n => Directory.Exists(n.DataDirectory)))
+        foreach (var member in cluster.Created.Where(n => Directory.Exists(n.DataDirectory)))
         {
-            Copy(node.DataDirectory, At(Path.GetFileName(node.DataDirectory)));
+            Copy(member.DataDirectory, At(Path.GetFileName(member.DataDirectory)));
         }
 
         return directory;
@@ -149,13 +149,13 @@ internal sealed class RunRecording(
     private static IEnumerable<string> Named(string checker, Verdict verdict) =>
         verdict.Violations.Select(v => $"{checker}: {v}");
 
-    private static string? FindDifference(string node, LogDump log, LogDump recorded)
+    private static string? FindDifference(string member, LogDump log, LogDump recorded)
     {
         var other = recorded with { Changes = [.. recorded.Changes.Where(c => c.Revision >= log.FirstRevision)] };
         var difference = log.Changes.Zip(other.Changes).FirstOrDefault(p => p.First != p.Second);
         return difference == default && log.Changes.Count == other.Changes.Count
             ? null
-            : $"state: {node} has a log that differs from the recorded log: {log.Changes.Count} changes and "
+            : $"state: {member} has a log that differs from the recorded log: {log.Changes.Count} changes and "
                 + $"{other.Changes.Count}, the first that differs: {difference}";
     }
 

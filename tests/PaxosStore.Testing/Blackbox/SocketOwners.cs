@@ -3,15 +3,15 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>Finds the node that owns one end of a local connection, through /proc.</summary>
+/// <summary>Finds the member that owns one end of a local connection, through /proc.</summary>
 internal static class SocketOwners
 {
-    /// <summary>Returns the node that connected from <paramref name="port"/>, or null.</summary>
-    public static MemberProcess? Of(int port, IEnumerable<MemberProcess> nodes)
+    /// <summary>Returns the member that connected from <paramref name="port"/>, or null.</summary>
+    public static MemberProcess? Of(int port, IEnumerable<MemberProcess> members)
     {
         string[] tables = ["/proc/net/tcp", "/proc/net/tcp6"];
         var link = tables.Select(t => FindInode(t, port)).FirstOrDefault(i => i is not null);
-        return link is null ? null : nodes.FirstOrDefault(n => n.IsRunning && Holds(n.Pid, $"socket:[{link}]"));
+        return link is null ? null : members.FirstOrDefault(n => n.IsRunning && Holds(n.Pid, $"socket:[{link}]"));
     }
 
     /// <summary>

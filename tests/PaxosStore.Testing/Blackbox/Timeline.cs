@@ -72,7 +72,7 @@ internal static class Timeline
         {
             svg.Append(
                 Invariant(
-                    $"<line x1='{X(change.Time):F1}' x2='{X(change.Time):F1}' y1='16' y2='{height}' stroke='#7030a0'/><text x='{X(change.Time) + 2:F1}' y='{height - 4}' fill='#7030a0'>{change.Node} leads</text>"
+                    $"<line x1='{X(change.Time):F1}' x2='{X(change.Time):F1}' y1='16' y2='{height}' stroke='#7030a0'/><text x='{X(change.Time) + 2:F1}' y='{height - 4}' fill='#7030a0'>{change.Member} leads</text>"
                 )
             );
         }
@@ -121,7 +121,7 @@ internal static class Timeline
         );
         svg.Append(
             Invariant(
-                $"<text x='{from + 2:F1}' y='{y + 9}'>{WebUtility.HtmlEncode($"{mark.What} {mark.Nodes}")}</text>"
+                $"<text x='{from + 2:F1}' y='{y + 9}'>{WebUtility.HtmlEncode($"{mark.What} {mark.Members}")}</text>"
             )
         );
     }

@@ -24,7 +24,7 @@ internal sealed record WatchClientOptions(string Prefix)
     public bool RequestsProgress { get; init; }
 
     /// <summary>
-    /// Gets the maximum time, in milliseconds, before the client reconnects to a random node, or 0 for no limit.
+    /// Gets the maximum time, in milliseconds, before the client reconnects to a random member, or 0 for no limit.
     /// </summary>
     public int MaxStreamMilliseconds { get; init; }
 
@@ -114,12 +114,12 @@ internal sealed class WatchClient
                 start = SubscribeAtRandomRevision();
             }
 
-            var node = connections.Any(_random);
-            var stream = new WatchStream(node.Name, start, HistoryRecorder.Now);
+            var member = connections.Any(_random);
+            var stream = new WatchStream(member.Name, start, HistoryRecorder.Now);
             _subscriptions[^1].Streams.Add(stream);
             try
             {
-                await FollowAsync(node, stream);
+                await FollowAsync(member, stream);
             }
             catch (Exception e)
                 when (e is RpcException or HttpRequestException or IOException or OperationCanceledException)
@@ -175,7 +175,7 @@ internal sealed class WatchClient
         var asking = AskProgressAsync(call, limit.Token);
         try
         {
-            // If a node sends nothing, not even progress, it may be paused or cut off. Then the watcher moves to
+            // If a member sends nothing, not even progress, it may be paused or cut off. Then the watcher moves to
             // another one.
             while (
                 await call

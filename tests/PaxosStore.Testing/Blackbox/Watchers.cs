@@ -3,7 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>Runs eight watch clients with different options, plus one client per node that records the log.</summary>
+/// <summary>Runs eight watch clients with different options, plus one client per member that records the log.</summary>
 internal sealed class Watchers : IAsyncDisposable
 {
     private static readonly WatchClientOptions[] ClientOptions =
@@ -34,7 +34,7 @@ internal sealed class Watchers : IAsyncDisposable
     /// <summary>Starts all watch clients.</summary>
     public Watchers(TestCluster cluster, LogRecorder logRecorder, int seed)
     {
-        var recorders = cluster.Nodes.Select(_ => new WatchClientOptions("")
+        var recorders = cluster.Members.Select(_ => new WatchClientOptions("")
         {
             RecordsLog = true,
             RequestsProgress = true,

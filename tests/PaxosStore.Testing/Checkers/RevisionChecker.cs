@@ -384,7 +384,7 @@ public sealed partial class RevisionChecker
     }
 
     private void AddViolation(Operation o, string what) =>
-        _violations.Add($"operation {o.Id} (client {o.Client} at {o.Node}: {o.Kind} {o.Key} {o.Value}): {what}");
+        _violations.Add($"operation {o.Id} (client {o.Client} at {o.Member}: {o.Kind} {o.Key} {o.Value}): {what}");
 
     private static string Format(string? value) => value ?? "nothing";
 

@@ -38,7 +38,7 @@ public sealed partial class WatchChecker
     private static List<string> Check(Subscription subscription, Replay replay, LogDump log)
     {
         var violations = new List<string>();
-        var node = "";
+        var member = "";
         var checker = new WatchChecker(subscription.Wants, subscription.WantsPrevious, Report);
         foreach (var e in replay.Events)
         {
@@ -47,7 +47,7 @@ public sealed partial class WatchChecker
 
         foreach (var stream in subscription.Streams)
         {
-            node = stream.Node;
+            member = stream.Member;
             checker.CheckStream(stream, log);
         }
 
@@ -59,7 +59,9 @@ public sealed partial class WatchChecker
         return violations;
 
         void Report(string guarantee, string what) =>
-            violations.Add($"{guarantee}: watcher {subscription.Watcher} of '{subscription.Prefix}' at {node}: {what}");
+            violations.Add(
+                $"{guarantee}: watcher {subscription.Watcher} of '{subscription.Prefix}' at {member}: {what}"
+            );
     }
 
     private void CheckStream(WatchStream stream, LogDump log)

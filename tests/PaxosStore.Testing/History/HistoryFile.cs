@@ -5,7 +5,7 @@ namespace PaxosStore.Testing.History;
 
 /// <summary>
 /// Reads and writes histories as JSON lines: <c>{"i":n, "client":c, "api":"Etcd", "op":.., "args":.., "call":ns,
-/// "ret":ns|null, "st":"ok|fail|info", "rev":r, "res":.., "node":m}</c>.
+/// "ret":ns|null, "st":"ok|fail|info", "rev":r, "res":.., "member":m}</c>.
 /// </summary>
 public static class HistoryFile
 {
@@ -60,7 +60,7 @@ public static class HistoryFile
                     ["error"] = o.Error,
                 }
             ),
-            ["node"] = o.Node,
+            ["node"] = o.Member,
         };
 
     private static Operation FromJson(JsonObject line)
@@ -72,7 +72,7 @@ public static class HistoryFile
             Id = (long)line["i"]!,
             Api = Enum.Parse<ClientKind>((string)line["api"]!, ignoreCase: true),
             Client = (int)line["client"]!,
-            Node = (string)line["node"]!,
+            Member = (string)line["node"]!,
             Kind = Enum.GetValues<OperationKind>().Single(k => Name(k) == (string)line["op"]!),
             Key = (string?)args["key"] ?? "",
             Value = (string?)args["value"],

@@ -63,8 +63,8 @@ public sealed record Operation
     /// <summary>Gets the kind of client.</summary>
     public ClientKind Api { get; init; }
 
-    /// <summary>Gets the name of the node that received the request.</summary>
-    public required string Node { get; init; }
+    /// <summary>Gets the name of the member that received the request.</summary>
+    public required string Member { get; init; }
 
     /// <summary>Gets the kind of operation.</summary>
     public required OperationKind Kind { get; init; }
@@ -103,7 +103,7 @@ public sealed record Operation
     /// </summary>
     public string? Seen { get; init; }
 
-    /// <summary>Get, range: whether the read is serializable, so that the node answers from its own state.</summary>
+    /// <summary>Get, range: whether the read is serializable, so that the member answers from its own state.</summary>
     public bool Serializable { get; init; }
 
     /// <summary>

@@ -26,7 +26,7 @@ public sealed record Restore(long Call, long Return, long Revision, Backup Backu
         {
             Id = -1,
             Client = 0,
-            Node = "paxosctl",
+            Member = "paxosctl",
             Kind = OperationKind.Put,
             Key = key,
             Value = Backup.ValueOf(key),

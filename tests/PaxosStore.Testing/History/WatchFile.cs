@@ -24,7 +24,7 @@ public static class WatchFile
                         s.NoDelete,
                         s.Fragment,
                         s.ToTheEnd,
-                        [.. s.Streams.Select(t => new StreamLine(t.Node, t.Start, t.Call, [.. t.Replies]))]
+                        [.. s.Streams.Select(t => new StreamLine(t.Member, t.Start, t.Call, [.. t.Replies]))]
                     ),
                     Json
                 )

@@ -53,10 +53,10 @@ public sealed record WatchReply(
 );
 
 /// <summary>One stream of a watch, with all replies until it broke.</summary>
-public sealed class WatchStream(string node, long start, long call)
+public sealed class WatchStream(string member, long start, long call)
 {
-    /// <summary>Gets the name of the node that served the stream.</summary>
-    public string Node { get; } = node;
+    /// <summary>Gets the name of the member that served the stream.</summary>
+    public string Member { get; } = member;
 
     /// <summary>Gets the requested start revision, or 0 to start after the current revision.</summary>
     public long Start { get; } = start;

@@ -15,7 +15,7 @@ internal sealed class BulkLoad : IDisposable
 {
     private const int KeysPerTransaction = 64;
     private const int KeysPerPage = 2_000;
-    private const int ConnectionsPerNode = 4;
+    private const int ConnectionsPerMember = 4;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
     private readonly TestCluster _cluster;
     private readonly byte[] _padding;
@@ -31,7 +31,7 @@ internal sealed class BulkLoad : IDisposable
         new Random(1).NextBytes(_padding);
         _acknowledged = new int[keys];
         _attempted = new int[keys];
-        for (var i = 0; i < ConnectionsPerNode; i++)
+        for (var i = 0; i < ConnectionsPerMember; i++)
         {
             _connections.Add(new Connections(cluster));
         }
@@ -147,11 +147,11 @@ internal sealed class BulkLoad : IDisposable
 
     private MemberClient Connect(int client)
     {
-        var nodes = _cluster.Nodes;
-        var connections = _connections[client / nodes.Length % _connections.Count];
+        var members = _cluster.Members;
+        var connections = _connections[client / members.Length % _connections.Count];
         lock (connections)
         {
-            return connections.To(nodes[client % nodes.Length]);
+            return connections.To(members[client % members.Length]);
         }
     }
 

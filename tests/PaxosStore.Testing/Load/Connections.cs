@@ -10,17 +10,17 @@ internal sealed class Connections(TestCluster cluster) : IDisposable
     /// <summary>Returns the connection to a random member, other than <paramref name="except"/> if possible.</summary>
     public MemberClient Any(Random random, string? except = null)
     {
-        var nodes = cluster.Nodes;
-        var others = nodes.Where(n => n.Name != except).ToArray();
-        return To(others.Length == 0 ? nodes[0] : others[random.Next(others.Length)]);
+        var members = cluster.Members;
+        var others = members.Where(n => n.Name != except).ToArray();
+        return To(others.Length == 0 ? members[0] : others[random.Next(others.Length)]);
     }
 
-    /// <summary>Returns the connection to one node.</summary>
-    public MemberClient To(MemberProcess node)
+    /// <summary>Returns the connection to one member.</summary>
+    public MemberClient To(MemberProcess member)
     {
-        if (!_clients.TryGetValue(node, out var client))
+        if (!_clients.TryGetValue(member, out var client))
         {
-            _clients[node] = client = cluster.Connect(node);
+            _clients[member] = client = cluster.Connect(member);
         }
 
         return client;

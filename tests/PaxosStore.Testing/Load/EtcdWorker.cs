@@ -18,23 +18,23 @@ internal sealed class EtcdWorker(RecordingClient client, Random random, TimeSpan
     private string _leaseKey = "";
 
     /// <summary>Performs the operation that <paramref name="roll"/> selects.</summary>
-    public async Task<Operation> StepAsync(MemberClient node, string key, int roll)
+    public async Task<Operation> StepAsync(MemberClient member, string key, int roll)
     {
         var done = await (
             roll switch
             {
-                < 25 => client.GetAsync(node, key, limit),
-                < 45 => client.PutAsync(node, key, limit),
-                < 65 => client.CompareAndSetAsync(node, key, _known.GetValueOrDefault(key), limit),
-                < BasicRolls => client.DeleteAsync(node, key, limit),
-                < 83 => client.GetAsync(node, key, limit, serializable: true),
+                < 25 => client.GetAsync(member, key, limit),
+                < 45 => client.PutAsync(member, key, limit),
+                < 65 => client.CompareAndSetAsync(member, key, _known.GetValueOrDefault(key), limit),
+                < BasicRolls => client.DeleteAsync(member, key, limit),
+                < 83 => client.GetAsync(member, key, limit, serializable: true),
                 < 88 => client.RangeAsync(
-                    node,
+                    member,
                     key[..(key.LastIndexOf('/') + 1)],
                     limit,
                     serializable: random.Next(2) == 0
                 ),
-                _ => LeaseStepAsync(node),
+                _ => LeaseStepAsync(member),
             }
         );
         if (done.Outcome == Outcome.Ok && done.Key == key)
@@ -54,12 +54,12 @@ internal sealed class EtcdWorker(RecordingClient client, Random random, TimeSpan
     /// Grants a lease, attaches keys to it and reads them, keeps the lease alive occasionally, and revokes it or
     /// lets it expire.
     /// </summary>
-    private async Task<Operation> LeaseStepAsync(MemberClient node)
+    private async Task<Operation> LeaseStepAsync(MemberClient member)
     {
         if (_lease == 0)
         {
             var lease = Interlocked.Increment(ref _leases);
-            var granted = await client.GrantAsync(node, lease, random.Next(1, 4), limit);
+            var granted = await client.GrantAsync(member, lease, random.Next(1, 4), limit);
             if (granted.Outcome == Outcome.Ok)
             {
                 _lease = lease;
@@ -73,17 +73,17 @@ internal sealed class EtcdWorker(RecordingClient client, Random random, TimeSpan
         switch (random.Next(10))
         {
             case < 4:
-                return ForgetLeaseIfEnded(await client.PutAsync(node, key, limit, lease: _lease));
+                return ForgetLeaseIfEnded(await client.PutAsync(member, key, limit, lease: _lease));
             case < 6:
-                return await client.GetAsync(node, key, limit);
+                return await client.GetAsync(member, key, limit);
             case < 8:
-                return ForgetLeaseIfEnded(await client.KeepAliveAsync(node, _lease, limit));
+                return ForgetLeaseIfEnded(await client.KeepAliveAsync(member, _lease, limit));
             case 8:
-                var revoked = await client.RevokeAsync(node, _lease, limit);
+                var revoked = await client.RevokeAsync(member, _lease, limit);
                 _lease = 0;
                 return revoked;
             default:
-                var last = await client.GetAsync(node, key, limit);
+                var last = await client.GetAsync(member, key, limit);
                 _lease = 0;
                 return last;
         }

@@ -29,7 +29,7 @@ internal sealed class LoadGenerator : IAsyncDisposable
 
     /// <summary>
     /// Starts the load immediately. With <paramref name="retryOnce"/> a client repeats a failed request once, at
-    /// another node. With <paramref name="usesAllOperations"/> the clients also send serializable reads, ranges and
+    /// another member. With <paramref name="usesAllOperations"/> the clients also send serializable reads, ranges and
     /// lease operations, and avoid a member for a while after it has left an outcome unknown.
     /// </summary>
     public LoadGenerator(
@@ -125,13 +125,13 @@ internal sealed class LoadGenerator : IAsyncDisposable
             if (_retryOnce && done.Outcome != Outcome.Ok)
             {
                 var first = done;
-                done = await worker.StepAsync(connections.Any(random, except: first.Node), key, roll);
+                done = await worker.StepAsync(connections.Any(random, except: first.Member), key, roll);
                 NoteRetry(first, done);
             }
 
             if (_usesAllOperations && done.Outcome == Outcome.Info)
             {
-                avoided = done.Node;
+                avoided = done.Member;
             }
             else if (random.Next(20) == 0)
             {
@@ -148,7 +148,7 @@ internal sealed class LoadGenerator : IAsyncDisposable
         {
             lock (_failed)
             {
-                _failed.Add($"{first.Kind} {first.Key}: {first.Node} {first.Error}; {second.Node} {second.Error}");
+                _failed.Add($"{first.Kind} {first.Key}: {first.Member} {first.Error}; {second.Member} {second.Error}");
             }
         }
     }

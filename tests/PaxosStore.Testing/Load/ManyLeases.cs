@@ -5,13 +5,13 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Load;
 
-/// <summary>Keeps thousands of leases alive on one node, over twenty streams.</summary>
-internal sealed class ManyLeases(MemberProcess node, int ttl) : IDisposable
+/// <summary>Keeps thousands of leases alive on one member, over twenty streams.</summary>
+internal sealed class ManyLeases(MemberProcess member, int ttl) : IDisposable
 {
     private const int Streams = 20;
     private readonly MemberClient[] _clients =
     [
-        .. Enumerable.Range(0, 4).Select(i => new MemberClient($"leases{i}", node.ClientUrl)),
+        .. Enumerable.Range(0, 4).Select(i => new MemberClient($"leases{i}", member.ClientUrl)),
     ];
     private readonly List<long> _leases = [];
 
@@ -49,7 +49,7 @@ internal sealed class ManyLeases(MemberProcess node, int ttl) : IDisposable
             )
         ).Sum();
 
-    /// <summary>Returns the number of leases that the node has.</summary>
+    /// <summary>Returns the number of leases that the member has.</summary>
     public async Task<int> CountAsync() =>
         (await _clients[0].Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases.Count;
 
@@ -87,7 +87,7 @@ internal sealed class ManyLeases(MemberProcess node, int ttl) : IDisposable
         {
             Assert.True(
                 await call.ResponseStream.MoveNext(CancellationToken.None),
-                "the node ended a stream of keep-alives"
+                "the member ended a stream of keep-alives"
             );
             Assert.True(
                 call.ResponseStream.Current.TTL > 0,

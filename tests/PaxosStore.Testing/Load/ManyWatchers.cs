@@ -6,7 +6,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Load;
 
 /// <summary>
-/// Opens thousands of watchers on one node, over a hundred streams and ten connections, and counts their events.
+/// Opens thousands of watchers on one member, over a hundred streams and ten connections, and counts their events.
 /// </summary>
 internal sealed class ManyWatchers : IDisposable
 {
@@ -19,16 +19,18 @@ internal sealed class ManyWatchers : IDisposable
     private long _created;
     private long _events;
 
-    private ManyWatchers(MemberProcess node) =>
-        _clients = [.. Enumerable.Range(0, Connections).Select(i => new MemberClient($"watchers{i}", node.ClientUrl))];
+    private ManyWatchers(MemberProcess member) =>
+        _clients = [
+            .. Enumerable.Range(0, Connections).Select(i => new MemberClient($"watchers{i}", member.ClientUrl)),
+        ];
 
     /// <summary>Gets the number of events that have arrived.</summary>
     public long Events => Interlocked.Read(ref _events);
 
-    /// <summary>Opens <paramref name="count"/> watchers and waits until the node has confirmed all.</summary>
-    public static async Task<ManyWatchers> OpenAsync(MemberProcess node, int count, Func<int, ByteString> key)
+    /// <summary>Opens <paramref name="count"/> watchers and waits until the member has confirmed all.</summary>
+    public static async Task<ManyWatchers> OpenAsync(MemberProcess member, int count, Func<int, ByteString> key)
     {
-        var watchers = new ManyWatchers(node);
+        var watchers = new ManyWatchers(member);
         await Task.WhenAll(Enumerable.Range(0, Streams).Select(stream => watchers.OpenStreamAsync(stream, count, key)));
         await watchers.WaitAsync(() => Interlocked.Read(ref watchers._created), count);
         return watchers;

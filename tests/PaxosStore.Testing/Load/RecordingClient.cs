@@ -29,22 +29,28 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         return $"v{number}".PadRight(number % 2 == 0 ? LargeValueLength : 0, '.');
     }
 
-    public Task<Operation> GetAsync(MemberClient node, string key, TimeSpan limit, bool serializable = false) =>
-        PerformAsync(CreateOperation(node, OperationKind.Get, key) with { Serializable = serializable }, async draft =>
-        {
-            var request = new RangeRequest { Key = Bytes(key), Serializable = serializable };
-            var reply = await node.Kv.RangeAsync(request, deadline: MemberClient.Within(limit));
-            return draft with
+    public Task<Operation> GetAsync(MemberClient member, string key, TimeSpan limit, bool serializable = false) =>
+        PerformAsync(
+            CreateOperation(member, OperationKind.Get, key) with
             {
-                Revision = reply.Header.Revision,
-                Seen = reply.Kvs.FirstOrDefault()?.Value.ToStringUtf8(),
-            };
-        });
+                Serializable = serializable,
+            },
+            async draft =>
+            {
+                var request = new RangeRequest { Key = Bytes(key), Serializable = serializable };
+                var reply = await member.Kv.RangeAsync(request, deadline: MemberClient.Within(limit));
+                return draft with
+                {
+                    Revision = reply.Header.Revision,
+                    Seen = reply.Kvs.FirstOrDefault()?.Value.ToStringUtf8(),
+                };
+            }
+        );
 
     /// <summary>Reads all keys that begin with <paramref name="prefix"/>.</summary>
-    public Task<Operation> RangeAsync(MemberClient node, string prefix, TimeSpan limit, bool serializable = false) =>
+    public Task<Operation> RangeAsync(MemberClient member, string prefix, TimeSpan limit, bool serializable = false) =>
         PerformAsync(
-            CreateOperation(node, OperationKind.Range, prefix) with
+            CreateOperation(member, OperationKind.Range, prefix) with
             {
                 Serializable = serializable,
             },
@@ -56,7 +62,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
                     RangeEnd = PrefixEnd(prefix),
                     Serializable = serializable,
                 };
-                var reply = await node.Kv.RangeAsync(request, deadline: MemberClient.Within(limit));
+                var reply = await member.Kv.RangeAsync(request, deadline: MemberClient.Within(limit));
                 var seen = reply
                     .Kvs.Select(kv => KeyValuePair.Create(kv.Key.ToStringUtf8(), kv.Value.ToStringUtf8()))
                     .ToArray();
@@ -68,9 +74,9 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
     /// Writes a unique value of at least <paramref name="padding"/> characters, and attaches the key to
     /// <paramref name="lease"/> unless that is 0.
     /// </summary>
-    public Task<Operation> PutAsync(MemberClient node, string key, TimeSpan limit, int padding = 0, long lease = 0) =>
+    public Task<Operation> PutAsync(MemberClient member, string key, TimeSpan limit, int padding = 0, long lease = 0) =>
         PerformAsync(
-            CreateOperation(node, OperationKind.Put, key) with
+            CreateOperation(member, OperationKind.Put, key) with
             {
                 Value = UniqueValue().PadRight(padding, '.'),
                 Lease = lease,
@@ -83,14 +89,14 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
                     Value = Bytes(draft.Value!),
                     Lease = lease,
                 };
-                var reply = await node.Kv.PutAsync(request, deadline: MemberClient.Within(limit));
+                var reply = await member.Kv.PutAsync(request, deadline: MemberClient.Within(limit));
                 return draft with { Revision = reply.Header.Revision };
             }
         );
 
-    public Task<Operation> CompareAndSetAsync(MemberClient node, string key, string? expected, TimeSpan limit) =>
+    public Task<Operation> CompareAndSetAsync(MemberClient member, string key, string? expected, TimeSpan limit) =>
         PerformAsync(
-            CreateOperation(node, OperationKind.CompareAndSet, key) with
+            CreateOperation(member, OperationKind.CompareAndSet, key) with
             {
                 Value = UniqueValue(),
                 Expected = expected,
@@ -121,7 +127,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
                     },
                     Failure = { new RequestOp { RequestRange = new RangeRequest { Key = Bytes(key) } } },
                 };
-                var reply = await node.Kv.TxnAsync(request, deadline: MemberClient.Within(limit));
+                var reply = await member.Kv.TxnAsync(request, deadline: MemberClient.Within(limit));
                 var seen = reply.Succeeded
                     ? null
                     : reply.Responses[0].ResponseRange.Kvs.FirstOrDefault()?.Value.ToStringUtf8();
@@ -129,8 +135,8 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
             }
         );
 
-    public Task<Operation> DeleteAsync(MemberClient node, string key, TimeSpan limit) =>
-        PerformAsync(CreateOperation(node, OperationKind.Delete, key) with { Value = UniqueValue() }, async draft =>
+    public Task<Operation> DeleteAsync(MemberClient member, string key, TimeSpan limit) =>
+        PerformAsync(CreateOperation(member, OperationKind.Delete, key) with { Value = UniqueValue() }, async draft =>
         {
             var request = new TxnRequest
             {
@@ -146,7 +152,7 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
                     },
                 },
             };
-            var reply = await node.Kv.TxnAsync(request, deadline: MemberClient.Within(limit));
+            var reply = await member.Kv.TxnAsync(request, deadline: MemberClient.Within(limit));
             var deleted = reply.Responses[0].ResponseDeleteRange;
             return draft with
             {
@@ -157,27 +163,27 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         });
 
     /// <summary>Grants a lease with an ID that the client chose.</summary>
-    public Task<Operation> GrantAsync(MemberClient node, long lease, long seconds, TimeSpan limit) =>
-        PerformAsync(CreateOperation(node, OperationKind.LeaseGrant, "") with { Lease = lease }, async draft =>
+    public Task<Operation> GrantAsync(MemberClient member, long lease, long seconds, TimeSpan limit) =>
+        PerformAsync(CreateOperation(member, OperationKind.LeaseGrant, "") with { Lease = lease }, async draft =>
         {
-            var reply = await node.Lease.LeaseGrantAsync(
+            var reply = await member.Lease.LeaseGrantAsync(
                 new LeaseGrantRequest { ID = lease, TTL = seconds },
                 deadline: MemberClient.Within(limit)
             );
             return draft with { Revision = reply.Header.Revision, Ttl = reply.TTL, Succeeded = true };
         });
 
-    public Task<Operation> KeepAliveAsync(MemberClient node, long lease, TimeSpan limit) =>
-        PerformAsync(CreateOperation(node, OperationKind.LeaseKeepAlive, "") with { Lease = lease }, async draft =>
+    public Task<Operation> KeepAliveAsync(MemberClient member, long lease, TimeSpan limit) =>
+        PerformAsync(CreateOperation(member, OperationKind.LeaseKeepAlive, "") with { Lease = lease }, async draft =>
         {
-            var reply = await node.KeepAliveAsync(lease, limit);
+            var reply = await member.KeepAliveAsync(lease, limit);
             return draft with { Revision = reply.Header.Revision, Ttl = reply.TTL, Succeeded = reply.TTL > 0 };
         });
 
-    public Task<Operation> RevokeAsync(MemberClient node, long lease, TimeSpan limit) =>
-        PerformAsync(CreateOperation(node, OperationKind.LeaseRevoke, "") with { Lease = lease }, async draft =>
+    public Task<Operation> RevokeAsync(MemberClient member, long lease, TimeSpan limit) =>
+        PerformAsync(CreateOperation(member, OperationKind.LeaseRevoke, "") with { Lease = lease }, async draft =>
         {
-            var reply = await node.Lease.LeaseRevokeAsync(
+            var reply = await member.Lease.LeaseRevokeAsync(
                 new LeaseRevokeRequest { ID = lease },
                 deadline: MemberClient.Within(limit)
             );
@@ -214,11 +220,11 @@ internal sealed class RecordingClient(HistoryRecorder recorder)
         return wasRejected || wasNeverSent ? Outcome.Fail : Outcome.Info;
     }
 
-    private Operation CreateOperation(MemberClient node, OperationKind kind, string key) =>
+    private Operation CreateOperation(MemberClient member, OperationKind kind, string key) =>
         new()
         {
             Client = _id,
-            Node = node.Name,
+            Member = member.Name,
             Kind = kind,
             Key = key,
             Call = HistoryRecorder.Now,

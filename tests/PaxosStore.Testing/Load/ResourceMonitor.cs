@@ -2,7 +2,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Load;
 
-/// <summary>Measures the data directory and the memory of each node twice a second.</summary>
+/// <summary>Measures the data directory and the memory of each member twice a second.</summary>
 internal sealed class ResourceMonitor : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
@@ -12,14 +12,14 @@ internal sealed class ResourceMonitor : IAsyncDisposable
 
     public ResourceMonitor(TestCluster cluster)
     {
-        _series = [.. cluster.Nodes.Select(n => new Series(n))];
+        _series = [.. cluster.Members.Select(n => new Series(n))];
         _running = Task.Run(RunAsync);
     }
 
     /// <summary>Marks the end of a phase, so that phases can be compared.</summary>
     public void Mark() => Array.ForEach(_series, s => s.Mark());
 
-    /// <summary>Ends the run and returns the measurements of each node.</summary>
+    /// <summary>Ends the run and returns the measurements of each member.</summary>
     public async Task<IReadOnlyList<ResourceUsage>> StopAsync()
     {
         await _stop.CancelAsync();
@@ -43,7 +43,7 @@ internal sealed class ResourceMonitor : IAsyncDisposable
         }
     }
 
-    private sealed class Series(MemberProcess node)
+    private sealed class Series(MemberProcess member)
     {
         private readonly List<double> _memory = [];
         private readonly List<int> _marks = [];
@@ -53,8 +53,8 @@ internal sealed class ResourceMonitor : IAsyncDisposable
         {
             lock (_memory)
             {
-                _maxDataBytes = Math.Max(_maxDataBytes, node.DataBytes);
-                _memory.Add(node.ResidentMegabytes);
+                _maxDataBytes = Math.Max(_maxDataBytes, member.DataBytes);
+                _memory.Add(member.ResidentMegabytes);
             }
         }
 
@@ -72,7 +72,7 @@ internal sealed class ResourceMonitor : IAsyncDisposable
             Sample();
             var first = _memory.Take(_marks[0]).Max();
             var last = Median(_memory[_marks[^2]..]);
-            return new ResourceUsage(node.Name, _maxDataBytes, node.DataBytes, first, last);
+            return new ResourceUsage(member.Name, _maxDataBytes, member.DataBytes, first, last);
         }
 
         private static double Median(List<double> values) => values.Order().ElementAt(values.Count / 2);
@@ -80,7 +80,7 @@ internal sealed class ResourceMonitor : IAsyncDisposable
 }
 
 /// <summary>
-/// The resource usage of a node: peak and final data size, peak memory in the first phase, and median memory in the
+/// The resource usage of a member: peak and final data size, peak memory in the first phase, and median memory in the
 /// last phase.
 /// </summary>
 internal sealed record ResourceUsage(

@@ -17,9 +17,9 @@ internal sealed class SlowWatcher : IDisposable
         _call = client.Watch.Watch();
     }
 
-    public static async Task<SlowWatcher> OpenAsync(MemberProcess node, ByteString key)
+    public static async Task<SlowWatcher> OpenAsync(MemberProcess member, ByteString key)
     {
-        var watcher = new SlowWatcher(new MemberClient("slow", node.ClientUrl));
+        var watcher = new SlowWatcher(new MemberClient("slow", member.ClientUrl));
         await watcher._call.RequestStream.WriteAsync(
             new WatchRequest { CreateRequest = new WatchCreateRequest { Key = key } }
         );
@@ -31,7 +31,7 @@ internal sealed class SlowWatcher : IDisposable
     }
 
     /// <summary>
-    /// Reads up to revision <paramref name="last"/>, or until the node reports a compaction. Fails if a change is
+    /// Reads up to revision <paramref name="last"/>, or until the member reports a compaction. Fails if a change is
     /// missing or out of order.
     /// </summary>
     public async Task<(int Events, bool Compacted)> ReadAsync(long last, TimeSpan limit)

@@ -3,7 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Load;
 
-/// <summary>Detects when nodes write snapshots by polling their snapshot folders for changes.</summary>
+/// <summary>Detects when members write snapshots by polling their snapshot folders for changes.</summary>
 internal sealed class SnapshotActivity : IAsyncDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(20);
@@ -16,11 +16,11 @@ internal sealed class SnapshotActivity : IAsyncDisposable
     /// <summary>Starts polling.</summary>
     public SnapshotActivity(TestCluster cluster)
     {
-        _folders = [.. cluster.Nodes.Select(n => Path.Combine(n.DataDirectory, "snapshots"))];
+        _folders = [.. cluster.Members.Select(n => Path.Combine(n.DataDirectory, "snapshots"))];
         _running = Task.Run(WatchAsync);
     }
 
-    /// <summary>Gets the total time during which a node wrote a snapshot.</summary>
+    /// <summary>Gets the total time during which a member wrote a snapshot.</summary>
     public TimeSpan Total => TimeSpan.FromTicks(Interlocked.Read(ref _ticks));
 
     /// <summary>Stops observing.</summary>
@@ -37,7 +37,7 @@ internal sealed class SnapshotActivity : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns whether a node was writing a snapshot at a timestamp of <see cref="Stopwatch"/>. Call it only after
+    /// Returns whether a member was writing a snapshot at a timestamp of <see cref="Stopwatch"/>. Call it only after
     /// <see cref="StopAsync"/>.
     /// </summary>
     public bool Covers(long timestamp)

@@ -8,8 +8,9 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Load;
 
 /// <summary>
-/// Watches all keys at each node. When a stream breaks, its watcher resumes after the last revision it saw, at another
-/// node if its own has been removed. At the end each watcher must have seen every change exactly once and in order.
+/// Watches all keys at each member. When a stream breaks, its watcher resumes after the last revision it saw, at
+/// another member if its own has been removed. At the end each watcher must have seen every change exactly once and in
+/// order.
 /// </summary>
 internal sealed class WatchRecorders : IAsyncDisposable
 {
@@ -17,9 +18,9 @@ internal sealed class WatchRecorders : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly Recording[] _recordings;
 
-    /// <summary>Starts watching every node from the first revision.</summary>
+    /// <summary>Starts watching every member from the first revision.</summary>
     public WatchRecorders(TestCluster cluster) =>
-        _recordings = [.. cluster.Nodes.Select(n => new Recording(cluster, n, _stop.Token))];
+        _recordings = [.. cluster.Members.Select(n => new Recording(cluster, n, _stop.Token))];
 
     /// <summary>
     /// Waits until every watcher has seen the log's last revision, and compares their changes with the log.
@@ -32,7 +33,7 @@ internal sealed class WatchRecorders : IAsyncDisposable
         foreach (var recording in _recordings)
         {
             var verdict = WatchChecker.Check(recording.Seen, log);
-            Assert.True(verdict.IsClean, $"watcher of {recording.Node}: {verdict}");
+            Assert.True(verdict.IsClean, $"watcher of {recording.Member}: {verdict}");
         }
     }
 
@@ -50,15 +51,15 @@ internal sealed class WatchRecorders : IAsyncDisposable
         private readonly CancellationToken _stop;
         private long _last = 1;
 
-        public Recording(TestCluster cluster, MemberProcess node, CancellationToken stop)
+        public Recording(TestCluster cluster, MemberProcess member, CancellationToken stop)
         {
             _cluster = cluster;
             _stop = stop;
-            Node = node;
+            Member = member;
             Running = Task.Run(RunAsync, CancellationToken.None);
         }
 
-        public MemberProcess Node { get; private set; }
+        public MemberProcess Member { get; private set; }
 
         public Task Running { get; }
 
@@ -74,15 +75,15 @@ internal sealed class WatchRecorders : IAsyncDisposable
             {
                 try
                 {
-                    await FollowAsync(connections.To(Node));
+                    await FollowAsync(connections.To(Member));
                 }
                 catch (Exception e)
                     when (e is RpcException or HttpRequestException or IOException or OperationCanceledException)
                 {
                     await Task.WhenAny(Task.Delay(50, _stop));
-                    if (!_cluster.Nodes.Contains(Node))
+                    if (!_cluster.Members.Contains(Member))
                     {
-                        Node = _cluster.Nodes[0];
+                        Member = _cluster.Members[0];
                     }
                 }
             }

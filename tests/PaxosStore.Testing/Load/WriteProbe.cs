@@ -5,7 +5,7 @@ namespace PaxosStore.Testing.Load;
 
 /// <summary>
 /// Sends a write every 20 ms to the members in turn, without waiting for replies. The longest gap between
-/// acknowledgments therefore measures the cluster's write outage, not a client's wait for a dead node.
+/// acknowledgments therefore measures the cluster's write outage, not a client's wait for a dead member.
 /// </summary>
 internal sealed class WriteProbe : IAsyncDisposable
 {
@@ -57,8 +57,8 @@ internal sealed class WriteProbe : IAsyncDisposable
         using var timer = new PeriodicTimer(Interval);
         while (!_stop.IsCancellationRequested)
         {
-            var nodes = _cluster.Nodes;
-            var client = connections.To(nodes[_writes.Count % nodes.Length]);
+            var members = _cluster.Members;
+            var client = connections.To(members[_writes.Count % members.Length]);
             _writes.Add(
                 new RecordingClient(_recorder).PutAsync(client, $"probe/{_writes.Count / WritesPerKey}", Timeout)
             );

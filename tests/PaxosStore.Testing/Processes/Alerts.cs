@@ -20,12 +20,12 @@ internal static class Alerts
     /// Retries until exactly the <paramref name="expected"/> alerts fire. A busy machine can briefly trigger other
     /// alerts.
     /// </summary>
-    /// <param name="nodes">The nodes to scrape.</param>
+    /// <param name="members">The members to scrape.</param>
     /// <param name="meanwhile">The workload to run between the two scrapes.</param>
     /// <param name="limit">The maximum time to wait.</param>
     /// <param name="expected">The names of alerts.</param>
     public static async Task WaitFiringAsync(
-        IReadOnlyList<MemberProcess> nodes,
+        IReadOnlyList<MemberProcess> members,
         Func<Task> meanwhile,
         TimeSpan limit,
         params string[] expected
@@ -35,7 +35,7 @@ internal static class Alerts
         var end = TimeProvider.System.GetUtcNow() + limit;
         while (true)
         {
-            var result = await EvaluateAsync(await CollectSeriesAsync(nodes, meanwhile), expected);
+            var result = await EvaluateAsync(await CollectSeriesAsync(members, meanwhile), expected);
             if (result.ExitCode == 0)
             {
                 return;
@@ -93,17 +93,20 @@ internal static class Alerts
         }
     }
 
-    private static async Task<List<object>> CollectSeriesAsync(IReadOnlyList<MemberProcess> nodes, Func<Task> meanwhile)
+    private static async Task<List<object>> CollectSeriesAsync(
+        IReadOnlyList<MemberProcess> members,
+        Func<Task> meanwhile
+    )
     {
         var begun = TimeProvider.System.GetTimestamp();
-        var before = await Task.WhenAll(nodes.Select(ScrapeAsync));
+        var before = await Task.WhenAll(members.Select(ScrapeAsync));
         await meanwhile();
         var pace = 60 / TimeProvider.System.GetElapsedTime(begun).TotalSeconds;
-        var after = await Task.WhenAll(nodes.Select(ScrapeAsync));
+        var after = await Task.WhenAll(members.Select(ScrapeAsync));
         var series = new List<object>();
-        foreach (var (node, first, last) in nodes.Zip(before, after))
+        foreach (var (member, first, last) in members.Zip(before, after))
         {
-            var target = $"job=\"etcd\",instance=\"{node.Name}\"";
+            var target = $"job=\"etcd\",instance=\"{member.Name}\"";
             series.Add(CreateSeries($"up{{{target}}}", last is null ? 0 : 1, 0));
             foreach (var (name, sample) in last ?? [])
             {
@@ -134,15 +137,15 @@ internal static class Alerts
                 : string.Create(CultureInfo.InvariantCulture, $"{value:F6}{(step < 0 ? "" : "+")}{step:F6}x{Minutes}"),
         };
 
-    /// <summary>Returns the samples of a node by name and labels, or null if it does not answer.</summary>
-    private static async Task<Dictionary<string, MetricSample>?> ScrapeAsync(MemberProcess node)
+    /// <summary>Returns the samples of a member by name and labels, or null if it does not answer.</summary>
+    private static async Task<Dictionary<string, MetricSample>?> ScrapeAsync(MemberProcess member)
     {
         try
         {
             var samples = new Dictionary<string, MetricSample>();
             var grows = false;
             foreach (
-                var line in (await Http.GetStringAsync(new Uri($"{node.ClientUrl}/metrics"))).Split(
+                var line in (await Http.GetStringAsync(new Uri($"{member.ClientUrl}/metrics"))).Split(
                     '\n',
                     StringSplitOptions.RemoveEmptyEntries
                 )

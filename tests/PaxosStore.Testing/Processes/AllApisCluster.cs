@@ -27,7 +27,7 @@ internal sealed class AllApisCluster : IAsyncDisposable
 
     public TestCluster Cluster { get; }
 
-    public MemberProcess Process => Cluster.Nodes[0];
+    public MemberProcess Process => Cluster.Members[0];
 
     public MemberClient Grpc => Cluster.Clients[0];
 
@@ -42,11 +42,11 @@ internal sealed class AllApisCluster : IAsyncDisposable
     /// <summary>Starts the cluster and runs a scenario. Only the first member gets the flags.</summary>
     public static async Task RunAsync(int size, string[] flags, Func<AllApisCluster, Task> scenario)
     {
-        await using var node = new AllApisCluster(size, flags);
-        await node.Cluster.RunAsync(async () =>
+        await using var member = new AllApisCluster(size, flags);
+        await member.Cluster.RunAsync(async () =>
         {
-            await node.Cluster.StartAllAsync();
-            await scenario(node);
+            await member.Cluster.StartAllAsync();
+            await scenario(member);
         });
     }
 

@@ -4,22 +4,22 @@ namespace PaxosStore.Testing.Processes;
 
 /// <summary>
 /// Describes a cluster to start: its purpose (used in the directory name and cluster token), its size, and additional
-/// flags for all nodes.
+/// flags for all members.
 /// </summary>
 internal sealed record ClusterPlan(string Purpose, int Size, params string[] Flags)
 {
     public Target Target { get; init; } = Target.UnderTest;
 
-    /// <summary>Gets a function that returns a node's wrapper command, or an empty list for none.</summary>
+    /// <summary>Gets a function that returns a member's wrapper command, or an empty list for none.</summary>
     public Func<MemberProcess, IReadOnlyList<string>> Wrapper { get; init; } = _ => [];
 
-    /// <summary>Gets a function that returns additional flags for a node, given its zero-based index.</summary>
+    /// <summary>Gets a function that returns additional flags for a member, given its zero-based index.</summary>
     public Func<int, string[]> FlagsOf { get; init; } = _ => [];
 
-    /// <summary>Whether each node keeps its journal in a SQLite database in its data directory.</summary>
+    /// <summary>Whether each member keeps its journal in a SQLite database in its data directory.</summary>
     public bool UsesSql { get; init; }
 
-    /// <summary>Provides the ports of the next node.</summary>
+    /// <summary>Provides the ports of the next member.</summary>
     public Func<MemberPorts> Ports { get; init; } = MemberPorts.Allocate;
 
     /// <summary>Provides the token for the requests of the harness's clients, or null for none.</summary>
@@ -28,7 +28,7 @@ internal sealed record ClusterPlan(string Purpose, int Size, params string[] Fla
     /// <summary>Gets the scheme of client URLs: http or https.</summary>
     public string ClientScheme { get; init; } = "http";
 
-    /// <summary>Gets an additional port on which a single node serves clients over TLS, or 0 for none.</summary>
+    /// <summary>Gets an additional port on which a single member serves clients over TLS, or 0 for none.</summary>
     public int SecurePort { get; init; }
 
     /// <summary>Gets the scheme of peer URLs: http or https.</summary>

@@ -18,7 +18,7 @@ internal static class DataFiles
         return total;
     }
 
-    /// <summary>Returns the newest file of a node's folder, such as <c>journal</c>.</summary>
+    /// <summary>Returns the newest file of a member's folder, such as <c>journal</c>.</summary>
     public static string Newest(string dataDirectory, string folder) =>
         new DirectoryInfo(Path.Combine(dataDirectory, folder)).GetFiles("*.*").MaxBy(f => f.LastWriteTimeUtc)!.FullName;
 

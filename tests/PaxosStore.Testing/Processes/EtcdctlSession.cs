@@ -62,8 +62,8 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint)
     {
         var arguments = await Task.WhenAll(step.Arguments.Select(FillInAsync));
         var endpoints = step.AllEndpoints
-            ? string.Join(',', cluster.Nodes.Select(n => n.ClientUrl))
-            : cluster.Nodes[endpoint].ClientUrl;
+            ? string.Join(',', cluster.Members.Select(n => n.ClientUrl))
+            : cluster.Members[endpoint].ClientUrl;
         string[] all = step.Tool == "etcdctl" ? ["--endpoints", endpoints, .. arguments] : arguments;
         var result = await RunAsync(step, Target.Etcd.Tool(step.Tool), all);
         if (GrantedLeaseRegex().Match(result.Output) is { Success: true } lease)
@@ -110,7 +110,7 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint)
     private async Task<string> FillInAsync(string argument) =>
         argument switch
         {
-            "$ENDPOINT" => cluster.Nodes[endpoint].ClientUrl["http://".Length..],
+            "$ENDPOINT" => cluster.Members[endpoint].ClientUrl["http://".Length..],
             "$MEMBER" => await FindAddedMemberAsync(),
             "$FOLLOWER" => await FindFollowerAsync(),
             "$REVISION" => $"{await cluster.Clients[endpoint].ReadRevisionAsync(MaxWait)}",
@@ -142,10 +142,14 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint)
 
     private string CleanLine(string line)
     {
-        foreach (var node in cluster.Nodes)
+        foreach (var member in cluster.Members)
         {
-            line = line.Replace($"127.0.0.1:{node.Ports.Client}", $"<client {node.Name}>", StringComparison.Ordinal);
-            line = line.Replace($"127.0.0.1:{node.Ports.Peer}", $"<peer {node.Name}>", StringComparison.Ordinal);
+            line = line.Replace(
+                $"127.0.0.1:{member.Ports.Client}",
+                $"<client {member.Name}>",
+                StringComparison.Ordinal
+            );
+            line = line.Replace($"127.0.0.1:{member.Ports.Peer}", $"<peer {member.Name}>", StringComparison.Ordinal);
         }
 
         if (LoggedErrorRegex().Match(line) is { Success: true } logged)

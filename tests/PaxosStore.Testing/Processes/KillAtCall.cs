@@ -1,13 +1,13 @@
 namespace PaxosStore.Testing.Processes;
 
-/// <summary>Starts nodes that are killed with SIGKILL at their Nth file write or flush.</summary>
+/// <summary>Starts members that are killed with SIGKILL at their Nth file write or flush.</summary>
 internal sealed class KillAtCall : IDisposable
 {
     private readonly string _library;
 
     private KillAtCall(string library) => _library = library;
 
-    /// <summary>Compiles the library that is preloaded into the nodes. Skips the test if there is no gcc.</summary>
+    /// <summary>Compiles the library that is preloaded into the members. Skips the test if there is no gcc.</summary>
     public static async Task<KillAtCall> PrepareAsync()
     {
         Programs.Require("gcc");
@@ -21,7 +21,7 @@ internal sealed class KillAtCall : IDisposable
         return new KillAtCall(library);
     }
 
-    /// <summary>Returns the wrapper command that kills a node at call number <paramref name="call"/>.</summary>
+    /// <summary>Returns the wrapper command that kills a member at call number <paramref name="call"/>.</summary>
     public IReadOnlyList<string> Wrapper(int call) => ["env", $"LD_PRELOAD={_library}", $"PAXOSTEST_KILL_AT={call}"];
 
     public void Dispose() => Directory.Delete(Path.GetDirectoryName(_library)!, recursive: true);

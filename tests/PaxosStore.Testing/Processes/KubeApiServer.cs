@@ -48,7 +48,7 @@ internal sealed class KubeApiServer : IDisposable
         string[] flags =
         [
             "--etcd-servers",
-            string.Join(',', cluster.Nodes.Select(n => n.ClientUrl)),
+            string.Join(',', cluster.Members.Select(n => n.ClientUrl)),
             "--bind-address",
             "127.0.0.1",
             "--secure-port",

@@ -9,7 +9,7 @@ using ClusterApi = Etcdserverpb.Cluster;
 
 namespace PaxosStore.Testing.Processes;
 
-/// <summary>A separate connection to one node.</summary>
+/// <summary>A separate connection to one member.</summary>
 internal sealed class MemberClient : IDisposable
 {
     private static readonly byte[] FromFirstKey = [0];
@@ -43,7 +43,7 @@ internal sealed class MemberClient : IDisposable
                 HttpHandler = handler,
                 DisposeHttpClient = true,
 
-                // Reconnect soon after a node's restart. The default backoff of one second would inflate the measured
+                // Reconnect soon after a member's restart. The default backoff of one second would inflate the measured
                 // downtime.
                 InitialReconnectBackoff = TimeSpan.FromMilliseconds(20),
                 MaxReconnectBackoff = TimeSpan.FromMilliseconds(100),

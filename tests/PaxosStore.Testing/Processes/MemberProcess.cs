@@ -1,7 +1,7 @@
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// Runs a node as a real process. Tests can kill, pause, resume and restart it with the same data and ports.
+/// Runs a member as a real process. Tests can kill, pause, resume and restart it with the same data and ports.
 /// </summary>
 internal sealed class MemberProcess : IDisposable
 {
@@ -44,13 +44,13 @@ internal sealed class MemberProcess : IDisposable
     public string LogFile { get; }
 
     /// <summary>
-    /// Gets or sets a wrapper command, such as env, that starts the node. The wrapper must exec the node's process.
+    /// Gets or sets a wrapper command, such as env, that starts the member. The wrapper must exec the member's process.
     /// </summary>
     public IReadOnlyList<string> Wrapper { get; set; } = [];
 
     public string ClientUrl => $"{_clientScheme}://127.0.0.1:{Ports.Client}";
 
-    /// <summary>Gets the URL that peers use to reach the node.</summary>
+    /// <summary>Gets the URL that peers use to reach the member.</summary>
     public string PeerUrl => $"{_peerScheme}://127.0.0.1:{Ports.Advertised}";
 
     public bool IsRunning => _process is { HasExited: false };
@@ -118,7 +118,7 @@ internal sealed class MemberProcess : IDisposable
         );
     }
 
-    /// <summary>Waits until the node logs that it serves clients.</summary>
+    /// <summary>Waits until the member logs that it serves clients.</summary>
     public async Task WaitReadyAsync(TimeSpan limit)
     {
         await Poll.UntilAsync($"{Name} is ready", () => IsReady() || !IsRunning, limit, () => LogTail);
@@ -135,7 +135,7 @@ internal sealed class MemberProcess : IDisposable
     /// <summary>Kills the process (SIGKILL).</summary>
     public void Kill()
     {
-        // The signal fails if the node has died by itself, which a test must notice.
+        // The signal fails if the member has died by itself, which a test must notice.
         Signals.Send(Pid, Signals.Kill);
         _process!.WaitForExit();
     }
@@ -211,7 +211,7 @@ internal sealed class MemberProcess : IDisposable
 }
 
 /// <summary>
-/// The ports of one node. A node can advertise a proxy's port instead of its own peer port, so that the proxy can
+/// The ports of one member. A member can advertise a proxy's port instead of its own peer port, so that the proxy can
 /// inject network faults.
 /// </summary>
 internal readonly record struct MemberPorts(int Client, int Peer, int Advertised)

@@ -19,40 +19,43 @@ internal sealed class Membership(TestCluster cluster)
     {
         learner |= cluster.Target.IsEtcd;
         var ports = cluster.NewPorts();
-        var members = await AddMemberAsync($"{cluster.PeerScheme}://127.0.0.1:{ports.Advertised}", learner);
-        var node = cluster.NewNode(ports, members);
-        node.Start();
-        await node.WaitReadyAsync(Timeout);
+        var flags = await AddMemberAsync($"{cluster.PeerScheme}://127.0.0.1:{ports.Advertised}", learner);
+        var member = cluster.NewMember(ports, flags);
+        member.Start();
+        await member.WaitReadyAsync(Timeout);
         if (learner)
         {
-            await PromoteAsync(node);
+            await PromoteAsync(member);
         }
 
-        await WaitVoterAsync(node);
-        await cluster.WaitServingAsync(node, Timeout);
-        cluster.Enlist(node);
-        return node;
+        await WaitVoterAsync(member);
+        await cluster.WaitServingAsync(member, Timeout);
+        cluster.Enlist(member);
+        return member;
     }
 
     /// <summary>
     /// Adds and starts a read replica, and waits until it serves requests. It is not in
-    /// <see cref="TestCluster.Nodes"/>.
+    /// <see cref="TestCluster.Members"/>.
     /// </summary>
     public async Task<MemberProcess> AddReplicaAsync(params string[] flags)
     {
         var ports = cluster.NewPorts();
         var peerUrl = $"{cluster.PeerScheme}://127.0.0.1:{ports.Advertised}";
-        var node = cluster.NewNode(ports, [.. await AddMemberAsync(peerUrl, learner: true, replica: true), .. flags]);
-        node.Start();
-        await cluster.WaitServingAsync(node, Timeout);
-        return node;
+        var member = cluster.NewMember(
+            ports,
+            [.. await AddMemberAsync(peerUrl, learner: true, replica: true), .. flags]
+        );
+        member.Start();
+        await cluster.WaitServingAsync(member, Timeout);
+        return member;
     }
 
     /// <summary>Removes a member, waits for its process to exit if it was started, and returns the exit code.</summary>
-    public async Task<int> RemoveAsync(MemberProcess node)
+    public async Task<int> RemoveAsync(MemberProcess member)
     {
-        var id = (await MemberAsync(node)).ID;
-        await RetryUntilAsync($"remove {node}", node, async client =>
+        var id = (await MemberAsync(member)).ID;
+        await RetryUntilAsync($"remove {member}", member, async client =>
         {
             try
             {
@@ -68,26 +71,26 @@ internal sealed class Membership(TestCluster cluster)
 
             return true;
         });
-        if (cluster.Nodes.Contains(node))
+        if (cluster.Members.Contains(member))
         {
-            cluster.Retire(node);
+            cluster.Retire(member);
         }
 
-        return node.WasStarted ? await node.WaitExitAsync(Timeout) : 0;
+        return member.WasStarted ? await member.WaitExitAsync(Timeout) : 0;
     }
 
-    /// <summary>Waits until a node that has lost its directory votes under another ID than its old one.</summary>
-    public async Task WaitReplacedAsync(MemberProcess node, ulong oldId)
+    /// <summary>Waits until a member that has lost its directory votes under another ID than its old one.</summary>
+    public async Task WaitReplacedAsync(MemberProcess member, ulong oldId)
     {
-        await RetryUntilAsync($"see {node} replace itself", node, async _ =>
-            await MemberAsync(node) is { Name.Length: > 0 } member && member.ID != oldId
+        await RetryUntilAsync($"see {member} replace itself", member, async _ =>
+            await MemberAsync(member) is { Name.Length: > 0 } entry && entry.ID != oldId
         );
-        await WaitVoterAsync(node);
+        await WaitVoterAsync(member);
     }
 
-    /// <summary>Returns the node's entry in the list of members.</summary>
-    public async Task<Member> MemberAsync(MemberProcess node) =>
-        (await ListAsync(node)).Single(m => m.PeerURLs.Contains(node.PeerUrl));
+    /// <summary>Returns the member's entry in the list of members.</summary>
+    public async Task<Member> MemberAsync(MemberProcess member) =>
+        (await ListAsync(member)).Single(m => m.PeerURLs.Contains(member.PeerUrl));
 
     private async Task<IReadOnlyList<Member>> ListAsync(MemberProcess? avoid)
     {
@@ -145,13 +148,13 @@ internal sealed class Membership(TestCluster cluster)
         ];
     }
 
-    private Task PromoteAsync(MemberProcess node) => RetryUntilAsync($"promote {node}", node, async client =>
+    private Task PromoteAsync(MemberProcess member) => RetryUntilAsync($"promote {member}", member, async client =>
         {
-            var member = await MemberAsync(node);
-            if (member.IsLearner)
+            var entry = await MemberAsync(member);
+            if (entry.IsLearner)
             {
                 await client.Cluster.MemberPromoteAsync(
-                    new MemberPromoteRequest { ID = member.ID },
+                    new MemberPromoteRequest { ID = entry.ID },
                     deadline: MemberClient.Within(CallTimeout)
                 );
             }
@@ -159,13 +162,13 @@ internal sealed class Membership(TestCluster cluster)
             return true;
         });
 
-    /// <summary>The list shows a promotion once it is chosen. The node is ready only when it is done.</summary>
-    private async Task WaitVoterAsync(MemberProcess node)
+    /// <summary>The list shows a promotion once it is chosen. The member is ready only when it is done.</summary>
+    private async Task WaitVoterAsync(MemberProcess member)
     {
-        await RetryUntilAsync($"see {node} vote", node, async _ => !(await MemberAsync(node)).IsLearner);
+        await RetryUntilAsync($"see {member} vote", member, async _ => !(await MemberAsync(member)).IsLearner);
         if (!cluster.Target.IsEtcd)
         {
-            await Poll.UntilAsync($"the promotion of {node} is done", () => cluster.IsReadyAsync(node), Timeout);
+            await Poll.UntilAsync($"the promotion of {member} is done", () => cluster.IsReadyAsync(member), Timeout);
         }
     }
 
@@ -182,7 +185,7 @@ internal sealed class Membership(TestCluster cluster)
         async Task<bool> TryNextAsync()
         {
             var candidates = cluster
-                .Nodes.Zip(cluster.Clients)
+                .Members.Zip(cluster.Clients)
                 .Where(p => p.First != avoid && p.First.IsRunning)
                 .Select(p => p.Second)
                 .ToArray();

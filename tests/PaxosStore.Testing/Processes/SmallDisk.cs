@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// Gives each node its own disk of 128 MB: a tmpfs over its data directory, in the node's own mount namespace. Tests
-/// reach it through /proc.
+/// Gives each member its own disk of 128 MB: a tmpfs over its data directory, in the member's own mount namespace.
+/// Tests reach it through /proc.
 /// </summary>
 internal static class SmallDisk
 {
@@ -34,23 +34,23 @@ internal static class SmallDisk
         Programs.Require(false, "permission to create a mount namespace");
     }
 
-    /// <summary>Returns the wrapper command that mounts the disk and starts the node.</summary>
-    public static IReadOnlyList<string> Wrapper(MemberProcess node) =>
-        [.. _unshare, "sh", "-c", Mount, node.DataDirectory];
+    /// <summary>Returns the wrapper command that mounts the disk and starts the member.</summary>
+    public static IReadOnlyList<string> Wrapper(MemberProcess member) =>
+        [.. _unshare, "sh", "-c", Mount, member.DataDirectory];
 
     /// <summary>
-    /// Fills the disk. Pauses before the last megabytes, so that the node can detect the low free space.
+    /// Fills the disk. Pauses before the last megabytes, so that the member can detect the low free space.
     /// </summary>
-    public static async Task FillAsync(MemberProcess node)
+    public static async Task FillAsync(MemberProcess member)
     {
         await using var file = new FileStream(
-            GetFillerPath(node),
+            GetFillerPath(member),
             FileMode.Create,
             FileAccess.Write,
             FileShare.None,
             bufferSize: 0
         );
-        var room = new DriveInfo(Path.GetDirectoryName(GetFillerPath(node))!).AvailableFreeSpace - LastBytes;
+        var room = new DriveInfo(Path.GetDirectoryName(GetFillerPath(member))!).AvailableFreeSpace - LastBytes;
         for (var block = new byte[1 << 16]; file.Length < room; )
         {
             await file.WriteAsync(block);
@@ -66,19 +66,20 @@ internal static class SmallDisk
         }
         catch (IOException)
         {
-            Trace.WriteLine($"{node}: no space is left beside {file.Length} bytes of ballast");
+            Trace.WriteLine($"{member}: no space is left beside {file.Length} bytes of ballast");
         }
     }
 
     /// <summary>Fills the disk except for some bytes.</summary>
-    public static Task FillUpToAsync(MemberProcess node, long freeBytes)
+    public static Task FillUpToAsync(MemberProcess member, long freeBytes)
     {
-        var room = new DriveInfo(Path.GetDirectoryName(GetFillerPath(node))!).AvailableFreeSpace - freeBytes;
-        return File.AppendAllBytesAsync(GetFillerPath(node), new byte[room]);
+        var room = new DriveInfo(Path.GetDirectoryName(GetFillerPath(member))!).AvailableFreeSpace - freeBytes;
+        return File.AppendAllBytesAsync(GetFillerPath(member), new byte[room]);
     }
 
     /// <summary>Frees the space again.</summary>
-    public static void Free(MemberProcess node) => File.Delete(GetFillerPath(node));
+    public static void Free(MemberProcess member) => File.Delete(GetFillerPath(member));
 
-    private static string GetFillerPath(MemberProcess node) => $"/proc/{node.Pid}/root{node.DataDirectory}/ballast";
+    private static string GetFillerPath(MemberProcess member) =>
+        $"/proc/{member.Pid}/root{member.DataDirectory}/ballast";
 }

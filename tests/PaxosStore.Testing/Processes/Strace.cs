@@ -1,23 +1,23 @@
 namespace PaxosStore.Testing.Processes;
 
-/// <summary>Makes system calls of running nodes fail, through strace.</summary>
+/// <summary>Makes system calls of running members fail, through strace.</summary>
 internal static class Strace
 {
     /// <summary>The calls that make writes durable.</summary>
     public const string Flushes = "fsync,fdatasync";
 
     /// <summary>
-    /// Applies <paramref name="injection"/>, in strace's syntax, to the node's system calls on its data files until the
-    /// returned process exits.
+    /// Applies <paramref name="injection"/>, in strace's syntax, to the member's system calls on its data files until
+    /// the returned process exits.
     /// </summary>
-    public static BackgroundProcess Inject(MemberProcess node, string injection, string output)
+    public static BackgroundProcess Inject(MemberProcess member, string injection, string output)
     {
         var files = Directory
-            .GetFiles(node.DataDirectory, "*", SearchOption.AllDirectories)
+            .GetFiles(member.DataDirectory, "*", SearchOption.AllDirectories)
             .SelectMany(f => (string[])["-P", f]);
         return new BackgroundProcess(
             $"{output}.errors",
-            ["strace", "-f", "-qq", "-p", $"{node.Pid}", "-o", output, .. files, "-e", $"inject={injection}"]
+            ["strace", "-f", "-qq", "-p", $"{member.Pid}", "-o", output, .. files, "-e", $"inject={injection}"]
         );
     }
 }

@@ -30,7 +30,7 @@ internal sealed class TestCertificates : IDisposable
     /// <summary>Gets the directory of the files.</summary>
     public string Directory { get; }
 
-    /// <summary>Gets the flags with which a node serves only clients with a certificate.</summary>
+    /// <summary>Gets the flags with which a member serves only clients with a certificate.</summary>
     public string[] ClientFlags =>
         [
             "--cert-file",
@@ -42,7 +42,7 @@ internal sealed class TestCertificates : IDisposable
             At("ca.crt"),
         ];
 
-    /// <summary>Gets the flags with which a node accepts only peers with a certificate.</summary>
+    /// <summary>Gets the flags with which a member accepts only peers with a certificate.</summary>
     public string[] PeerFlags =>
         [
             "--peer-cert-file",
@@ -64,7 +64,7 @@ internal sealed class TestCertificates : IDisposable
 
     public string At(string name) => Path.Combine(Directory, name);
 
-    /// <summary>Issues an additional certificate that the nodes trust.</summary>
+    /// <summary>Issues an additional certificate that the members trust.</summary>
     public TestIdentity Issue(string name) => _authority.Issue(name);
 
     /// <summary>Replaces a certificate and its key. Returns the new serial number.</summary>

@@ -28,7 +28,7 @@ internal sealed class TestCluster : IAsyncDisposable
         );
         foreach (var own in ports)
         {
-            Enlist(NewNode(own, ["--initial-cluster", members]));
+            Enlist(NewMember(own, ["--initial-cluster", members]));
         }
     }
 
@@ -37,10 +37,10 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>Gets the scheme of peer URLs: http or https.</summary>
     public string PeerScheme => _plan.PeerScheme;
 
-    /// <summary>Gets the directory for the data and logs of all nodes.</summary>
+    /// <summary>Gets the directory for the data and logs of all members.</summary>
     public string Directory { get; }
 
-    /// <summary>Gets all nodes ever created, including removed members.</summary>
+    /// <summary>Gets all members ever created, including removed ones.</summary>
     public ImmutableArray<MemberProcess> Created => _created;
 
     /// <summary>Keeps data and logs when the cluster is disposed.</summary>
@@ -50,25 +50,25 @@ internal sealed class TestCluster : IAsyncDisposable
     /// Gets the current members, running or not. The array is replaced as a whole, so other threads may read it while
     /// members change.
     /// </summary>
-    public ImmutableArray<MemberProcess> Nodes => Volatile.Read(ref _roster).Nodes;
+    public ImmutableArray<MemberProcess> Members => Volatile.Read(ref _roster).Members;
 
-    /// <summary>Gets a connection to each of <see cref="Nodes"/>, in the same order.</summary>
+    /// <summary>Gets a connection to each of <see cref="Members"/>, in the same order.</summary>
     public ImmutableArray<MemberClient> Clients => Volatile.Read(ref _roster).Clients;
 
     /// <summary>
-    /// Starts <paramref name="size"/> nodes of the target under test and waits until each serves linearizable reads.
+    /// Starts <paramref name="size"/> members of the target under test and waits until each serves linearizable reads.
     /// </summary>
     public static Task<TestCluster> StartAsync(string purpose, int size = 3, params string[] extraFlags) =>
         StartAsync(new ClusterPlan(purpose, size, extraFlags));
 
-    /// <summary>Creates the nodes of a plan without starting them.</summary>
+    /// <summary>Creates the members of a plan without starting them.</summary>
     public static TestCluster Prepare(ClusterPlan plan)
     {
         plan.Target.RequirePresent();
         return new TestCluster(plan);
     }
 
-    /// <summary>Starts the nodes of a plan and waits until each serves linearizable reads.</summary>
+    /// <summary>Starts the members of a plan and waits until each serves linearizable reads.</summary>
     public static async Task<TestCluster> StartAsync(ClusterPlan plan)
     {
         var cluster = Prepare(plan);
@@ -85,88 +85,88 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Gets the name of the next node that <see cref="NewNode"/> creates.</summary>
+    /// <summary>Gets the name of the next member that <see cref="NewMember"/> creates.</summary>
     public string NextName => $"n{_created.Length + 1}";
 
-    /// <summary>Returns the ports for a new node.</summary>
+    /// <summary>Returns the ports for a new member.</summary>
     public MemberPorts NewPorts() => _plan.Ports();
 
-    /// <summary>Opens another connection to a node, with the plan's credentials.</summary>
-    public MemberClient Connect(MemberProcess node) => new(node.Name, node.ClientUrl, _plan.Tls, _plan.Token);
+    /// <summary>Opens another connection to a member, with the plan's credentials.</summary>
+    public MemberClient Connect(MemberProcess member) => new(member.Name, member.ClientUrl, _plan.Tls, _plan.Token);
 
-    /// <summary>Creates a node that is not yet in <see cref="Nodes"/>. Its process ends with the cluster.</summary>
-    public MemberProcess NewNode(MemberPorts ports, IEnumerable<string> flags)
+    /// <summary>Creates a member that is not yet in <see cref="Members"/>. Its process ends with the cluster.</summary>
+    public MemberProcess NewMember(MemberPorts ports, IEnumerable<string> flags)
     {
-        var node = new MemberProcess(
+        var member = new MemberProcess(
             _plan,
             NextName,
             Directory,
             ports,
             [.. flags, "--initial-cluster-token", _plan.Purpose, .. _plan.Flags, .. _plan.FlagsOf(_created.Length)]
         );
-        node.Wrapper = _plan.Wrapper(node);
-        _created = _created.Add(node);
-        return node;
+        member.Wrapper = _plan.Wrapper(member);
+        _created = _created.Add(member);
+        return member;
     }
 
-    /// <summary>Adds a node to <see cref="Nodes"/>.</summary>
-    public void Enlist(MemberProcess node)
+    /// <summary>Adds a member to <see cref="Members"/>.</summary>
+    public void Enlist(MemberProcess member)
     {
-        var client = Connect(node);
+        var client = Connect(member);
         _connections.Add(client);
-        Volatile.Write(ref _roster, new Roster(Nodes.Add(node), Clients.Add(client)));
+        Volatile.Write(ref _roster, new Roster(Members.Add(member), Clients.Add(client)));
     }
 
-    /// <summary>Removes a node from <see cref="Nodes"/>.</summary>
-    public void Retire(MemberProcess node)
+    /// <summary>Removes a member from <see cref="Members"/>.</summary>
+    public void Retire(MemberProcess member)
     {
-        var index = Nodes.IndexOf(node);
-        Volatile.Write(ref _roster, new Roster(Nodes.RemoveAt(index), Clients.RemoveAt(index)));
+        var index = Members.IndexOf(member);
+        Volatile.Write(ref _roster, new Roster(Members.RemoveAt(index), Clients.RemoveAt(index)));
     }
 
-    /// <summary>Starts every node that is down and waits until all serve.</summary>
+    /// <summary>Starts every member that is down and waits until all serve.</summary>
     public async Task StartAllAsync()
     {
-        foreach (var node in Nodes.Where(n => !n.IsRunning))
+        foreach (var member in Members.Where(n => !n.IsRunning))
         {
-            node.Start();
+            member.Start();
         }
 
-        await Task.WhenAll(Nodes.Select(n => n.WaitReadyAsync(StartTimeout)));
-        await Task.WhenAll(Nodes.Select(n => WaitServingAsync(n, StartTimeout)));
+        await Task.WhenAll(Members.Select(n => n.WaitReadyAsync(StartTimeout)));
+        await Task.WhenAll(Members.Select(n => WaitServingAsync(n, StartTimeout)));
     }
 
-    /// <summary>Waits until node <paramref name="index"/> answers a linearizable read.</summary>
-    public Task WaitServingAsync(int index, TimeSpan limit) => WaitServingAsync(Nodes[index], limit);
+    /// <summary>Waits until member <paramref name="index"/> answers a linearizable read.</summary>
+    public Task WaitServingAsync(int index, TimeSpan limit) => WaitServingAsync(Members[index], limit);
 
-    /// <summary>Waits until the node answers a linearizable read.</summary>
-    public async Task WaitServingAsync(MemberProcess node, TimeSpan limit)
+    /// <summary>Waits until the member answers a linearizable read.</summary>
+    public async Task WaitServingAsync(MemberProcess member, TimeSpan limit)
     {
-        using var client = Connect(node);
+        using var client = Connect(member);
         try
         {
             await Poll.RetryAsync(
                 () => client.ReadRevisionAsync(TimeSpan.FromSeconds(2)),
-                e => e is RpcException && node.IsRunning,
+                e => e is RpcException && member.IsRunning,
                 limit
             );
         }
         catch (RpcException e)
         {
             throw new TimeoutException(
-                $"{node} has exited or does not serve within {limit.TotalSeconds} s: {e.Status}\n{LogTails()}"
+                $"{member} has exited or does not serve within {limit.TotalSeconds} s: {e.Status}\n{LogTails()}"
             );
         }
     }
 
-    /// <summary>Returns whether the node answers and passes <c>/readyz</c>.</summary>
-    public async Task<bool> IsReadyAsync(MemberProcess node)
+    /// <summary>Returns whether the member answers and passes <c>/readyz</c>.</summary>
+    public async Task<bool> IsReadyAsync(MemberProcess member)
     {
         using var handler = new SocketsHttpHandler { UseProxy = false, SslOptions = _plan.Tls };
         using var http = new HttpClient(handler) { Timeout = TimeSpan.FromSeconds(5) };
         try
         {
-            using var reply = await http.GetAsync(new Uri($"{node.ClientUrl}/readyz"));
+            using var reply = await http.GetAsync(new Uri($"{member.ClientUrl}/readyz"));
             return reply.IsSuccessStatusCode;
         }
         catch (Exception e) when (e is HttpRequestException or TaskCanceledException)
@@ -176,7 +176,8 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the index of the node whose status names itself as the leader. If two nodes do, the higher ballot wins.
+    /// Returns the index of the member whose status names itself as the leader. If two members do, the higher ballot
+    /// wins.
     /// </summary>
     public async Task<int> LeaderAsync(TimeSpan limit, int except = -1)
     {
@@ -187,7 +188,7 @@ internal sealed class TestCluster : IAsyncDisposable
         async Task<bool> FindAsync()
         {
             var answers = await Task.WhenAll(
-                Enumerable.Range(0, Nodes.Length).Where(i => i != except && Nodes[i].IsRunning).Select(StatusAsync)
+                Enumerable.Range(0, Members.Length).Where(i => i != except && Members[i].IsRunning).Select(StatusAsync)
             );
             leader = answers
                 .Where(a => a.Status is { Leader: > 0 } s && s.Leader == s.Header.MemberId)
@@ -198,7 +199,7 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Reads the log from each node, checks that all logs are equal, and returns that log.</summary>
+    /// <summary>Reads the log from each member, checks that all logs are equal, and returns that log.</summary>
     public async Task<LogDump> DumpAsync()
     {
         var clients = Clients;
@@ -215,7 +216,7 @@ internal sealed class TestCluster : IAsyncDisposable
         return dumps[0];
     }
 
-    /// <summary>Returns the last log lines of every node, including removed ones.</summary>
+    /// <summary>Returns the last log lines of every member, including removed ones.</summary>
     public string LogTails() => string.Join('\n', _created.Select(n => n.LogTail));
 
     /// <summary>Runs a scenario. If it fails, keeps the logs and data and reports their directory.</summary>
@@ -239,9 +240,9 @@ internal sealed class TestCluster : IAsyncDisposable
             client.Dispose();
         }
 
-        foreach (var node in _created)
+        foreach (var member in _created)
         {
-            node.Dispose();
+            member.Dispose();
         }
 
         Programs.ThrowIfCodeIsMissing(System.IO.Directory.GetFiles(Directory, "*.log").SelectMany(File.ReadLines));
@@ -272,7 +273,7 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
-    private sealed record Roster(ImmutableArray<MemberProcess> Nodes, ImmutableArray<MemberClient> Clients);
+    private sealed record Roster(ImmutableArray<MemberProcess> Members, ImmutableArray<MemberClient> Clients);
 }
 
 /// <summary>A scenario failed. The message contains the last lines of the logs.</summary>

@@ -189,10 +189,10 @@ internal static class BenchCommand
             (not "kubernetes", _) when options.Objects is not null => throw new FormatException(
                 "--objects needs --profile kubernetes"
             ),
-            ("local", "etcd") => ThreeNodeProfile.Etcd(options),
-            ("local", "consul") => ThreeNodeProfile.Consul(options),
-            ("local", "zookeeper") => ThreeNodeProfile.ZooKeeper(options),
-            ("zones", "etcd") => ThreeNodeProfile.Zones(options),
+            ("local", "etcd") => ThreeMemberProfile.Etcd(options),
+            ("local", "consul") => ThreeMemberProfile.Consul(options),
+            ("local", "zookeeper") => ThreeMemberProfile.ZooKeeper(options),
+            ("zones", "etcd") => ThreeMemberProfile.Zones(options),
             ("kubernetes", "etcd") => new KubernetesProfile(options),
             ("growth", "etcd") => new GrowthProfile(options),
             _ => throw new FormatException(

@@ -71,7 +71,7 @@ internal sealed class BlackboxCampaign(Options options)
             : "";
 
     private static string FormatLine(RunOutcome run, BlackboxTally tally) =>
-        $"seed {run.Plan.Seed}: {run.Verdict.ToString().ToUpperInvariant()} {run.Plan.Nodes} nodes, "
+        $"seed {run.Plan.Seed}: {run.Verdict.ToString().ToUpperInvariant()} {run.Plan.Nodes} members, "
         + $"{run.Acknowledged} of {run.Operations} answered, {run.Rate:F0}/s before{RequiredWorkNote(run)}, "
         + $"{string.Join(", ", run.Clients.Select(c => $"{c.Key} {c.Value.Acknowledged}"))}, "
         + $"{run.Clients.Values.Sum(c => c.Locks)} locks, {run.Clients.Values.Sum(c => c.Sessions)} sessions, "

@@ -13,10 +13,10 @@ internal sealed record ClusterAccess(TestCluster Cluster, ApiPorts Ports, Creden
     public static TimeSpan Timeout { get; } = TimeSpan.FromSeconds(3);
 
     /// <summary>Returns a random member, other than <paramref name="except"/> if possible.</summary>
-    public MemberProcess AnyNode(Random random, string except)
+    public MemberProcess AnyMember(Random random, string except)
     {
-        var nodes = Cluster.Nodes;
-        var others = nodes.Where(n => n.Name != except).ToArray();
-        return others.Length == 0 ? nodes[0] : others[random.Next(others.Length)];
+        var members = Cluster.Members;
+        var others = members.Where(n => n.Name != except).ToArray();
+        return others.Length == 0 ? members[0] : others[random.Next(others.Length)];
     }
 }

@@ -5,7 +5,7 @@ using PaxosStore.Testing.History;
 
 namespace PaxosStore.Testing.Blackbox.Clients;
 
-/// <summary>Uses Consul's keys, sessions and locks. It changes the node at random and after each error.</summary>
+/// <summary>Uses Consul's keys, sessions and locks. It changes the member at random and after each error.</summary>
 internal sealed class ConsulClient(ClusterAccess access, Random random) : IRegisterClient, ISessionClient
 {
     // This is Consul's minimum. The store may keep a session for twice as long.
@@ -14,11 +14,11 @@ internal sealed class ConsulClient(ClusterAccess access, Random random) : IRegis
     {
         Timeout = ClusterAccess.Timeout,
     };
-    private bool _isNodeHealthy;
+    private bool _isMemberHealthy;
 
     public ClientKind Kind => ClientKind.Consul;
 
-    public string Node { get; private set; } = "";
+    public string Member { get; private set; } = "";
 
     public string SessionId { get; private set; } = "";
 
@@ -86,13 +86,13 @@ internal sealed class ConsulClient(ClusterAccess access, Random random) : IRegis
     /// </summary>
     private async Task<JsonNode?> SendAsync(string path, string? body, HttpStatusCode? negative = null)
     {
-        if (!_isNodeHealthy || random.Next(5) == 0)
+        if (!_isMemberHealthy || random.Next(5) == 0)
         {
-            Node = access.AnyNode(random, except: Node).Name;
+            Member = access.AnyMember(random, except: Member).Name;
         }
 
-        _isNodeHealthy = false;
-        var url = $"http://127.0.0.1:{access.Ports.Consul(Node)}/v1/{path}";
+        _isMemberHealthy = false;
+        var url = $"http://127.0.0.1:{access.Ports.Consul(Member)}/v1/{path}";
         using var request = new HttpRequestMessage(body is null ? HttpMethod.Get : HttpMethod.Put, url);
 
         // HttpClient repeats a request without content if the connection closes, so every write has content.
@@ -104,7 +104,7 @@ internal sealed class ConsulClient(ClusterAccess access, Random random) : IRegis
 
         using var response = await _http.SendAsync(request);
         var text = await response.Content.ReadAsStringAsync();
-        _isNodeHealthy = response.StatusCode < HttpStatusCode.InternalServerError;
+        _isMemberHealthy = response.StatusCode < HttpStatusCode.InternalServerError;
         return response.StatusCode switch
         {
             HttpStatusCode.OK when text.Length > 0 => JsonNode.Parse(text),

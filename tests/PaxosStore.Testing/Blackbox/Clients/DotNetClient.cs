@@ -18,7 +18,7 @@ internal sealed class DotNetClient(ClusterAccess access, Random random) : IRegis
 
     public ClientKind Kind => ClientKind.DotNet;
 
-    public string Node => "";
+    public string Member => "";
 
     public string SessionId => $"{_lock?.Lease.Id:x}";
 
@@ -27,9 +27,9 @@ internal sealed class DotNetClient(ClusterAccess access, Random random) : IRegis
     {
         get
         {
-            if (_members != access.Cluster.Nodes)
+            if (_members != access.Cluster.Members)
             {
-                _members = access.Cluster.Nodes;
+                _members = access.Cluster.Members;
                 _stores.Add(Connect());
             }
 

@@ -8,7 +8,7 @@ using V3Lockpb;
 
 namespace PaxosStore.Testing.Blackbox.Clients;
 
-/// <summary>Uses etcd's leases and its Lock service. Each request goes to a random node.</summary>
+/// <summary>Uses etcd's leases and its Lock service. Each request goes to a random member.</summary>
 internal sealed class EtcdLockClient(ClusterAccess access, Random random) : ISessionClient
 {
     private readonly Connections _connections = new(access.Cluster);
@@ -21,12 +21,12 @@ internal sealed class EtcdLockClient(ClusterAccess access, Random random) : ISes
 
     private static DateTime Deadline => MemberClient.Within(ClusterAccess.Timeout);
 
-    private MemberClient Node => _connections.Any(random);
+    private MemberClient Member => _connections.Any(random);
 
     public async Task<SessionReply> OpenAsync(string name, TimeSpan timeout)
     {
         var request = new LeaseGrantRequest { TTL = (long)timeout.TotalSeconds };
-        var reply = await Node.Lease.LeaseGrantAsync(request, deadline: Deadline);
+        var reply = await Member.Lease.LeaseGrantAsync(request, deadline: Deadline);
         _lease = reply.ID;
         return new SessionReply(Timeout: TimeSpan.FromSeconds(reply.TTL));
     }
@@ -35,7 +35,7 @@ internal sealed class EtcdLockClient(ClusterAccess access, Random random) : ISes
     {
         try
         {
-            var reply = await Node.KeepAliveAsync(_lease, ClusterAccess.Timeout);
+            var reply = await Member.KeepAliveAsync(_lease, ClusterAccess.Timeout);
             return new SessionReply(reply.TTL > 0, TimeSpan.FromSeconds(reply.TTL));
         }
         catch (InvalidOperationException e)
@@ -48,7 +48,7 @@ internal sealed class EtcdLockClient(ClusterAccess access, Random random) : ISes
     {
         try
         {
-            await Node.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = _lease }, deadline: Deadline);
+            await Member.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = _lease }, deadline: Deadline);
             return new SessionReply();
         }
         catch (RpcException e) when (e.StatusCode == StatusCode.NotFound)
@@ -60,10 +60,10 @@ internal sealed class EtcdLockClient(ClusterAccess access, Random random) : ISes
     /// <summary>Waits for the lock, and reads the create revision of its key, which is the fencing token.</summary>
     public async Task<SessionReply> AcquireAsync(string name)
     {
-        var node = Node;
+        var member = Member;
         var request = new LockRequest { Name = ByteString.CopyFromUtf8(name), Lease = _lease };
-        _key = (await node.Locks.LockAsync(request, deadline: Deadline)).Key;
-        var reply = await node.Kv.RangeAsync(new RangeRequest { Key = _key }, deadline: Deadline);
+        _key = (await member.Locks.LockAsync(request, deadline: Deadline)).Key;
+        var reply = await member.Kv.RangeAsync(new RangeRequest { Key = _key }, deadline: Deadline);
         return reply.Kvs is [var entry]
             ? new SessionReply(Token: entry.CreateRevision)
             : new SessionReply(Succeeded: false);
@@ -71,7 +71,7 @@ internal sealed class EtcdLockClient(ClusterAccess access, Random random) : ISes
 
     public async Task<SessionReply> ReleaseAsync(string name)
     {
-        await Node.Locks.UnlockAsync(new UnlockRequest { Key = _key }, deadline: Deadline);
+        await Member.Locks.UnlockAsync(new UnlockRequest { Key = _key }, deadline: Deadline);
         return new SessionReply();
     }
 
@@ -82,7 +82,7 @@ internal sealed class EtcdLockClient(ClusterAccess access, Random random) : ISes
             Key = ByteString.CopyFromUtf8(name + "/"),
             RangeEnd = RecordingClient.PrefixEnd(name + "/"),
         };
-        var reply = await Node.Kv.RangeAsync(request, deadline: Deadline);
+        var reply = await Member.Kv.RangeAsync(request, deadline: Deadline);
         return new SessionReply(Holder: reply.Kvs.MinBy(kv => kv.CreateRevision) is { } kv ? $"{kv.Lease:x}" : null);
     }
 

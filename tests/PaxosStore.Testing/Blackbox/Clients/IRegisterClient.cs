@@ -13,8 +13,8 @@ internal interface IRegisterClient : IDisposable
 {
     ClientKind Kind { get; }
 
-    /// <summary>Gets the name of the node that received the last request, or an empty string if unknown.</summary>
-    string Node { get; }
+    /// <summary>Gets the name of the member that received the last request, or an empty string if unknown.</summary>
+    string Member { get; }
 
     /// <summary>Reads a key linearizably.</summary>
     Task<Reading> GetAsync(string key);

@@ -75,7 +75,7 @@ internal sealed class RegisterWorker(IRegisterClient client, HistoryRecorder rec
         {
             Api = client.Kind,
             Client = _id,
-            Node = "",
+            Member = "",
             Kind = kind,
             Key = key,
             Value = kind == OperationKind.Get ? null : RecordingClient.UniqueValue(),
@@ -94,7 +94,7 @@ internal sealed class RegisterWorker(IRegisterClient client, HistoryRecorder rec
             _id = outcome == Outcome.Info ? RecordingClient.NextClientId() : _id;
         }
 
-        recorder.Add(operation with { Node = client.Node });
+        recorder.Add(operation with { Member = client.Member });
         return operation.Outcome;
     }
 }

@@ -13,7 +13,7 @@ internal sealed class ZooKeeperClient(ClusterAccess access, Random random) : IRe
 
     public ClientKind Kind => ClientKind.ZooKeeper;
 
-    public string Node => _data.Node;
+    public string Member => _data.Member;
 
     public string SessionId => $"{_owner.Granted?.Id:x}";
 

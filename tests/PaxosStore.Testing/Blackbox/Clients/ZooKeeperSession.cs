@@ -1,6 +1,6 @@
 namespace PaxosStore.Testing.Blackbox.Clients;
 
-/// <summary>One ZooKeeper session. It moves to another node at random and after each error.</summary>
+/// <summary>One ZooKeeper session. It moves to another member at random and after each error.</summary>
 internal sealed class ZooKeeperSession(ClusterAccess access, Random random, TimeSpan timeout) : IDisposable
 {
     private ZkClient? _connection;
@@ -9,12 +9,12 @@ internal sealed class ZooKeeperSession(ClusterAccess access, Random random, Time
     /// <summary>Gets the reply to the last successful handshake, or null before the first one.</summary>
     public ZkSession? Granted { get; private set; }
 
-    public string Node { get; private set; } = "";
+    public string Member { get; private set; } = "";
 
     /// <summary>Sends a request. Returns null if the session has ended, in which case nothing was sent.</summary>
     /// <param name="request">The request.</param>
     /// <param name="expected">The errors that are regular replies.</param>
-    /// <exception cref="NotAppliedException">No node accepted the session, or the request was denied.</exception>
+    /// <exception cref="NotAppliedException">No member accepted the session, or the request was denied.</exception>
     public async Task<ZkReply?> AskAsync(ZkRequest request, params ZkError[] expected)
     {
         // A read must use the connection of the sync before it.
@@ -61,10 +61,10 @@ internal sealed class ZooKeeperSession(ClusterAccess access, Random random, Time
     private async Task<bool> ConnectAsync()
     {
         Disconnect();
-        Node = access.AnyNode(random, except: Node).Name;
+        Member = access.AnyMember(random, except: Member).Name;
         try
         {
-            _connection = await ZkClient.DialAsync(access.Ports.ZooKeeper(Node));
+            _connection = await ZkClient.DialAsync(access.Ports.ZooKeeper(Member));
             _connection.MaxWait = ClusterAccess.Timeout;
             await _connection.HandshakeAsync((int)timeout.TotalMilliseconds, Granted, _lastZxid);
             if (_connection.Session.Id == 0)
@@ -83,7 +83,7 @@ internal sealed class ZooKeeperSession(ClusterAccess access, Random random, Time
         }
         catch (Exception e) when (e is IOException or TimeoutException)
         {
-            throw new NotAppliedException($"no connection to {Node}: {e.Message}", e);
+            throw new NotAppliedException($"no connection to {Member}: {e.Message}", e);
         }
     }
 }

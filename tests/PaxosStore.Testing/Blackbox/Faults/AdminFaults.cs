@@ -28,7 +28,7 @@ internal static class AdminFaults
         context.Counts.Add("member added and promoted", 1);
         var old = context
             .Find(fault.Target)
-            .Concat(context.Cluster.Nodes)
+            .Concat(context.Cluster.Members)
             .Where(n => n != added)
             .FirstOrDefault(context.TryReserve);
         if (old is not null)
@@ -50,8 +50,8 @@ internal static class AdminFaults
         {
             var from = HistoryRecorder.Now;
             var membership = new Membership(context.Cluster);
-            var size = context.Cluster.Nodes.Length;
-            while (context.Cluster.Nodes.Length > fault.Amount)
+            var size = context.Cluster.Members.Length;
+            while (context.Cluster.Members.Length > fault.Amount)
             {
                 MemberProcess? old = null;
                 await Poll.UntilAsync("a member is free to be removed", () =>
@@ -62,7 +62,7 @@ internal static class AdminFaults
                 await StrikeAsync();
             }
 
-            while (context.Cluster.Nodes.Length < size)
+            while (context.Cluster.Members.Length < size)
             {
                 await membership.AddAsync();
                 await StrikeAsync();
@@ -72,7 +72,7 @@ internal static class AdminFaults
             context.Mark($"resize to {fault.Amount}", "", from);
 
             Task StrikeAsync() =>
-                context.Cluster.Nodes.Length >= 3 && context.Toss()
+                context.Cluster.Members.Length >= 3 && context.Toss()
                     ? MemberFaults.WipeAsync(context, context.Find(fault.Target)[0], fault, heal)
                     : MemberFaults.KillAsync(context, fault, heal);
         });
@@ -175,11 +175,11 @@ internal static class AdminFaults
         }
     }
 
-    /// <summary>Transfers leadership to another node.</summary>
+    /// <summary>Transfers leadership to another member.</summary>
     public static async Task MoveLeaderAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
         var from = HistoryRecorder.Now;
-        var nodes = context.Cluster.Nodes;
+        var processes = context.Cluster.Members;
         var leader = context.Find("leader")[0];
         try
         {
@@ -192,7 +192,7 @@ internal static class AdminFaults
                 )
             ).Members;
             var next = members.FirstOrDefault(m =>
-                m.Name != leader.Name && !m.IsLearner && nodes.Any(n => n.Name == m.Name && n.IsRunning)
+                m.Name != leader.Name && !m.IsLearner && processes.Any(n => n.Name == m.Name && n.IsRunning)
             );
             if (next is null)
             {
@@ -224,12 +224,12 @@ internal static class AdminFaults
         });
     }
 
-    /// <summary>Calls each node in turn until one succeeds. Returns false if none does.</summary>
+    /// <summary>Calls each member in turn until one succeeds. Returns false if none does.</summary>
     private static async Task<bool> TryAsync<T>(FaultContext context, Func<MemberClient, Task<T>> call)
     {
-        foreach (var (node, client) in context.Cluster.Nodes.Zip(context.Cluster.Clients))
+        foreach (var (member, client) in context.Cluster.Members.Zip(context.Cluster.Clients))
         {
-            if (!node.IsRunning)
+            if (!member.IsRunning)
             {
                 continue;
             }
@@ -241,7 +241,7 @@ internal static class AdminFaults
             }
             catch (RpcException)
             {
-                continue; // the next node may succeed
+                continue; // the next member may succeed
             }
         }
 

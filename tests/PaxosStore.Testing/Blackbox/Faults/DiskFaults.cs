@@ -9,7 +9,7 @@ internal static class DiskFaults
     private static readonly TimeSpan ExitTimeout = TimeSpan.FromSeconds(15);
 
     /// <summary>
-    /// Fails flushes with EIO or writes with ENOSPC. The node must exit, and is restarted after the fault.
+    /// Fails flushes with EIO or writes with ENOSPC. The member must exit, and is restarted after the fault.
     /// </summary>
     public static async Task FailAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
@@ -20,23 +20,23 @@ internal static class DiskFaults
             fault,
             injection,
             fault.Kind == "disk-error" ? "EIO at flushes" : "ENOSPC at writes",
-            async node =>
+            async member =>
             {
-                // Wait for the node to exit, even after the fault phase ends.
-                await ExitsAsync(node);
+                // Wait for the member to exit, even after the fault phase ends.
+                await ExitsAsync(member);
                 await FaultContext.WaitAsync(fault, heal);
             }
         );
     }
 
-    /// <summary>Kills a node during the Nth flush of one of its threads, where N is the fault's amount.</summary>
+    /// <summary>Kills a member during the Nth flush of one of its threads, where N is the fault's amount.</summary>
     public static Task KillAtSyncAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
         InjectWithStraceAsync(
             context,
             fault,
             $"{Strace.Flushes}:signal=SIGKILL:when={fault.Amount}",
             "killed in a flush",
-            node => FaultContext.WaitAsync(fault, heal)
+            member => FaultContext.WaitAsync(fault, heal)
         );
 
     /// <summary>Delays each flush by the fault's amount, in milliseconds.</summary>
@@ -49,38 +49,40 @@ internal static class DiskFaults
             _ => FaultContext.WaitAsync(fault, heal)
         );
 
-    /// <summary>Fills a node's disk and frees the space after the fault. The node must stay up.</summary>
+    /// <summary>Fills a member's disk and frees the space after the fault. The member must stay up.</summary>
     public static async Task FillAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        if (context.Reserve(fault.Target) is not [var node])
+        if (context.Reserve(fault.Target) is not [var member])
         {
             return;
         }
 
         var from = HistoryRecorder.Now;
-        await SmallDisk.FillAsync(node);
+        await SmallDisk.FillAsync(member);
         context.Counts.Add("disk full", 1);
         await FaultContext.WaitAsync(fault, heal);
-        File.Delete(Path.Combine(node.DataDirectory, "ballast"));
-        if (!node.IsRunning)
+        File.Delete(Path.Combine(member.DataDirectory, "ballast"));
+        if (!member.IsRunning)
         {
-            context.AddViolation($"{node} ended when its disk was full: exit code {node.ExitCode}\n{node.LogTail}");
+            context.AddViolation(
+                $"{member} ended when its disk was full: exit code {member.ExitCode}\n{member.LogTail}"
+            );
         }
 
-        context.Release([node]);
-        context.Mark("disk full", node.Name, from);
+        context.Release([member]);
+        context.Mark("disk full", member.Name, from);
     }
 
-    /// <summary>Mounts a small disk for a node, visible only to this process and its children.</summary>
-    public static IReadOnlyList<string> SmallDiskWrapper(MemberProcess node)
+    /// <summary>Mounts a small disk for a member, visible only to this process and its children.</summary>
+    public static IReadOnlyList<string> SmallDiskWrapper(MemberProcess member)
     {
-        Directory.CreateDirectory(node.DataDirectory);
-        Programs.Run("mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", node.DataDirectory).EnsureSuccess();
+        Directory.CreateDirectory(member.DataDirectory);
+        Programs.Run("mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", member.DataDirectory).EnsureSuccess();
         return [];
     }
 
     /// <summary>Unmounts the small disk.</summary>
-    public static void Unmount(MemberProcess node) => Programs.Run("umount", "-l", node.DataDirectory);
+    public static void Unmount(MemberProcess member) => Programs.Run("umount", "-l", member.DataDirectory);
 
     private static async Task InjectWithStraceAsync(
         FaultContext context,
@@ -90,37 +92,38 @@ internal static class DiskFaults
         Func<MemberProcess, Task> waitForEnd
     )
     {
-        if (context.Reserve(fault.Target) is not [var node])
+        if (context.Reserve(fault.Target) is not [var member])
         {
             return;
         }
 
         var from = HistoryRecorder.Now;
-        var output = $"{node.LogFile}.strace-{from}";
-        using (var strace = Strace.Inject(node, injection, output))
+        var output = $"{member.LogFile}.strace-{from}";
+        using (var strace = Strace.Inject(member, injection, output))
         {
-            await waitForEnd(node);
+            await waitForEnd(member);
             await strace.StopAsync();
         }
 
-        var hits = CountHits(output, died: !node.IsRunning && fault.Kind == "kill-at-sync");
+        var hits = CountHits(output, died: !member.IsRunning && fault.Kind == "kill-at-sync");
         context.Counts.Add(what, hits);
 
-        // The first flush may have failed just now, so the node gets the full timeout from here.
-        if (fault.Kind == "disk-error" && hits > 0 && !await ExitsAsync(node))
+        // The first flush may have failed just now, so the member gets the full timeout from here.
+        if (fault.Kind == "disk-error" && hits > 0 && !await ExitsAsync(member))
         {
-            context.AddViolation($"{node} kept running although {hits} of its calls failed ({what})");
+            context.AddViolation($"{member} kept running although {hits} of its calls failed ({what})");
         }
 
-        context.Release([node]);
-        context.Mark(what, node.Name, from);
+        context.Release([member]);
+        context.Mark(what, member.Name, from);
     }
 
-    /// <summary>Returns whether the node exits within <see cref="ExitTimeout"/>.</summary>
-    private static Task<bool> ExitsAsync(MemberProcess node) => Poll.TryUntilAsync(() => !node.IsRunning, ExitTimeout);
+    /// <summary>Returns whether the member exits within <see cref="ExitTimeout"/>.</summary>
+    private static Task<bool> ExitsAsync(MemberProcess member) =>
+        Poll.TryUntilAsync(() => !member.IsRunning, ExitTimeout);
 
     /// <summary>
-    /// Returns the number of calls that strace changed. strace does not record a call that killed the node.
+    /// Returns the number of calls that strace changed. strace does not record a call that killed the member.
     /// </summary>
     private static int CountHits(string output, bool died)
     {

@@ -27,9 +27,9 @@ internal static class LastingSlowness
         var cluster = context.Cluster;
         var from = HistoryRecorder.Now;
         var what = $"flushes of {flush.TotalMilliseconds} ms, delay {delay.TotalMilliseconds} ms";
-        var leader = cluster.Nodes[await cluster.LeaderAsync(limit)];
-        MemberProcess[] killed = cluster.Nodes.Length >= 3 && context.TryReserve(leader) ? [leader] : [];
-        MemberProcess[] survivors = [.. cluster.Nodes.Except(killed)];
+        var leader = cluster.Members[await cluster.LeaderAsync(limit)];
+        MemberProcess[] killed = cluster.Members.Length >= 3 && context.TryReserve(leader) ? [leader] : [];
+        MemberProcess[] survivors = [.. cluster.Members.Except(killed)];
         bool hasWritten;
         using (context.Network.Impose(new LinkRule { Delay = delay }, _ => true, _ => true))
         await using (await SlowDisks.StartAsync(flush > TimeSpan.Zero ? survivors : [], flush))

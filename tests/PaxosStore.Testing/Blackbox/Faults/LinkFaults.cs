@@ -3,40 +3,40 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox.Faults;
 
-/// <summary>Injects faults into the connections between nodes.</summary>
+/// <summary>Injects faults into the connections between members.</summary>
 internal static class LinkFaults
 {
-    /// <summary>Cuts a node off from all others, and refuses new connections.</summary>
+    /// <summary>Cuts a member off from all others, and refuses new connections.</summary>
     public static Task IsolateAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
         CutAsync(context, fault, context.Find(fault.Target), heal);
 
-    /// <summary>Cuts the connections between the target nodes and the others.</summary>
+    /// <summary>Cuts the connections between the target members and the others.</summary>
     public static Task PartitionAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
         CutAsync(context, fault, context.Find(fault.Target), heal);
 
     /// <summary>
-    /// Stalls the node's incoming traffic if the fault's amount is 0, or its outgoing traffic if it is 1. Connections
+    /// Stalls the member's incoming traffic if the fault's amount is 0, or its outgoing traffic if it is 1. Connections
     /// stay open.
     /// </summary>
     public static async Task OneWayAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var node = context.Find(fault.Target)[0];
+        var member = context.Find(fault.Target)[0];
         var from = HistoryRecorder.Now;
         var stalled = new LinkRule { Stalled = true };
         using (
             fault.Amount == 0
-                ? context.Network.Impose(stalled, n => n != node, n => n == node)
-                : context.Network.Impose(stalled, n => n == node, n => n != node)
+                ? context.Network.Impose(stalled, n => n != member, n => n == member)
+                : context.Network.Impose(stalled, n => n == member, n => n != member)
         )
         {
             await FaultContext.WaitAsync(fault, heal);
         }
 
         context.Counts.Add("one-way cut", 1);
-        context.Mark(fault.Amount == 0 ? "incoming stalled" : "outgoing stalled", node.Name, from);
+        context.Mark(fault.Amount == 0 ? "incoming stalled" : "outgoing stalled", member.Name, from);
     }
 
-    /// <summary>Delays the nodes' traffic by the fault's amount, in milliseconds.</summary>
+    /// <summary>Delays the members' traffic by the fault's amount, in milliseconds.</summary>
     public static Task DelayAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
         ImposeAsync(
             context,
@@ -46,7 +46,7 @@ internal static class LinkFaults
             heal
         );
 
-    /// <summary>Limits the nodes' bandwidth to the fault's amount, in bytes per second.</summary>
+    /// <summary>Limits the members' bandwidth to the fault's amount, in bytes per second.</summary>
     public static Task ThrottleAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
         ImposeAsync(
             context,
@@ -56,25 +56,27 @@ internal static class LinkFaults
             heal
         );
 
-    /// <summary>Resets the nodes' connections repeatedly. The fault's amount is the interval in milliseconds.</summary>
+    /// <summary>
+    /// Resets the members' connections repeatedly. The fault's amount is the interval in milliseconds.
+    /// </summary>
     public static async Task ResetAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var nodes = context.Find(fault.Target);
+        var members = context.Find(fault.Target);
         var from = HistoryRecorder.Now;
         var end = from + (long)(fault.Seconds * 1e9);
         while (HistoryRecorder.Now < end && !heal.IsCancellationRequested)
         {
-            context.Network.Break(nodes.Contains, _ => true, reset: true);
+            context.Network.Break(members.Contains, _ => true, reset: true);
             await FaultContext.WaitAsync(TimeSpan.FromMilliseconds(fault.Amount), heal);
         }
 
-        context.Mark("resets", string.Join(' ', nodes), from);
+        context.Mark("resets", string.Join(' ', members), from);
     }
 
-    /// <summary>Drops packets to and from the node's peer port; the amount is the percentage.</summary>
+    /// <summary>Drops packets to and from the member's peer port; the amount is the percentage.</summary>
     public static async Task LosePacketsAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var node = context.Find(fault.Target)[0];
+        var member = context.Find(fault.Target)[0];
         var from = HistoryRecorder.Now;
         var share = $"{fault.Amount / 100.0:F2}";
         string[][] rules =
@@ -88,7 +90,7 @@ internal static class LinkFaults
                         "-p",
                         "tcp",
                         side,
-                        $"{node.Ports.Peer}",
+                        $"{member.Ports.Peer}",
                         "-m",
                         "statistic",
                         "--mode",
@@ -108,14 +110,14 @@ internal static class LinkFaults
         await FaultContext.WaitAsync(fault, heal);
         context.Counts.Add(
             "packets lost",
-            CountLostPackets(await RunIptablesAsync(["-L", "INPUT", "-v", "-n", "-x"]), node.Ports.Peer)
+            CountLostPackets(await RunIptablesAsync(["-L", "INPUT", "-v", "-n", "-x"]), member.Ports.Peer)
         );
         foreach (var rule in rules)
         {
             await RunIptablesAsync(["-D", .. rule]);
         }
 
-        context.Mark($"packets lost {fault.Amount} %", node.Name, from);
+        context.Mark($"packets lost {fault.Amount} %", member.Name, from);
     }
 
     private static async Task CutAsync(
@@ -144,15 +146,15 @@ internal static class LinkFaults
         CancellationToken heal
     )
     {
-        var nodes = context.Find(fault.Target);
+        var members = context.Find(fault.Target);
         var from = HistoryRecorder.Now;
-        using (context.Network.Impose(rule, nodes.Contains, _ => true))
-        using (context.Network.Impose(rule, n => !nodes.Contains(n), nodes.Contains))
+        using (context.Network.Impose(rule, members.Contains, _ => true))
+        using (context.Network.Impose(rule, n => !members.Contains(n), members.Contains))
         {
             await FaultContext.WaitAsync(fault, heal);
         }
 
-        context.Mark(what, string.Join(' ', nodes), from);
+        context.Mark(what, string.Join(' ', members), from);
     }
 
     private static async Task<string> RunIptablesAsync(string[] arguments)

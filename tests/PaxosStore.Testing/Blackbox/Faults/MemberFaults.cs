@@ -8,20 +8,20 @@ internal static class MemberFaults
 {
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(20);
 
-    /// <summary>Kills nodes (kill -9) and starts them again after the fault.</summary>
+    /// <summary>Kills members (kill -9) and starts them again after the fault.</summary>
     public static async Task KillAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var nodes = context.Reserve(fault.Target);
+        var members = context.Reserve(fault.Target);
         var from = HistoryRecorder.Now;
-        foreach (var node in nodes)
+        foreach (var member in members)
         {
-            node.Kill();
+            member.Kill();
             context.Counts.Add("kill -9", 1);
         }
 
         await FaultContext.WaitAsync(fault, heal);
-        context.Release(nodes);
-        context.Mark("kill -9", string.Join(' ', nodes), from);
+        context.Release(members);
+        context.Mark("kill -9", string.Join(' ', members), from);
     }
 
     /// <summary>
@@ -30,93 +30,93 @@ internal static class MemberFaults
     /// </summary>
     public static async Task RestartClusterAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var nodes = context.Reserve("all");
-        while (!nodes.SequenceEqual(context.Cluster.Nodes))
+        var members = context.Reserve("all");
+        while (!members.SequenceEqual(context.Cluster.Members))
         {
-            context.Release(nodes);
+            context.Release(members);
             await FaultContext.WaitAsync(TimeSpan.FromMilliseconds(100), heal);
             if (heal.IsCancellationRequested)
             {
                 return;
             }
 
-            nodes = context.Reserve("all");
+            members = context.Reserve("all");
         }
 
         var from = HistoryRecorder.Now;
-        foreach (var node in nodes)
+        foreach (var member in members)
         {
-            Signals.Send(node.Pid, Signals.Kill);
+            Signals.Send(member.Pid, Signals.Kill);
         }
 
-        await Task.WhenAll(nodes.Select(node => node.WaitExitAsync(StopTimeout)));
+        await Task.WhenAll(members.Select(member => member.WaitExitAsync(StopTimeout)));
         context.Counts.Add("whole cluster killed and restarted", 1);
         await FaultContext.WaitAsync(fault, heal);
-        context.Release(nodes);
-        context.Mark("cluster restart", string.Join(' ', nodes), from);
+        context.Release(members);
+        context.Mark("cluster restart", string.Join(' ', members), from);
     }
 
     /// <summary>
-    /// Kills each node in turn, deletes its directory, starts it with its old flags, and waits until it votes as a new
-    /// member. This may outlast the fault phase, because the replacement requires a quorum.
+    /// Kills each member in turn, deletes its directory, starts it with its old flags, and waits until it votes as a
+    /// new member. This may outlast the fault phase, because the replacement requires a quorum.
     /// </summary>
     public static Task WipeAsync(FaultContext context, PlannedFault fault, CancellationToken heal) =>
         context.ChangeMembersAsync(async () =>
         {
-            foreach (var node in context.Find(fault.Target).TakeWhile(_ => !heal.IsCancellationRequested))
+            foreach (var member in context.Find(fault.Target).TakeWhile(_ => !heal.IsCancellationRequested))
             {
-                await WipeAsync(context, node, fault, heal);
+                await WipeAsync(context, member, fault, heal);
             }
         });
 
-    /// <summary>Wipes one node, unless another fault has reserved it. No change of the members may run.</summary>
+    /// <summary>Wipes one member, unless another fault has reserved it. No change of the members may run.</summary>
     public static async Task WipeAsync(
         FaultContext context,
-        MemberProcess node,
+        MemberProcess member,
         PlannedFault fault,
         CancellationToken heal
     )
     {
         var membership = new Membership(context.Cluster);
-        var old = await membership.MemberAsync(node);
-        if (!context.TryReserve(node))
+        var old = await membership.MemberAsync(member);
+        if (!context.TryReserve(member))
         {
             return;
         }
 
         var from = HistoryRecorder.Now;
-        node.Kill();
-        Empty(node.DataDirectory);
-        node.Introduce(context.Cluster.Nodes.Remove(node));
+        member.Kill();
+        Empty(member.DataDirectory);
+        member.Introduce(context.Cluster.Members.Remove(member));
         await FaultContext.WaitAsync(fault, heal);
-        context.Release([node]);
-        await membership.WaitReplacedAsync(node, old.ID);
+        context.Release([member]);
+        await membership.WaitReplacedAsync(member, old.ID);
         context.Counts.Add("wiped and replaced", 1);
-        context.Mark("wipe", node.Name, from);
+        context.Mark("wipe", member.Name, from);
     }
 
-    /// <summary>Pauses nodes (SIGSTOP) and resumes them after the fault.</summary>
+    /// <summary>Pauses members (SIGSTOP) and resumes them after the fault.</summary>
     public static async Task PauseAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var nodes = context.Reserve(fault.Target);
+        var members = context.Reserve(fault.Target);
         var from = HistoryRecorder.Now;
-        foreach (var node in nodes)
+        foreach (var member in members)
         {
-            node.Pause();
+            member.Pause();
             context.Counts.Add("SIGSTOP", 1);
         }
 
         await FaultContext.WaitAsync(fault, heal);
-        foreach (var node in nodes)
+        foreach (var member in members)
         {
-            node.Resume();
+            member.Resume();
         }
 
-        context.Release(nodes);
-        context.Mark("SIGSTOP", string.Join(' ', nodes), from);
+        context.Release(members);
+        context.Mark("SIGSTOP", string.Join(' ', members), from);
     }
 
-    /// <summary>Stops and restarts each node in turn, and waits each time until the node serves.</summary>
+    /// <summary>Stops and restarts each member in turn, and waits each time until the member serves.</summary>
     public static async Task RollAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
         foreach (var name in context.Find(fault.Target).Select(n => n.Name))
@@ -126,50 +126,50 @@ internal static class MemberFaults
                 return;
             }
 
-            if (context.Reserve(name) is not [var node])
+            if (context.Reserve(name) is not [var member])
             {
                 continue;
             }
 
             var from = HistoryRecorder.Now;
-            var code = await node.StopAsync(StopTimeout);
+            var code = await member.StopAsync(StopTimeout);
             // Before its first log line, a process has no signal handler yet and is killed by the signal.
-            if (code != 0 && !(code == 128 + Signals.Terminate && node.LogSinceStart.Length == 0))
+            if (code != 0 && !(code == 128 + Signals.Terminate && member.LogSinceStart.Length == 0))
             {
-                context.AddViolation($"{node} exited after SIGTERM with code {code}\n{node.LogTail}");
+                context.AddViolation($"{member} exited after SIGTERM with code {code}\n{member.LogTail}");
             }
 
             context.Counts.Add("restart in order", 1);
-            context.Release([node]);
-            await WaitServingAsync(context, node, heal);
-            context.Mark("restart", node.Name, from);
+            context.Release([member]);
+            await WaitServingAsync(context, member, heal);
+            context.Mark("restart", member.Name, from);
         }
     }
 
-    /// <summary>Temporarily shifts the wall clock of one node by the fault's amount, in seconds.</summary>
+    /// <summary>Temporarily shifts the wall clock of one member by the fault's amount, in seconds.</summary>
     public static async Task ShiftClockAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
-        var node = context.Find(fault.Target)[0];
+        var member = context.Find(fault.Target)[0];
         var from = HistoryRecorder.Now;
-        Set(node, fault.Amount);
+        Set(member, fault.Amount);
         context.Counts.Add("wall clock shifted", 1);
         await FaultContext.WaitAsync(fault, heal);
-        Set(node, 0);
-        context.Mark($"clock {fault.Amount:+#;-#} s", node.Name, from);
+        Set(member, 0);
+        context.Mark($"clock {fault.Amount:+#;-#} s", member.Name, from);
     }
 
     /// <summary>
-    /// Returns the wrapper command that lets a test shift the node's wall clock. The monotonic clock and timers are not
-    /// affected.
+    /// Returns the wrapper command that lets a test shift the member's wall clock. The monotonic clock and timers are
+    /// not affected.
     /// </summary>
-    public static IReadOnlyList<string> ClockWrapper(MemberProcess node)
+    public static IReadOnlyList<string> ClockWrapper(MemberProcess member)
     {
-        Set(node, 0);
+        Set(member, 0);
         return
         [
             "env",
             $"LD_PRELOAD={FaultTools.FakeTime}",
-            $"FAKETIME_TIMESTAMP_FILE={ClockFile(node)}",
+            $"FAKETIME_TIMESTAMP_FILE={ClockFile(member)}",
             "FAKETIME_CACHE_DURATION=1",
             "FAKETIME_DONT_FAKE_MONOTONIC=1",
             // Otherwise libfaketime 0.9.10 ends each timed wait of the runtime at once.
@@ -186,15 +186,15 @@ internal static class MemberFaults
         Array.ForEach(Directory.GetDirectories(directory), inner => Directory.Delete(inner, recursive: true));
     }
 
-    private static void Set(MemberProcess node, int seconds) =>
-        File.WriteAllText(ClockFile(node), $"{seconds:+0;-0;+0}\n");
+    private static void Set(MemberProcess member, int seconds) =>
+        File.WriteAllText(ClockFile(member), $"{seconds:+0;-0;+0}\n");
 
-    private static string ClockFile(MemberProcess node) => node.LogFile + ".clock";
+    private static string ClockFile(MemberProcess member) => member.LogFile + ".clock";
 
-    private static async Task WaitServingAsync(FaultContext context, MemberProcess node, CancellationToken heal)
+    private static async Task WaitServingAsync(FaultContext context, MemberProcess member, CancellationToken heal)
     {
         var end = HistoryRecorder.Now + 10_000_000_000;
-        using var client = context.Cluster.Connect(node);
+        using var client = context.Cluster.Connect(member);
         while (!heal.IsCancellationRequested && HistoryRecorder.Now < end)
         {
             try

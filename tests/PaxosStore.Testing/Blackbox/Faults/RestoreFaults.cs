@@ -100,7 +100,7 @@ internal static class RestoreFaults
 
     private static string[] Connection(FaultContext context) =>
         [
-            $"--endpoints={string.Join(',', context.Shuffle().Select(node => node.ClientUrl))}",
+            $"--endpoints={string.Join(',', context.Shuffle().Select(member => member.ClientUrl))}",
             $"--user=root:{AdminFaults.Password}",
             "--timeout=3",
         ];

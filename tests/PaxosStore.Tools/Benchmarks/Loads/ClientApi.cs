@@ -15,7 +15,7 @@ internal abstract class ClientApi
     /// <summary>Gets the names of the operations.</summary>
     public abstract IReadOnlyList<string> Operations { get; }
 
-    /// <summary>Returns whether an exception reports a failed request or node, not a bug in this tool.</summary>
+    /// <summary>Returns whether an exception reports a failed request or member, not a bug in this tool.</summary>
     public static bool IsFailure(Exception e) =>
         e
             is RpcException
@@ -26,11 +26,11 @@ internal abstract class ClientApi
                 or OperationCanceledException
                 or InvalidOperationException;
 
-    /// <summary>Sends a request that needs a quorum. Throws if the node does not serve it.</summary>
-    public abstract Task ProbeAsync(MemberPlan node);
+    /// <summary>Sends a request that needs a quorum. Throws if the member does not serve it.</summary>
+    public abstract Task ProbeAsync(MemberPlan member);
 
-    /// <summary>Returns whether the node is the leader.</summary>
-    public abstract Task<bool> IsLeaderAsync(MemberPlan node);
+    /// <summary>Returns whether the member is the leader.</summary>
+    public abstract Task<bool> IsLeaderAsync(MemberPlan member);
 
     /// <summary>Writes the keys that all loads share.</summary>
     public virtual Task FillAsync(int port) => Task.CompletedTask;

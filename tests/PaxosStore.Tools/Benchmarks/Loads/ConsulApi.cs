@@ -9,9 +9,9 @@ internal sealed class ConsulApi : ClientApi
 
     public override IReadOnlyList<string> Operations { get; } = ["put", "get-consistent", "get-stale"];
 
-    public override async Task ProbeAsync(MemberPlan node)
+    public override async Task ProbeAsync(MemberPlan member)
     {
-        using var http = CreateClient(node.ClientPort);
+        using var http = CreateClient(member.ClientPort);
         using var response = await http.GetAsync("kv/probe?consistent");
         if (response.StatusCode != HttpStatusCode.NotFound)
         {
@@ -19,10 +19,10 @@ internal sealed class ConsulApi : ClientApi
         }
     }
 
-    public override async Task<bool> IsLeaderAsync(MemberPlan node)
+    public override async Task<bool> IsLeaderAsync(MemberPlan member)
     {
-        using var http = CreateClient(node.ClientPort);
-        return (await http.GetStringAsync("status/leader")).Trim() == $"\"127.0.0.1:{node.AdvertisedPeerPort}\"";
+        using var http = CreateClient(member.ClientPort);
+        return (await http.GetStringAsync("status/leader")).Trim() == $"\"127.0.0.1:{member.AdvertisedPeerPort}\"";
     }
 
     public override IClients CreateClients(Load load, int[] ports) => new Clients(load, ports);
@@ -59,7 +59,7 @@ internal sealed class ConsulApi : ClientApi
         {
             await PutAsync(client);
 
-            // A stale read on a follower finds the key only after that node has applied the put.
+            // A stale read on a follower finds the key only after that member has applied the put.
             while (load.Operation == "get-stale")
             {
                 using var response = await _clients[client].GetAsync($"kv/load/{client}?stale");

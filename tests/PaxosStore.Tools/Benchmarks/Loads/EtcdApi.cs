@@ -21,15 +21,15 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
 
     private static DateTime Deadline => TimeProvider.System.GetUtcNow().UtcDateTime + Timeout;
 
-    public override async Task ProbeAsync(MemberPlan node)
+    public override async Task ProbeAsync(MemberPlan member)
     {
-        using var connection = new EtcdConnection(node.ClientPort);
+        using var connection = new EtcdConnection(member.ClientPort);
         await ProbeAsync(connection);
     }
 
-    public override async Task<bool> IsLeaderAsync(MemberPlan node)
+    public override async Task<bool> IsLeaderAsync(MemberPlan member)
     {
-        using var connection = new EtcdConnection(node.ClientPort);
+        using var connection = new EtcdConnection(member.ClientPort);
         var status = await connection.Maintenance.StatusAsync(new StatusRequest(), deadline: Deadline);
         return status.Leader == status.Header.MemberId;
     }

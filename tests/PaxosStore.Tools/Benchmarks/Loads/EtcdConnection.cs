@@ -3,7 +3,7 @@ using Grpc.Net.Client;
 
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>One gRPC connection to a node. It opens with the first request.</summary>
+/// <summary>One gRPC connection to a member. It opens with the first request.</summary>
 internal sealed class EtcdConnection : IDisposable
 {
     private readonly GrpcChannel _channel;

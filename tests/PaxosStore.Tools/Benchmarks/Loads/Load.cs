@@ -1,15 +1,15 @@
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>The nodes to which the clients of a load connect.</summary>
+/// <summary>The members to which the clients of a load connect.</summary>
 internal enum Placement
 {
-    AllNodes,
+    AllMembers,
     Leader,
     Follower,
 }
 
 /// <summary>An operation that a number of clients repeat.</summary>
-internal sealed record Load(string Operation, int Clients, Placement Placement = Placement.AllNodes)
+internal sealed record Load(string Operation, int Clients, Placement Placement = Placement.AllMembers)
 {
     /// <summary>Gets the time that a client waits after each reply.</summary>
     public TimeSpan Pause { get; init; }

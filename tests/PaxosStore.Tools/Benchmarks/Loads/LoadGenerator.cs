@@ -97,7 +97,7 @@ internal sealed class LoadGenerator(BenchmarkCluster cluster, ClientApi api, Act
 
 /// <summary>
 /// The measurements of one load. Latencies are in milliseconds. Memory, CPU time and allocations are the sums of all
-/// nodes, the last two per successful request.
+/// members, the last two per successful request.
 /// </summary>
 internal sealed record Sample(
     double PerSecond,

@@ -13,13 +13,13 @@ internal sealed class ZooKeeperApi : ClientApi
 
     public override IReadOnlyList<string> Operations { get; } = ["getData", "setData", "multi", "create"];
 
-    public override Task ProbeAsync(MemberPlan node) => OpenAndCloseSessionAsync(node.ClientPort);
+    public override Task ProbeAsync(MemberPlan member) => OpenAndCloseSessionAsync(member.ClientPort);
 
-    public override async Task<bool> IsLeaderAsync(MemberPlan node)
+    public override async Task<bool> IsLeaderAsync(MemberPlan member)
     {
         using var timeout = new CancellationTokenSource(Timeout);
         using var client = new TcpClient();
-        await client.ConnectAsync(IPAddress.Loopback, node.ClientPort, timeout.Token);
+        await client.ConnectAsync(IPAddress.Loopback, member.ClientPort, timeout.Token);
         await client.GetStream().WriteAsync("srvr"u8.ToArray(), timeout.Token);
         using var reader = new StreamReader(client.GetStream());
         return (await reader.ReadToEndAsync(timeout.Token)).Contains("Mode: leader", StringComparison.Ordinal);

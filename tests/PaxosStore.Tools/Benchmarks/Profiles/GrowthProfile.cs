@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>Measures puts and a restart after SIGKILL on one node, and again with ten times the keys.</summary>
+/// <summary>Measures puts and a restart after SIGKILL on one member, and again with ten times the keys.</summary>
 internal sealed class GrowthProfile : IProfile
 {
     private const int ValueBytes = 1024;

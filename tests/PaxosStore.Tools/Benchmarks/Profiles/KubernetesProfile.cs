@@ -3,7 +3,7 @@ using static PaxosStore.Tools.Benchmarks.KubernetesWorkload;
 
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>Measures three nodes under the work of a large Kubernetes cluster, one step after the other.</summary>
+/// <summary>Measures three members under the work of a large Kubernetes cluster, one step after the other.</summary>
 internal sealed class KubernetesProfile : IProfile
 {
     private const string Restart = "restart a follower";
@@ -148,7 +148,7 @@ internal sealed class KubernetesProfile : IProfile
             peak = Math.Max(peak, cluster.ReadPrivateBytes());
         }
 
-        // This read comes first, because the exit of a node explains a failure better than a broken request does.
+        // This read comes first, because the exit of a member explains a failure better than a broken request does.
         var after = cluster.ReadUsage();
         return new Cost(
             (await step).TotalSeconds,

@@ -12,12 +12,12 @@ internal sealed class BenchmarkCluster : IDisposable
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-bench-").FullName;
     private readonly StoreSystem _system;
     private readonly ClientApi _api;
-    private readonly List<MemberPlan> _nodes = [];
+    private readonly List<MemberPlan> _members = [];
     private readonly List<BackgroundProcess> _processes = [];
     private readonly List<IDisposable> _resources = [];
     private readonly Lock _gate = new();
 
-    /// <summary>Plans the nodes. With <paramref name="delayed"/>, they reach each other through proxies.</summary>
+    /// <summary>Plans the members. With <paramref name="delayed"/>, they reach each other through proxies.</summary>
     public BenchmarkCluster(StoreSystem system, ClientApi api, int size, bool delayed = false)
     {
         _system = system;
@@ -34,46 +34,46 @@ internal sealed class BenchmarkCluster : IDisposable
             }
 
             var directory = Directory.CreateDirectory(Path.Combine(_directory, $"{id}")).FullName;
-            _nodes.Add(new MemberPlan(id, directory, FreePorts.One(), peerPort, advertisedPort, FreePorts.One()));
+            _members.Add(new MemberPlan(id, directory, FreePorts.One(), peerPort, advertisedPort, FreePorts.One()));
         }
 
         _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal));
         _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal));
     }
 
-    /// <summary>Starts all nodes, and waits until they serve.</summary>
+    /// <summary>Starts all members, and waits until they serve.</summary>
     public Task StartAsync()
     {
-        foreach (var node in _nodes)
+        foreach (var member in _members)
         {
-            _processes.Add(Launch(node));
+            _processes.Add(Launch(member));
         }
 
         return WaitUntilServingAsync();
     }
 
-    /// <summary>Kills the node of a client port with SIGKILL, and launches it on its data without waiting.</summary>
+    /// <summary>Kills the member of a client port with SIGKILL, and launches it on its data without waiting.</summary>
     public void KillAndLaunch(int port)
     {
         lock (_gate)
         {
             ThrowIfExited();
-            var index = _nodes.FindIndex(node => node.ClientPort == port);
+            var index = _members.FindIndex(member => member.ClientPort == port);
             using var killed = _processes[index];
             killed.Kill();
-            _processes[index] = Launch(_nodes[index]);
+            _processes[index] = Launch(_members[index]);
         }
     }
 
-    /// <summary>Waits until each node has answered a read that needs a quorum.</summary>
+    /// <summary>Waits until each member has answered a read that needs a quorum.</summary>
     public async Task WaitUntilServingAsync()
     {
-        foreach (var node in _nodes)
+        foreach (var member in _members)
         {
             await RetryAsync(async () =>
             {
-                await _api.ProbeAsync(node);
-                return node;
+                await _api.ProbeAsync(member);
+                return member;
             });
         }
     }
@@ -82,24 +82,27 @@ internal sealed class BenchmarkCluster : IDisposable
     public Task<int[]> FindPortsAsync() =>
         RetryAsync(async () =>
         {
-            var leads = await Task.WhenAll(_nodes.Select(_api.IsLeaderAsync));
+            var leads = await Task.WhenAll(_members.Select(_api.IsLeaderAsync));
             return leads.Count(lead => lead) == 1
-                ? _nodes.OrderByDescending(node => leads[node.Id - 1]).Select(node => node.ClientPort).ToArray()
+                ? _members
+                    .OrderByDescending(member => leads[member.Id - 1])
+                    .Select(member => member.ClientPort)
+                    .ToArray()
                 : throw new InvalidOperationException("the nodes do not agree on a leader");
         });
 
-    /// <summary>Returns the resources that all nodes together use. Throws if a node has exited.</summary>
+    /// <summary>Returns the resources that all members together use. Throws if a member has exited.</summary>
     public Usage ReadUsage() =>
         new(ReadCpuSeconds(), Sum("status", "VmRSS:") * 1024, ReadPrivateBytes(), Sum("io", "write_bytes:"));
 
-    /// <summary>Returns the private memory of all nodes together. Throws if a node has exited.</summary>
+    /// <summary>Returns the private memory of all members together. Throws if a member has exited.</summary>
     public double ReadPrivateBytes() => Sum("status", "RssAnon:") * 1024;
 
-    /// <summary>Returns the bytes that all nodes have allocated since their start, or NaN if unknown.</summary>
+    /// <summary>Returns the bytes that all members have allocated since their start, or NaN if unknown.</summary>
     public async Task<double> ReadAllocatedBytesAsync() =>
-        (await Task.WhenAll(_nodes.Select(_system.ReadAllocatedBytesAsync))).Sum();
+        (await Task.WhenAll(_members.Select(_system.ReadAllocatedBytesAsync))).Sum();
 
-    /// <summary>Waits until all nodes together use less than 40% of a core, but no longer than the limit.</summary>
+    /// <summary>Waits until all members together use less than 40% of a core, but no longer than the limit.</summary>
     public async Task WaitUntilQuietAsync(TimeSpan limit)
     {
         var interval = TimeSpan.FromMilliseconds(200);
@@ -124,11 +127,11 @@ internal sealed class BenchmarkCluster : IDisposable
         }
     }
 
-    private BackgroundProcess Launch(MemberPlan node) => new(node.LogFile, _system.Prepare(node, _nodes));
+    private BackgroundProcess Launch(MemberPlan member) => new(member.LogFile, _system.Prepare(member, _members));
 
     private void Kill()
     {
-        // All signals go out first, so that no node sees another one die.
+        // All signals go out first, so that no member sees another one die.
         foreach (var process in _processes.Where(process => !process.HasExited))
         {
             Signals.SendUnlessExited(process.Id, Signals.Kill);
@@ -167,13 +170,13 @@ internal sealed class BenchmarkCluster : IDisposable
         if (_processes.FindIndex(process => process.HasExited) is >= 0 and var i)
         {
             throw new InvalidOperationException(
-                $"{_nodes[i].Name} exited with code {_processes[i].ExitCode}; its log ends with: "
-                    + string.Join(" / ", File.ReadLines(_nodes[i].LogFile).TakeLast(5))
+                $"{_members[i].Name} exited with code {_processes[i].ExitCode}; its log ends with: "
+                    + string.Join(" / ", File.ReadLines(_members[i].LogFile).TakeLast(5))
             );
         }
     }
 
-    /// <summary>Adds up a field of a file in /proc over all nodes.</summary>
+    /// <summary>Adds up a field of a file in /proc over all members.</summary>
     private double Sum(string file, string field)
     {
         ThrowIfExited();

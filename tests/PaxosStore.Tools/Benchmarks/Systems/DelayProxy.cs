@@ -116,7 +116,7 @@ internal sealed partial class DelayProxy : IDisposable
                 }
                 catch (Exception e) when (e is SocketException or ObjectDisposedException)
                 {
-                    // A node is not listening yet or has closed the connection, or the proxy has stopped.
+                    // A member is not listening yet or has closed the connection, or the proxy has stopped.
                 }
             },
             CancellationToken.None,

@@ -9,24 +9,24 @@ internal sealed class PaxosStoreSystem(string name, string program, string api) 
 {
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
 
-    public override string[] Prepare(MemberPlan node, IReadOnlyList<MemberPlan> members)
+    public override string[] Prepare(MemberPlan member, IReadOnlyList<MemberPlan> members)
     {
         string[] apiFlags = api switch
         {
-            "consul" => [$"--consul-listen-urls=http://127.0.0.1:{node.ClientPort}", "--consul-dns-port=0"],
-            "zookeeper" => [$"--zookeeper-listen-urls=tcp://127.0.0.1:{node.ClientPort}"],
+            "consul" => [$"--consul-listen-urls=http://127.0.0.1:{member.ClientPort}", "--consul-dns-port=0"],
+            "zookeeper" => [$"--zookeeper-listen-urls=tcp://127.0.0.1:{member.ClientPort}"],
             _ => [],
         };
-        return [.. Programs.GetCommand(program), .. EtcdFlags(node, members, EtcdPort(node)), .. apiFlags];
+        return [.. Programs.GetCommand(program), .. EtcdFlags(member, members, EtcdPort(member)), .. apiFlags];
     }
 
-    public override async Task<double> ReadAllocatedBytesAsync(MemberPlan node)
+    public override async Task<double> ReadAllocatedBytesAsync(MemberPlan member)
     {
-        var variables = await Http.GetFromJsonAsync<JsonElement>($"http://127.0.0.1:{EtcdPort(node)}/debug/vars");
+        var variables = await Http.GetFromJsonAsync<JsonElement>($"http://127.0.0.1:{EtcdPort(member)}/debug/vars");
         return variables.GetProperty("memstats").GetProperty("TotalAlloc").GetDouble();
     }
 
-    private int EtcdPort(MemberPlan node) => api == "etcd" ? node.ClientPort : node.ExtraPort;
+    private int EtcdPort(MemberPlan member) => api == "etcd" ? member.ClientPort : member.ExtraPort;
 
     /// <summary>Returns the version and the kind of build, such as "0.1.0 (native)".</summary>
     private static string Describe(string program)

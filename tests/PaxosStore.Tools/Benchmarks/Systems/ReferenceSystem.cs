@@ -42,37 +42,37 @@ internal static partial class ReferenceSystem
 
     private sealed class Etcd(string version) : StoreSystem("etcd", version)
     {
-        public override string[] Prepare(MemberPlan node, IReadOnlyList<MemberPlan> members) =>
-            [Target.Etcd.Executable, .. EtcdFlags(node, members, node.ClientPort)];
+        public override string[] Prepare(MemberPlan member, IReadOnlyList<MemberPlan> members) =>
+            [Target.Etcd.Executable, .. EtcdFlags(member, members, member.ClientPort)];
     }
 
     /// <summary>Consul with the Raft timing that HashiCorp recommends for production.</summary>
     private sealed class Consul(string version) : StoreSystem("Consul", version)
     {
-        public override string[] Prepare(MemberPlan node, IReadOnlyList<MemberPlan> members)
+        public override string[] Prepare(MemberPlan member, IReadOnlyList<MemberPlan> members)
         {
             var configuration = new
             {
                 server = true,
-                node_name = node.Name,
-                data_dir = node.DataDirectory,
+                node_name = member.Name,
+                data_dir = member.DataDirectory,
                 bind_addr = "127.0.0.1",
                 bootstrap_expect = members.Count,
-                retry_join = members.Where(m => m != node).Select(m => $"127.0.0.1:{m.ExtraPort}"),
+                retry_join = members.Where(m => m != member).Select(m => $"127.0.0.1:{m.ExtraPort}"),
                 retry_interval = "100ms",
                 disable_update_check = true,
                 performance = new { raft_multiplier = 1 },
                 limits = new { http_max_conns_per_client = 10_000 },
                 ports = new
                 {
-                    http = node.ClientPort,
-                    server = node.PeerPort,
-                    serf_lan = node.ExtraPort,
+                    http = member.ClientPort,
+                    server = member.PeerPort,
+                    serf_lan = member.ExtraPort,
                     serf_wan = -1,
                     dns = -1,
                 },
             };
-            var file = Path.Combine(node.Directory, "consul.json");
+            var file = Path.Combine(member.Directory, "consul.json");
             File.WriteAllText(file, JsonSerializer.Serialize(configuration));
             return ["consul", "agent", "-config-file", file];
         }
@@ -81,11 +81,11 @@ internal static partial class ReferenceSystem
     /// <summary>Debian's ZooKeeper with the default heap size of its start script.</summary>
     private sealed class ZooKeeper(string version) : StoreSystem("ZooKeeper", version)
     {
-        public override string[] Prepare(MemberPlan node, IReadOnlyList<MemberPlan> members)
+        public override string[] Prepare(MemberPlan member, IReadOnlyList<MemberPlan> members)
         {
-            Directory.CreateDirectory(node.DataDirectory);
-            File.WriteAllText(Path.Combine(node.DataDirectory, "myid"), $"{node.Id}");
-            var file = Path.Combine(node.Directory, "zoo.cfg");
+            Directory.CreateDirectory(member.DataDirectory);
+            File.WriteAllText(Path.Combine(member.DataDirectory, "myid"), $"{member.Id}");
+            var file = Path.Combine(member.Directory, "zoo.cfg");
             File.WriteAllLines(
                 file,
                 [
@@ -94,8 +94,8 @@ internal static partial class ReferenceSystem
                     "syncLimit=5",
                     "maxClientCnxns=0",
                     "admin.enableServer=false",
-                    $"dataDir={node.DataDirectory}",
-                    $"clientPort={node.ClientPort}",
+                    $"dataDir={member.DataDirectory}",
+                    $"clientPort={member.ClientPort}",
                     "clientPortAddress=127.0.0.1",
                     .. members.Select(m => $"server.{m.Id}=127.0.0.1:{m.PeerPort}:{m.ExtraPort}"),
                 ]

@@ -9,29 +9,29 @@ internal abstract class StoreSystem(string name, string version)
     /// <summary>Gets the name with the version or commit.</summary>
     public string Title => $"{name} {version}";
 
-    /// <summary>Writes the configuration files of a node, and returns its command line.</summary>
-    public abstract string[] Prepare(MemberPlan node, IReadOnlyList<MemberPlan> members);
+    /// <summary>Writes the configuration files of a member, and returns its command line.</summary>
+    public abstract string[] Prepare(MemberPlan member, IReadOnlyList<MemberPlan> members);
 
-    /// <summary>Returns the bytes that a node has allocated since its start, or NaN if they are unknown.</summary>
-    public virtual Task<double> ReadAllocatedBytesAsync(MemberPlan node) => Task.FromResult(double.NaN);
+    /// <summary>Returns the bytes that a member has allocated since its start, or NaN if they are unknown.</summary>
+    public virtual Task<double> ReadAllocatedBytesAsync(MemberPlan member) => Task.FromResult(double.NaN);
 
     /// <summary>Returns the flags that etcd and PaxosStore have in common.</summary>
-    protected static string[] EtcdFlags(MemberPlan node, IReadOnlyList<MemberPlan> members, int clientPort) =>
+    protected static string[] EtcdFlags(MemberPlan member, IReadOnlyList<MemberPlan> members, int clientPort) =>
         [
-            $"--name={node.Name}",
-            $"--data-dir={node.DataDirectory}",
+            $"--name={member.Name}",
+            $"--data-dir={member.DataDirectory}",
             $"--listen-client-urls=http://127.0.0.1:{clientPort}",
             $"--advertise-client-urls=http://127.0.0.1:{clientPort}",
-            $"--listen-peer-urls=http://127.0.0.1:{node.PeerPort}",
-            $"--initial-advertise-peer-urls=http://127.0.0.1:{node.AdvertisedPeerPort}",
+            $"--listen-peer-urls=http://127.0.0.1:{member.PeerPort}",
+            $"--initial-advertise-peer-urls=http://127.0.0.1:{member.AdvertisedPeerPort}",
             "--initial-cluster="
                 + string.Join(',', members.Select(m => $"{m.Name}=http://127.0.0.1:{m.AdvertisedPeerPort}")),
             $"--quota-backend-bytes={4L << 30}",
         ];
 }
 
-/// <summary>The directory and the loopback ports of a node.</summary>
-/// <param name="Id">The number of the node, from 1.</param>
+/// <summary>The directory and the loopback ports of a member.</summary>
+/// <param name="Id">The number of the member, from 1.</param>
 /// <param name="Directory">The directory for its configuration, log and data.</param>
 /// <param name="ClientPort">The port of the measured API.</param>
 /// <param name="PeerPort">The port on which it listens for the other members.</param>

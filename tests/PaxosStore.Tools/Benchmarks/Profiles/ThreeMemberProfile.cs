@@ -1,7 +1,7 @@
 namespace PaxosStore.Tools.Benchmarks;
 
-/// <summary>Measures three nodes: the everyday rows, the first writes, then a warm-up and all loads.</summary>
-internal sealed class ThreeNodeProfile : IProfile
+/// <summary>Measures three members: the everyday rows, the first writes, then a warm-up and all loads.</summary>
+internal sealed class ThreeMemberProfile : IProfile
 {
     private const int MaxWarmUpClients = 100;
     private static readonly TimeSpan RampUp = TimeSpan.FromMilliseconds(150);
@@ -13,7 +13,7 @@ internal sealed class ThreeNodeProfile : IProfile
     private readonly TimeSpan _duration;
     private readonly TimeSpan _warmUp;
 
-    private ThreeNodeProfile(Options options, ClientApi api, string cold, string warm, double seconds)
+    private ThreeMemberProfile(Options options, ClientApi api, string cold, string warm, double seconds)
     {
         _api = api;
         _cold = Load.ParseList(cold, api);
@@ -25,7 +25,7 @@ internal sealed class ThreeNodeProfile : IProfile
     /// <summary>Gets the round trip between the members, or null if they connect without a proxy.</summary>
     private TimeSpan? RoundTrip { get; init; }
 
-    public static ThreeNodeProfile Etcd(Options options) =>
+    public static ThreeMemberProfile Etcd(Options options) =>
         new(
             options,
             new EtcdApi(),
@@ -35,7 +35,7 @@ internal sealed class ThreeNodeProfile : IProfile
             seconds: 2
         );
 
-    public static ThreeNodeProfile Zones(Options options) =>
+    public static ThreeMemberProfile Zones(Options options) =>
         new(
             options,
             new EtcdApi(),
@@ -47,7 +47,7 @@ internal sealed class ThreeNodeProfile : IProfile
             RoundTrip = DelayProxy.MeasureRoundTrip(),
         };
 
-    public static ThreeNodeProfile Consul(Options options) =>
+    public static ThreeMemberProfile Consul(Options options) =>
         new(
             options,
             new ConsulApi(),
@@ -56,7 +56,7 @@ internal sealed class ThreeNodeProfile : IProfile
             seconds: 2
         );
 
-    public static ThreeNodeProfile ZooKeeper(Options options) =>
+    public static ThreeMemberProfile ZooKeeper(Options options) =>
         new(
             options,
             new ZooKeeperApi(),
