@@ -25,7 +25,12 @@ internal static class Pages
     public static ILocator Having(this IPage page, string selector, string text) =>
         page.Locator(selector, new() { HasText = text });
 
-    public static Task SearchAsync(this IPage page, string text) => page.Locator(".search input").FillAsync(text);
+    /// <summary>Waits for the search to start, because it would undo a click on the tree that was shown before.</summary>
+    public static async Task SearchAsync(this IPage page, string text)
+    {
+        await page.Locator(".search input").FillAsync(text);
+        await page.WaitForFunctionAsync("text => new URL(location).searchParams.get('prefix') === text", text);
+    }
 
     public static Task SelectAsync(this IPage page, string label) =>
         page.Locator(".tree").GetByTitle(label, new() { Exact = true }).ClickAsync();
