@@ -36,7 +36,7 @@ internal sealed class CertificateAuthority(string directory)
         var authority = new CertificateAuthority(directory);
         Signer.Create(authority.Files);
         using var signer = new Signer(authority.Files);
-        authority.Files.WritePublic(PemDirectory.Revocations, signer.Revoke(lists: "", []));
+        authority.Files.WriteRevocations(signer.Revoke(lists: [], []));
         return authority;
     }
 
@@ -171,7 +171,7 @@ internal sealed class CertificateAuthority(string directory)
         var certificates = names.SelectMany(LoadHistory).ToList();
         try
         {
-            var lists = Files.Read(PemDirectory.Revocations);
+            var lists = RevocationList.Split(File.ReadAllBytes(Files.PathOf(PemDirectory.Revocations)));
             foreach (var issued in certificates.GroupBy(c => c.Issuer).Where(issued => trusted.Contains(issued.Key)))
             {
                 using var signer = Rotation.OpenSigner(issued.Key);
@@ -183,7 +183,7 @@ internal sealed class CertificateAuthority(string directory)
                 Files.Has($"{name}.crt") && (name == RootUser || (keepsMembers && Describe(name).IsMember))
             );
             IssuedCertificate[] replaced = [.. isKept[true].Select(name => Replace(name, days))];
-            Files.WritePublic(PemDirectory.Revocations, lists);
+            Files.WriteRevocations(lists);
             foreach (var name in isKept[false])
             {
                 Array.ForEach(Extensions, extension => File.Delete(Files.PathOf(name + extension)));

@@ -80,6 +80,10 @@ internal readonly record struct PemDirectory(string Path)
         }
     }
 
+    /// <summary>Writes revocation lists, which are given in DER.</summary>
+    internal void WriteRevocations(IEnumerable<byte[]> lists) =>
+        WritePublic(Revocations, string.Join('\n', lists.Select(list => PemEncoding.WriteString("X509 CRL", list))));
+
     internal void WriteKey(string name, ECDsa key) =>
         WritePrivate(name + ".key", key.ExportPkcs8PrivateKeyPem() + "\n");
 

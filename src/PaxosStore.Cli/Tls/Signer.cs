@@ -98,11 +98,11 @@ internal sealed class Signer : IDisposable
     }
 
     /// <summary>Adds certificates to this CA's revocation list, and keeps the lists of other CAs.</summary>
-    /// <param name="lists">The lists in PEM form; empty for none.</param>
+    /// <param name="lists">The lists in DER.</param>
     /// <param name="revoked">Certificates that this CA has issued.</param>
-    internal string Revoke(string lists, IEnumerable<X509Certificate2> revoked)
+    internal List<byte[]> Revoke(List<byte[]> lists, IEnumerable<X509Certificate2> revoked)
     {
-        var isOwn = RevocationList.FromPem(lists).ToLookup(list => RevocationList.GetIssuer(list).Name == Subject);
+        var isOwn = lists.ToLookup(list => RevocationList.GetIssuer(list).Name == Subject);
         var number = BigInteger.Zero;
         var builder = isOwn[true].FirstOrDefault() is { } own
             ? CertificateRevocationListBuilder.Load(own, out number)
@@ -120,7 +120,7 @@ internal sealed class Signer : IDisposable
             HashAlgorithmName.SHA256,
             RSASignaturePadding.Pkcs1
         );
-        return string.Join('\n', isOwn[false].Append(signed).Select(list => PemEncoding.WriteString("X509 CRL", list)));
+        return [.. isOwn[false], signed];
     }
 
     internal static X500DistinguishedName CreateName(string commonName)

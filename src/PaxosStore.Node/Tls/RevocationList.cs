@@ -16,7 +16,7 @@ public sealed class RevocationList
     private RevocationList(HashSet<string> revoked)
     {
         _revoked = revoked;
-        var digest = SHA256.HashData(Encoding.ASCII.GetBytes(string.Join(',', revoked.Order(StringComparer.Ordinal))));
+        var digest = SHA256.HashData(Encoding.UTF8.GetBytes(string.Join(',', revoked.Order(StringComparer.Ordinal))));
         Status = new RevocationStatus(revoked.Count, Convert.ToHexStringLower(digest.AsSpan(0, DigestBytes)));
     }
 
@@ -28,7 +28,7 @@ public sealed class RevocationList
 
     /// <summary>Returns the issuer and the serial number of a certificate.</summary>
     public static string KeyOf(X509Certificate2 certificate) =>
-        Key(certificate.IssuerName.RawData, certificate.SerialNumberBytes.Span);
+        Key(certificate.IssuerName, certificate.SerialNumberBytes.Span);
 
     /// <summary>Whether the issuer has revoked the certificate with this result of <see cref="KeyOf"/>.</summary>
     public bool Contains(string key) => _revoked.Contains(key);
@@ -40,8 +40,8 @@ public sealed class RevocationList
         var revoked = new HashSet<string>(StringComparer.Ordinal);
         try
         {
-            var lists = content is [0x30, ..] ? [content] : FromPem(Encoding.Latin1.GetString(content)).ToArray();
-            if (lists.Length == 0)
+            var lists = Split(content);
+            if (lists.Count == 0)
             {
                 throw new MemberStartupException(
                     $"{flag}: {path} holds no revocation list; expected -----BEGIN {Label}-----"
@@ -59,21 +59,37 @@ public sealed class RevocationList
         {
             throw new MemberStartupException(
                 $"{flag}: a revocation list in {path} can't be read ({e.Message}): regenerate it with openssl "
-                    + "ca -gencrl"
+                    + "ca -gencrl, or convert it with openssl crl -inform DER"
             );
         }
     }
 
-    /// <summary>Returns the lists of a PEM text, in DER.</summary>
-    public static IEnumerable<byte[]> FromPem(string text)
+    /// <summary>Returns the lists of a file, in DER. A part that it skipped would leave certificates valid.</summary>
+    /// <exception cref="FormatException">A part of the file can't be read.</exception>
+    public static List<byte[]> Split(byte[] content)
     {
+        // Every list in DER has control characters, which text lacks.
+        if (content.AsSpan().ContainsAnyInRange((byte)0, (byte)8))
+        {
+            return AsnDecoder.TryReadEncodedValue(content, AsnEncodingRules.DER, out _, out _, out _, out var length)
+                && length == content.Length
+                ? [content]
+                : throw new FormatException("a list in DER must be alone in its file");
+        }
+
+        var text = Encoding.Latin1.GetString(content);
+        var lists = new List<byte[]>();
         for (var rest = text; PemEncoding.TryFind(rest, out var fields); rest = rest[fields.Location.End..])
         {
             if (rest[fields.Label] == Label)
             {
-                yield return Convert.FromBase64String(rest[fields.Base64Data]);
+                lists.Add(Convert.FromBase64String(rest[fields.Base64Data]));
             }
         }
+
+        return lists.Count == text.AsSpan().Count($"-----BEGIN {Label}-----")
+            ? lists
+            : throw new FormatException("a PEM block is malformed");
     }
 
     /// <summary>Returns the issuer of a list in DER.</summary>
@@ -94,7 +110,7 @@ public sealed class RevocationList
     private static void Read(byte[] list, HashSet<string> revoked)
     {
         var body = SkipToIssuer(list);
-        var issuer = body.ReadEncodedValue().ToArray();
+        var issuer = new X500DistinguishedName(body.ReadEncodedValue().Span);
         body.ReadEncodedValue();
         if (body.HasData && IsTime(body.PeekTag()))
         {
@@ -115,7 +131,7 @@ public sealed class RevocationList
     private static bool IsTime(Asn1Tag tag) =>
         tag.HasSameClassAndValue(Asn1Tag.UtcTime) || tag.HasSameClassAndValue(Asn1Tag.GeneralizedTime);
 
-    // Leading zeros do not change a serial number.
-    private static string Key(ReadOnlySpan<byte> issuer, ReadOnlySpan<byte> serial) =>
-        $"{Convert.ToHexString(issuer)}/{Convert.ToHexString(serial.TrimStart((byte)0))}";
+    // Neither the string type nor the case changes a name (RFC 5280, 7.1), and leading zeros change no serial number.
+    private static string Key(X500DistinguishedName issuer, ReadOnlySpan<byte> serial) =>
+        $"{issuer.Name.ToUpperInvariant()}/{Convert.ToHexString(serial.TrimStart((byte)0))}";
 }
