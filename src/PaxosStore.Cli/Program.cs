@@ -4,6 +4,7 @@ using PaxosStore.Cli;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Formats;
 
+OpenFiles.RaiseLimit();
 HomeDirectory.EnsureSet();
 using var stop = new CancellationTokenSource();
 using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);

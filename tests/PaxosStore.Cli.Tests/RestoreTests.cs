@@ -64,6 +64,20 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_backup_comes_from_a_member_that_is_current_or_with_a_warning()
+    {
+        await using var stale = await ApiHost.StartAsync();
+        stale.Store.Fault = KvErrorCode.Timeout;
+        var both = $"{Run.GetEndpoints(stale)},{Run.GetEndpoints(_api).Split('=')[1]}";
+
+        var current = await Run.Async(both, "--timeout=1", "snapshot", "save", _folder.At("current"));
+        var doubtful = await Run.Async(stale, "--timeout=1", "snapshot", "save", _folder.At("doubtful"));
+
+        Assert.Contains($"revision {_api.Store.View.Revision},", current.AssertSuccess().Output, StringComparison.Ordinal);
+        Assert.Contains("may lack acknowledged writes", doubtful.AssertSuccess().Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_restore_closes_the_connections_of_all_apis_and_their_clients_read_again()
     {
         await using var zooKeeper = await ZooKeeperHost.StartAsync(_consul.Store);

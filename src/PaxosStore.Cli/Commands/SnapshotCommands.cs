@@ -128,7 +128,7 @@ internal static class SnapshotCommands
             throw new CtlException($"{Path.GetDirectoryName(file)} does not exist: create it first");
         }
 
-        var probe = await MemberProbe.FindServingAsync(context);
+        var probe = await FindSourceAsync(context);
         var member = (await MemberList.ReadNamesAsync(context, [probe])).GetName(probe.Status!.MemberId);
         var part = file + ".part";
         try
@@ -154,6 +154,21 @@ internal static class SnapshotCommands
         }
     }
 
+    /// <summary>The last survivor of a cluster must still give its data, so a stale member only causes a warning.</summary>
+    private static async Task<MemberProbe> FindSourceAsync(CommandContext context)
+    {
+        var probe = await MemberProbe.FindServingAsync(context);
+        if (!probe.IsCurrent)
+        {
+            context.Output.Warn(
+                $"warning: no majority confirmed that {probe.Endpoint.Authority} is current, so the backup may lack "
+                    + "acknowledged writes"
+            );
+        }
+
+        return probe;
+    }
+
     /// <summary>Opens a pipe or a device, which a rename would replace. Returns null for any other path.</summary>
     private static FileStream? TryOpenPipe(string path)
     {
@@ -174,7 +189,7 @@ internal static class SnapshotCommands
 
     private static async Task<int> StreamAsync(CommandContext context, Stream pipe)
     {
-        var probe = await MemberProbe.FindServingAsync(context);
+        var probe = await FindSourceAsync(context);
         await probe.Client.Maintenance.SaveSnapshotAsync(pipe, progress: null, context.Cancellation);
         await pipe.FlushAsync(context.Cancellation);
         return Ctl.Success;

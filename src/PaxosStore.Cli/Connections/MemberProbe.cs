@@ -15,6 +15,9 @@ internal sealed record MemberProbe(
     PaxosStoreException? Failure
 )
 {
+    /// <summary>Gets whether <see cref="FindServingAsync"/> has made a linearizable read on the member.</summary>
+    internal bool IsCurrent { get; private init; }
+
     /// <exception cref="PaxosStoreException">The member refused the request.</exception>
     internal static async Task<MemberProbe> SendAsync(CommandContext context, Uri endpoint)
     {
@@ -29,7 +32,10 @@ internal sealed record MemberProbe(
         }
     }
 
-    /// <summary>Returns the first endpoint that votes and has a leader, or else the first that answers.</summary>
+    /// <summary>
+    /// Returns the first voter that has applied every acknowledged write, or else another such member, or else the
+    /// first that answers. A member that has a leader can still lag, for example with a full disk.
+    /// </summary>
     /// <exception cref="CtlException">No endpoint answers.</exception>
     internal static async Task<MemberProbe> FindServingAsync(CommandContext context)
     {
@@ -37,7 +43,8 @@ internal sealed record MemberProbe(
         foreach (var endpoint in context.Cluster.Endpoints)
         {
             var probe = await SendAsync(context, endpoint);
-            if (probe.Status is { LeaderId: not 0, IsVoting: true })
+            probe = probe with { IsCurrent = probe.Status is { LeaderId: not 0 } && await probe.TryReadAsync(context) };
+            if (probe is { IsCurrent: true, Status.IsVoting: true })
             {
                 return probe;
             }
@@ -45,7 +52,8 @@ internal sealed record MemberProbe(
             probes.Add(probe);
         }
 
-        return probes.Find(probe => probe.Status is not null)
+        return probes.Find(probe => probe.IsCurrent)
+            ?? probes.Find(probe => probe.Status is not null)
             ?? throw CreateNoneAvailable(context, probes.ConvertAll(probe => probe.Failure!));
     }
 
@@ -59,5 +67,18 @@ internal sealed record MemberProbe(
             .Select(failure => failure.Reason)
             .Append(Hints.Explain(failures[^1], context.Cluster));
         return new CtlException($"no member is available: {string.Join("; ", reasons)}");
+    }
+
+    private async Task<bool> TryReadAsync(CommandContext context)
+    {
+        try
+        {
+            await Client.Members.ListAsync(serializable: false, context.Cancellation);
+            return true;
+        }
+        catch (PaxosStoreException e) when (e.Error == StoreError.Unavailable)
+        {
+            return false;
+        }
     }
 }

@@ -104,7 +104,10 @@ internal static class OnlineRestoreCommand
         );
         if (savedFile is not null)
         {
-            var saved = await SnapshotCommands.SaveAsync(context, savedFile);
+            // The way back must hold every write, so a member that fails a linearizable read ends the command.
+            var saved = await SnapshotCommands.SaveAsync(context, savedFile, member =>
+                new RestoreCalls(context, member).GetStatusAsync(context.Cancellation)
+            );
             context.Output.Warn($"saved revision {saved.Revision}; to go back, restore {Format.Quote(savedFile)}");
             result["saved_to"] = savedFile;
         }
