@@ -41,6 +41,9 @@ public static class StoredValues
         return (page.Keys, page.Next);
     }
 
+    /// <summary>Returns whether a piece of an unfinished restore is damaged. It reads them all.</summary>
+    public static bool HasDamagedRestore(KvView view) => view.Restore?.Pieces.Exists(IsDamaged) == true;
+
     /// <summary>
     /// Reads the pieces of an unfinished restore again, which can take long. Call it after a snapshot was loaded, once
     /// its values have their places. Otherwise the restore's next command does it.

@@ -192,11 +192,10 @@ internal sealed class MemberStart
         var source = survey.Facts.Journal is { Segments.Count: 0, Owners: [var owner] }
             ? JournalReader.Open(system, owner)
             : JournalContents.OpenFiles(DataDirectory.GetJournalPath(_directory.Path));
-        var newState = survey.Backup is { } backup ? CopyValues(backup, options: null) : null;
+        var newState = CreateNewState(plan, survey, source);
         if (plan.Action == StartAction.Recover)
         {
-            newState = RecoverState(survey, plan.Identity.Start, source);
-            var recovered = plan.Identity.Start with { Clock = new LogClock(newState.View.LogTime) };
+            var recovered = plan.Identity.Start with { Clock = new LogClock(newState!.View.LogTime) };
             plan = plan with { Identity = plan.Identity with { Start = recovered } };
         }
 
@@ -355,6 +354,39 @@ internal sealed class MemberStart
     }
 
     /// <summary>
+    /// Returns the state of a restore or a recovery, or null for any other start. A failed attempt must leave its room
+    /// on the disk to the next one.
+    /// </summary>
+    private KvStateMachine? CreateNewState(StartPlan plan, DirectorySurvey survey, JournalSource source)
+    {
+        if (plan.Action != StartAction.Recover && survey.Backup is null)
+        {
+            return null;
+        }
+
+        // A damaged snapshot may name more files, which are set aside with it.
+        var kept = GetValueFiles(survey.Snapshots);
+        if (Files.PathsExcept(survey.Snapshots.Usable).Count == 0)
+        {
+            Files.Values.All.Where(file => !kept.Contains(file.Number)).ToList().ForEach(Files.Values.Delete);
+        }
+
+        try
+        {
+            return plan.Action == StartAction.Recover
+                ? RecoverState(survey, plan.Identity.Start, source)
+                : CopyValues(survey.Backup!, options: null);
+        }
+        finally
+        {
+            Files.Values.FindUnused(kept).ForEach(Files.Values.Delete);
+        }
+    }
+
+    private static HashSet<int> GetValueFiles(SnapshotSurvey snapshots) =>
+        [.. snapshots.Usable.SelectMany(snapshot => snapshot.Places.Files)];
+
+    /// <summary>
     /// Applies all values that the member voted for, chosen or not. The revision jumps ahead, because the lost members
     /// may have shown clients later ones.
     /// </summary>
@@ -371,19 +403,24 @@ internal sealed class MemberStart
             survey.Facts.Journal.Summary,
             survey.Facts.Snapshot
         );
-        foreach (var batch in log.ReadBatches(log.End, source))
+        try
         {
-            ApplyFailedException.ApplyOrThrow(state, batch);
-        }
+            foreach (var batch in log.ReadBatches(log.End, source))
+            {
+                ApplyFailedException.ApplyOrThrow(state, batch);
+            }
 
-        if (OfflineLog.EndRescue(state, Files.Values) is { } loss)
+            if (OfflineLog.EndRescue(state, Files.Values) is { } loss)
+            {
+                _log.ValuesLost(loss);
+            }
+
+            return CopyValues(state, survey.Recovery! with { Slot = start.Through.Number });
+        }
+        finally
         {
-            _log.ValuesLost(loss);
+            replayed.Discard();
         }
-
-        var recovered = CopyValues(state, survey.Recovery! with { Slot = start.Through.Number });
-        replayed.Discard();
-        return recovered;
     }
 
     /// <summary>Returns a state whose large values are durable in new files, so that it needs no older ones.</summary>
@@ -439,7 +476,7 @@ internal sealed class MemberStart
         }
 
         var unusedSnapshots = Files.PathsExcept(snapshots.Usable);
-        var kept = snapshots.Usable.SelectMany(snapshot => snapshot.Places.Files).ToHashSet();
+        var kept = GetValueFiles(snapshots);
         Files.Values.FindUnused(kept).ForEach(Files.Values.Delete);
         var unusedValues = Files.Values.All.Where(file => !kept.Contains(file.Number)).ToList();
         if (unusedSnapshots.Count > 0 && unusedValues.Count > 0)

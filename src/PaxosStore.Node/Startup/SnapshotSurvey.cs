@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
@@ -53,6 +54,13 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     {
         var began = Stopwatch.GetTimestamp();
         var state = files.Load(manifest);
+
+        // The replay would refuse a restore that the cluster has committed, and apply later writes to the old data.
+        if (StoredValues.HasDamagedRestore(state.View))
+        {
+            throw new SnapshotCorruptException("a piece of its unfinished restore is damaged");
+        }
+
         log.SnapshotLoaded(manifest.Slot, manifest.Bytes, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
         return state;
     }

@@ -1,6 +1,7 @@
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Tests.MultiNode;
 
@@ -73,6 +74,45 @@ public sealed class RescueTests(RescueTests.Original original)
         Assert.Contains("paxosctl offline export", reason, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_damaged_piece_in_a_snapshot_does_not_undo_a_restore()
+    {
+        await using var cluster = await InProcessCluster.FormAsync($"snapshot-count = {CoveredKeys}", "a");
+        await cluster.PutAsync("a", "k0", new string('v', 10_000));
+        var image = Open(cluster.Backup("a")).CreateImage(isMigration: false);
+        KvCommand[] upload = [new RestoreBeginCommand(image.Offer), .. image.Pieces()];
+        foreach (var step in upload)
+        {
+            await cluster["a"].Store.ExecuteAsync(step, cluster.End);
+        }
+
+        for (var key = 1; key < Keys; key++)
+        {
+            await cluster.PutAsync("a", $"k{key}", "replaced");
+        }
+
+        await cluster.LogsAsync("a", "snapshot written");
+        await cluster["a"].Store.ExecuteAsync(new RestoreCommitCommand(image.Offer.Id), cluster.End);
+        await cluster.StopAsync("a");
+        Flip(Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "values")), "PXSTORE"u8.ToArray());
+
+        Assert.Equal([0], Export(OfflineLog.Read(cluster.DirectoryOf("a"), long.MaxValue)));
+        cluster.Start("a", ["a"]);
+        await cluster.ReadyAsync("a");
+        Assert.Equal([0], FindKeys(cluster["a"].Store.View));
+    }
+
+    private static KvBackupReader Open(byte[] backup) =>
+        new((at, into) => backup.AsSpan((int)at, into.Length).CopyTo(into), backup.Length - 32);
+
+    private static void Flip(IEnumerable<string> files, byte[] content)
+    {
+        var file = files.Single(name => File.ReadAllBytes(name).AsSpan().IndexOf(content) >= 0);
+        var bytes = File.ReadAllBytes(file);
+        bytes[bytes.AsSpan().IndexOf(content)] ^= 1;
+        File.WriteAllBytes(file, bytes);
+    }
+
     private static string ValueOf(int key) => $"value {key}".PadRight(250, '.');
 
     private static List<int> FindKeys(KvView view) =>
@@ -82,22 +122,11 @@ public sealed class RescueTests(RescueTests.Original original)
     {
         using var backup = log.Export(_cluster.End);
         var bytes = backup.Chunks().SelectMany(piece => piece.ToArray()).ToArray();
-        var reader = new KvBackupReader(
-            (at, into) => bytes.AsSpan((int)at, into.Length).CopyTo(into),
-            bytes.Length - 32
-        );
-        return FindKeys(reader.Restore(new RestoreOptions()).View);
+        return FindKeys(Open(bytes).Restore(new RestoreOptions()).View);
     }
 
     /// <summary>Flips a bit in the record that holds a key's value.</summary>
-    private void Flip(int key)
-    {
-        var value = System.Text.Encoding.UTF8.GetBytes(ValueOf(key));
-        var file = DiskDamage.Segments(Home).Single(name => File.ReadAllBytes(name).AsSpan().IndexOf(value) >= 0);
-        var bytes = File.ReadAllBytes(file);
-        bytes[bytes.AsSpan().IndexOf(value)] ^= 1;
-        File.WriteAllBytes(file, bytes);
-    }
+    private void Flip(int key) => Flip(DiskDamage.Segments(Home), System.Text.Encoding.UTF8.GetBytes(ValueOf(key)));
 
     /// <summary>A stopped member with its whole journal, and one snapshot that covers a part of the keys.</summary>
     public sealed class Original : IAsyncLifetime
