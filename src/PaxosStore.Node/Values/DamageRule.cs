@@ -5,7 +5,8 @@ namespace PaxosStore.Node.Values;
 /// <summary>What a voter has reported about itself lately.</summary>
 /// <param name="Id">The voter.</param>
 /// <param name="HasDamage">Whether it has a damaged value too.</param>
-internal readonly record struct WorkingVoter(MemberId Id, bool HasDamage);
+/// <param name="Unreached">The peers that do not answer it.</param>
+internal readonly record struct WorkingVoter(MemberId Id, bool HasDamage, IReadOnlyList<MemberId> Unreached);
 
 /// <summary>
 /// Decides when a member gives up its directory for a damaged value. That can't be taken back, and until then the
@@ -20,14 +21,15 @@ internal static class DamageRule
     public static readonly TimeSpan MaxReportAge = TimeSpan.FromSeconds(1.5);
 
     /// <summary>
-    /// Returns whether the others can replace the member now: they are a quorum, and one of them can send a snapshot.
+    /// Returns whether the others can replace the member now: one of them can send a snapshot, and reaches a quorum.
     /// Of several damaged voters only the one with the lowest ID goes, and the others wait for its replacement.
     /// </summary>
     /// <param name="members">The configuration.</param>
     /// <param name="self">The damaged member.</param>
     /// <param name="others">The other voters that work.</param>
     public static bool MayGiveUp(Configuration members, MemberId self, IReadOnlyList<WorkingVoter> others) =>
-        others.Count >= members.QuorumSize
-        && others.Any(voter => !voter.HasDamage)
+        others.Any(voter =>
+            !voter.HasDamage && others.Count(other => !voter.Unreached.Contains(other.Id)) >= members.QuorumSize
+        )
         && !others.Any(voter => voter.HasDamage && voter.Id.Value < self.Value);
 }

@@ -200,7 +200,9 @@ internal sealed partial class ValueWorker(
             let peer = facts.GetPeer(voter)
             let status = peer.FindStatus(now, DamageRule.MaxReportAge)
             where !peer.IsUnreachable && status is { Storage.Level: not DiskLevel.Full }
-            select new WorkingVoter(voter, status.Storage.HasDamagedValue);
+            where status.Storage.HasDamagedValue || status.Storage.ValueError is null
+            let unreached = status.Links.Where(link => link.State != LinkState.Up).Select(link => new MemberId(link.Peer))
+            select new WorkingVoter(voter, status.Storage.HasDamagedValue, [.. unreached]);
         return DamageRule.MayGiveUp(members, context.Self, [.. others]);
     }
 
