@@ -132,11 +132,21 @@ public readonly record struct ProcessStatus(
 /// <param name="HasFailed">Whether a backup has failed since the member's start.</param>
 public readonly record struct BackupStatus(TimeSpan Interval, TimeSpan? Age, bool HasFailed = false);
 
+/// <summary>The numbers of hours, days and weeks for which a bucket keeps one backup each.</summary>
+public readonly record struct BackupRetention(int Hours, int Days, int Weeks);
+
 /// <summary>What a member knows about the bucket of the backups.</summary>
 /// <param name="Interval">The time between two backups.</param>
 /// <param name="Age">The age of the newest backup that it has seen there; null if there is none.</param>
 /// <param name="Error">Why its last attempt failed, or null.</param>
-public readonly record struct BucketStatus(TimeSpan Interval, TimeSpan? Age, string? Error = null);
+public readonly record struct BucketStatus(TimeSpan Interval, TimeSpan? Age, string? Error = null)
+{
+    /// <summary>Gets the number of newest backups that the member's options keep.</summary>
+    public int Keep { get; init; }
+
+    /// <summary>Gets which older backups its options keep.</summary>
+    public BackupRetention Retention { get; init; }
+}
 
 /// <summary>The purpose of a certificate.</summary>
 public enum CertificateKind

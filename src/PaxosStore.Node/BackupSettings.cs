@@ -4,9 +4,6 @@ using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node;
 
-/// <summary>The numbers of hours, days and weeks for which a bucket keeps one backup each.</summary>
-public readonly record struct BackupRetention(int Hours, int Days, int Weeks);
-
 /// <summary>The schedule of a member's backups.</summary>
 /// <param name="Directory">The full path of the directory that receives the backups.</param>
 /// <param name="Interval">The time between two backups.</param>

@@ -149,6 +149,7 @@ internal sealed partial class BackupScheduler
 
     private async Task<bool> TryBackUpAsync(CancellationToken stopping)
     {
+        var isConfirmed = false;
         try
         {
             var startedAt = _context.Elapsed;
@@ -156,6 +157,7 @@ internal sealed partial class BackupScheduler
 
             // Without this read, a member that is cut off would save its stale state as a fresh backup.
             var view = await _store.ReadAsync(ReadConsistency.Linearizable, stopping);
+            isConfirmed = true;
             if (view.HasAlarm(AlarmKind.Corrupt))
             {
                 RecordFailure("the alarm CORRUPT is active, so this member's state may be wrong");
@@ -165,7 +167,7 @@ internal sealed partial class BackupScheduler
             await OwnThread.RunAsync(() => BackUp(startedAt, time, stopping), stopping);
             return true;
         }
-        catch (KvException e) when (!stopping.IsCancellationRequested)
+        catch (KvException e) when (!isConfirmed && !stopping.IsCancellationRequested)
         {
             RecordFailure($"no majority confirmed that this member's state is current ({e.Code})");
         }

@@ -143,12 +143,22 @@ internal sealed partial class BackupUploader(
         CancellationToken stopping
     )
     {
-        foreach (var backup in BucketSchedule.SelectExpired(await bucket.ListAsync(folder, stopping), latest, settings))
+        // A voter that this process has never heard from may keep more.
+        var facts = context.Facts.Value;
+        var peers = context.Newest.Voters.Where(id => id != context.Self).Select(id => facts.GetPeer(id).Last).ToList();
+        if (peers.Contains(null))
+        {
+            return;
+        }
+
+        var longest = peers.Select(peer => peer!.Value.Status.Bucket ?? default).Aggregate(settings, BucketSchedule.Extend);
+        foreach (var backup in BucketSchedule.SelectExpired(await bucket.ListAsync(folder, stopping), latest, longest))
         {
             var couldDelete = _mayDelete;
             _mayDelete = await bucket.TryDeleteAsync(backup.Address, stopping);
             if (_mayDelete)
             {
+                LogDeleted(log, backup.Address);
                 continue;
             }
 
@@ -163,6 +173,9 @@ internal sealed partial class BackupUploader(
 
     [LoggerMessage(124, LogLevel.Information, "backup uploaded address={Address} bytes={Bytes}")]
     private static partial void LogUploaded(ILogger log, BucketAddress address, long bytes);
+
+    [LoggerMessage(128, LogLevel.Information, "expired backup deleted address={Address}")]
+    private static partial void LogDeleted(ILogger log, BucketAddress address);
 
     [LoggerMessage(125, LogLevel.Warning, "the upload of backups failed and will be retried: {Reason}")]
     private static partial void LogFailed(ILogger log, string reason);

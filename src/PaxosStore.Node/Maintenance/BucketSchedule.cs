@@ -15,6 +15,18 @@ internal static class BucketSchedule
         return interval / 2 * order.IndexOf(self) / order.Count;
     }
 
+    /// <summary>Returns settings that keep all that another member keeps, because they share the bucket.</summary>
+    public static BackupSettings Extend(BackupSettings settings, BucketStatus peer) =>
+        settings with
+        {
+            Keep = Math.Max(settings.Keep, peer.Keep),
+            Retention = new BackupRetention(
+                Math.Max(settings.Retention.Hours, peer.Retention.Hours),
+                Math.Max(settings.Retention.Days, peer.Retention.Days),
+                Math.Max(settings.Retention.Weeks, peer.Retention.Weeks)
+            ),
+        };
+
     /// <summary>
     /// Selects the backups to delete. It counts only the hours, days and weeks that have a backup, and not their age,
     /// so neither a wrong clock nor a long outage expires any.

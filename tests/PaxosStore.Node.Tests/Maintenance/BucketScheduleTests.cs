@@ -59,6 +59,17 @@ public sealed class BucketScheduleTests
         Assert.Equal(_bucket[1..], BucketSchedule.SelectExpired(_bucket, _bucket[0].Address, strict));
     }
 
+    [Fact]
+    public void A_member_deletes_nothing_that_a_voter_keeps()
+    {
+        UploadHourly(Start, 1_000);
+        var voter = new BucketStatus { Keep = Settings.Keep, Retention = Settings.Retention };
+
+        var extended = BucketSchedule.Extend(Settings with { Keep = 1, Retention = default }, voter);
+
+        Assert.Empty(BucketSchedule.SelectExpired(_bucket, _bucket[0].Address, extended));
+    }
+
     private DateTimeOffset UploadHourly(DateTimeOffset first, int count)
     {
         foreach (var time in Enumerable.Range(0, count).Select(hour => first.AddHours(hour)))
