@@ -22,6 +22,9 @@ internal sealed record BufferedRequest(
         Method == HttpMethod.Get
         || RepeatablePrefixes.Any(prefix => Target.StartsWith(prefix, StringComparison.Ordinal));
 
+    /// <summary>The characters of the target and the headers, and the bytes of the body.</summary>
+    internal long Size => Target.Length + Headers.Sum(header => header.Key.Length + header.Value.Length) + Body.Length;
+
     /// <summary>The TTL check that the request updates, or null.</summary>
     internal string? UpdatedCheck =>
         Target.Split('?')[0].Split('/', 6)
@@ -35,11 +38,10 @@ internal sealed record BufferedRequest(
     internal static Uri CreateUrl(string origin, string target) =>
         new(origin + target, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
 
-    internal static async Task<BufferedRequest> FromAsync(HttpRequestMessage message, CancellationToken cancellation)
+    internal static async Task<BufferedRequest> FromAsync(HttpRequestMessage message, MemoryStream body, CancellationToken cancellation)
     {
         var target = message.RequestUri!.PathAndQuery;
         var upload = IsRestore(message.Method.Method, target.Split('?')[0]) ? message.Content : null;
-        using var body = new MemoryStream();
         if (message.Content is not null && upload is null)
         {
             await message.Content.CopyToAsync(body, cancellation);

@@ -19,6 +19,7 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
     private static readonly string Stopped = ConsulException.From(new KvException(KvErrorCode.Stopped)).Message;
 
     private readonly HttpMessageInvoker _invoker = new(ServerSelector.CreateHandler(options));
+    private readonly BodyBudget _bodies = new();
 
     // The latest update of each TTL check, until a server has answered it.
     private readonly ConcurrentDictionary<string, PendingUpdate> _updates = new(StringComparer.OrdinalIgnoreCase);
@@ -77,7 +78,8 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         CancellationToken cancellationToken
     )
     {
-        var buffered = await BufferedRequest.FromAsync(request, cancellationToken);
+        await using var body = _bodies.CreateBuffer();
+        var buffered = await BufferedRequest.FromAsync(request, body, cancellationToken);
         if (buffered.UpdatedCheck is not { } check)
         {
             return await RetryAsync(buffered, cancellationToken);
@@ -85,7 +87,7 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
 
         var update = new PendingUpdate(buffered, IsMissed: false);
         _updates.TryRemove(check, out _);
-        if (_updates.Count < MaxMissedUpdates && buffered.Body.Length <= MaxMissedUpdateBytes)
+        if (_updates.Count < MaxMissedUpdates && buffered.Size <= MaxMissedUpdateBytes)
         {
             _updates[check] = update;
         }

@@ -1,0 +1,44 @@
+using Microsoft.AspNetCore.Http;
+
+namespace PaxosStore.Api.Consul.Agent;
+
+/// <summary>Bounds the request bodies that the agent keeps for its retries. It checks no token before.</summary>
+internal sealed class BodyBudget
+{
+    // The largest request fits.
+    private const long MaxBytes = 48 << 20;
+
+    // Large bodies must not displace the renewal of a session or a check.
+    private const int FreeBytesPerBody = 16 << 10;
+
+    private long _usedBytes;
+
+    /// <summary>Returns a buffer that is charged as it grows, until it is disposed.</summary>
+    internal MemoryStream CreateBuffer() => new Buffer(this);
+
+    private sealed class Buffer(BodyBudget budget) : MemoryStream
+    {
+        private long _chargedBytes;
+
+        public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+        {
+            var growth = Length + buffer.Length - FreeBytesPerBody - _chargedBytes;
+            _chargedBytes += Math.Max(0, growth);
+            if (growth > 0 && Interlocked.Add(ref budget._usedBytes, growth) > MaxBytes)
+            {
+                throw new BadHttpRequestException(
+                    "the agent holds too many large requests: try again",
+                    StatusCodes.Status429TooManyRequests
+                );
+            }
+
+            return base.WriteAsync(buffer, cancellationToken);
+        }
+
+        protected override void Dispose(bool disposing)
+        {
+            Interlocked.Add(ref budget._usedBytes, -Interlocked.Exchange(ref _chargedBytes, 0));
+            base.Dispose(disposing);
+        }
+    }
+}
