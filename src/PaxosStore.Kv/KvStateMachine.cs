@@ -333,9 +333,7 @@ public sealed class KvStateMachine
         var session = _state.Sessions.Use(client, _state.LogTime, Store.Edit);
         if (envelope.Command is OpenClientSessionCommand)
         {
-            _state.Cluster = _state.Cluster.WithSession(client);
-            _state.JumpRevision();
-
+            _state.BeginIncarnation(client);
             _state.Budget.Record(ClientSessions.UnitsPerSession);
 
             // Opening a session is idempotent, so its result is not cached.

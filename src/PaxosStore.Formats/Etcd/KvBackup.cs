@@ -192,6 +192,11 @@ public sealed class KvBackup : IStoreBackup
             yield return new BoltEntry(Name(EtcdBuckets.PeerUrls), Name(string.Join(',', peerUrls)));
         }
 
+        if (view.Cluster.ClockLead > 0)
+        {
+            yield return new BoltEntry(Name(EtcdBuckets.ClockLead), EtcdBuckets.Number(view.Cluster.ClockLead));
+        }
+
         if (view.CompactRevision < 0)
         {
             yield break;

@@ -138,6 +138,12 @@ public sealed record ClusterMetadata
     /// </summary>
     internal bool AwaitsRevisionJump { get; init; }
 
+    /// <summary>
+    /// How far a migration or a bump has put the revision ahead of the <see cref="RevisionClock"/>. Backups carry it,
+    /// so that all later restores use the same clock.
+    /// </summary>
+    internal long ClockLead { get; init; }
+
     internal bool IsFull => RequiredFree.Bytes > 0 || LacksMemory;
 
     internal bool IsInitial =>
@@ -146,6 +152,7 @@ public sealed record ClusterMetadata
         && Published.IsEmpty
         && !IsFull
         && !AwaitsRevisionJump
+        && ClockLead == 0
         && Timeline.IsEmpty
         && (RestoreId, IndexFloor, HistoryStart, ErasedAtSlot, Migration) is (0, 0, 0, 0, MigrationPhase.None);
 
@@ -176,15 +183,9 @@ public sealed record ClusterMetadata
         return combined with { Retention = Retention.Combine(published) };
     }
 
-    /// <summary>
-    /// Takes the incarnation from the first client session. The state machine has no randomness of its own, but a
-    /// member draws the ID of each session at random.
-    /// </summary>
-    internal ClusterMetadata WithSession(ulong clientId) =>
-        Incarnation == 0 ? this with { Incarnation = BitMixer.Mix(clientId) | 1 } : this;
-
-    /// <summary>Returns the metadata for a restored cluster, which inherits only the feature level.</summary>
-    internal ClusterMetadata ForNewCluster() => new() { Settings = new() { FeatureLevel = Settings.FeatureLevel } };
+    /// <summary>Returns the metadata for a restored cluster, which inherits the feature level and the lead.</summary>
+    internal ClusterMetadata ForNewCluster() =>
+        new() { Settings = new() { FeatureLevel = Settings.FeatureLevel }, ClockLead = ClockLead };
 
     /// <summary>Returns the metadata after a restore into the running store, with a new incarnation.</summary>
     internal ClusterMetadata AfterRestore(RestoreOffer offer, ulong migratedFrom) =>
@@ -217,6 +218,7 @@ public sealed record ClusterMetadata
             Incarnation = incarnation,
             MigratedFrom = reader.Fixed64(),
             AwaitsRevisionJump = reader.Flag(),
+            ClockLead = reader.Signed(),
             RestoreId = reader.Fixed64(),
             IndexFloor = reader.Signed(),
             Migration = reader.Enum<MigrationPhase>(),
@@ -241,6 +243,7 @@ public sealed record ClusterMetadata
         writer
             .Fixed64(MigratedFrom)
             .Flag(AwaitsRevisionJump)
+            .Signed(ClockLead)
             .Fixed64(RestoreId)
             .Signed(IndexFloor)
             .Byte((byte)Migration);

@@ -82,9 +82,14 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     public KvResult Run(KvCommand command)
     {
         Budget.Record(UnitsPerCommand);
+        var revision = Store.Revision;
         var error = command.Validate(this);
         var result = error == KvErrorCode.None ? Apply(command) : new RefusedResult(error);
         Quota.Reevaluate();
+        if (Store.Revision - revision >= RevisionClock.MinSkip)
+        {
+            RecordClockLead();
+        }
 
         // A remembered result keeps the revision of its first run.
         return result.Revision > 0 ? result : result with { Revision = Store.Revision, Term = Term };
@@ -112,18 +117,24 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     public KvView TakeView() => new(this);
 
     /// <summary>
-    /// Moves the revision of a restored store to the leader's clock, before its first write. Two restores of one backup
-    /// would otherwise issue the same revisions, and fencing tokens would repeat.
+    /// Starts the incarnation with the first client session, which precedes the first write. A restored store moves to
+    /// the leader's clock: two restores of one backup would otherwise issue the same revisions and fencing tokens.
     /// </summary>
-    public void JumpRevision()
+    public void BeginIncarnation(ulong clientId)
     {
-        if (!Cluster.AwaitsRevisionJump)
+        if (Cluster.Incarnation != 0)
         {
             return;
         }
 
-        Skip(RevisionClock.GetJump(Store.Revision, Store.WallClockUnixMs));
-        Cluster = Cluster with { AwaitsRevisionJump = false };
+        if (Cluster.AwaitsRevisionJump)
+        {
+            JumpToClock();
+        }
+
+        // The state machine has no randomness of its own, but a member draws the ID of each session at random.
+        Cluster = Cluster with { Incarnation = BitMixer.Mix(clientId) | 1, AwaitsRevisionJump = false };
+        RecordClockLead();
     }
 
     /// <summary>Drops the unfinished restore, if there is one.</summary>
@@ -148,6 +159,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         Cluster = Cluster.AfterRestore(offer, restored.Cluster.MigratedFrom) with
         {
             HistoryStart = Math.Max(0, Store.CompactRevision),
+            ClockLead = Math.Max(Cluster.ClockLead, restored.Cluster.ClockLead),
         };
         if (offer.IsMigration)
         {
@@ -163,7 +175,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         Skip(Math.Max(0, replaced.Revision - Store.Revision) + 2);
         if (isForeign)
         {
-            Skip(RevisionClock.GetJump(Store.Revision, Store.WallClockUnixMs));
+            JumpToClock();
         }
     }
 
@@ -195,6 +207,14 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             Slot = options.Slot ?? Slot,
             LogTime = LogTime,
         };
+    }
+
+    private void JumpToClock() => Skip(RevisionClock.GetJump(Store.Revision, Cluster.ClockLead, Store.WallClockUnixMs));
+
+    private void RecordClockLead()
+    {
+        var lead = RevisionClock.GetLead(Store.Revision, Store.WallClockUnixMs);
+        Cluster = Cluster with { ClockLead = Math.Max(Cluster.ClockLead, lead) };
     }
 
     /// <summary>Skips revisions and drops the history, so that all clients read again.</summary>

@@ -10,7 +10,11 @@ internal static class RevisionClock
     /// <summary>Exceeds the number of writes between a backup and the loss of its cluster.</summary>
     internal const long Margin = 1_000_000_000;
 
+    /// <summary>No command writes so many revisions. One that adds them has skipped them.</summary>
+    internal const long MinSkip = 1_000_000;
+
     private const long RevisionsPerMs = 10;
+    private const long MaxLead = 1L << 52;
 
     // From the year 2025 to the year 2310. A clock beyond that leaves room for 10^13 revisions.
     private const long EpochUnixMs = 1_735_689_600_000;
@@ -25,16 +29,23 @@ internal static class RevisionClock
     /// </summary>
     internal static long GetFirstBump(long revision) => revision < MinRevision ? Margin : 1;
 
-    /// <summary>Returns the bump that takes a revision to the clock.</summary>
-    internal static long GetJump(long revision, long unixMs)
+    /// <summary>Returns the bump that takes a revision to the clock plus the store's lead.</summary>
+    internal static long GetJump(long revision, long lead, long unixMs)
     {
-        var clock = (Math.Clamp(unixMs, EpochUnixMs, EpochUnixMs + MaxMs) - EpochUnixMs) * RevisionsPerMs;
+        var clock = Read(unixMs) + Math.Clamp(lead, 0, MaxLead);
         if (clock > revision)
         {
             return clock - revision;
         }
 
-        // The store is ahead, as after a move from ZooKeeper. The clock's last digits still tell two restores apart.
+        // The clock is late, or the store has outrun it. The clock's last digits still tell two restores apart.
         return revision < MinRevision ? 0 : Margin + (clock % MinRevision);
     }
+
+    /// <summary>Returns how far a revision is ahead of the clock, or 0.</summary>
+    internal static long GetLead(long revision, long unixMs) =>
+        revision < MinRevision ? 0 : Math.Max(0, revision - Read(unixMs));
+
+    private static long Read(long unixMs) =>
+        (Math.Clamp(unixMs, EpochUnixMs, EpochUnixMs + MaxMs) - EpochUnixMs) * RevisionsPerMs;
 }
