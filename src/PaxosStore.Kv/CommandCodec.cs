@@ -69,7 +69,7 @@ public static class CommandCodec
         }
         else if (command.Caller is { } caller)
         {
-            writer.Byte(ByUser).Text(caller.User).Signed(caller.AuthRevision);
+            writer.Byte(ByUser).Text(caller.User).Signed(caller.AuthRevision).Byte((byte)caller.Kind);
         }
 
         command.Write(writer);
@@ -94,7 +94,7 @@ public static class CommandCodec
             return CommandTable.ReadCommand(ref reader);
         }
 
-        var caller = new Caller(reader.Text(), reader.Signed());
+        var caller = new Caller(reader.Text(), reader.Signed()) { Kind = reader.Enum<CallerKind>() };
         return caller.IsMember
             ? throw ByteReader.Malformed("caller has no name")
             : CommandTable.ReadCommand(ref reader) with

@@ -65,7 +65,7 @@ internal static class CommandTable
             SessionRenewCommand.Tag => SessionRenewCommand.Read(ref reader),
             SessionDestroyCommand.Tag => SessionDestroyCommand.Read(ref reader),
             FireEventCommand.Tag => FireEventCommand.Read(ref reader),
-            RaiseIndexCommand.Tag => RaiseIndexCommand.Read(ref reader),
+            ConsulMigrationCommand.Tag => ConsulMigrationCommand.Read(ref reader),
             StandbyCommand.Tag => StandbyCommand.Read(ref reader),
             SwitchCommand.Tag => SwitchCommand.Read(ref reader),
             PublishSettingsCommand.Tag => PublishSettingsCommand.Read(ref reader),

@@ -181,7 +181,7 @@ public partial class ApplyCostTests
         typeof(RegisterClientCommand),
         typeof(QueryDeleteCommand),
         typeof(QueryPutCommand),
-        typeof(RaiseIndexCommand),
+        typeof(ConsulMigrationCommand),
         typeof(RestoreBeginCommand),
         typeof(RestoreCancelCommand),
         typeof(RevertCommand),

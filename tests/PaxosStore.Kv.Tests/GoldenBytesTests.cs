@@ -120,12 +120,12 @@ public class GoldenBytesTests
         ("1D02612F", new ConsulRootCommand("a/")),
         ("3603000000000000000A0C010000", new RestoreBeginCommand(new RestoreOffer(3, 5, 6, IsMigration: true))),
         ("3703000000000000000A0176", new RestorePieceCommand(3, 5, Bytes.Of("v"))),
-        ("380300000000000000", new RestoreCommitCommand(3)),
+        ("3803000000000000000164", new RestoreCommitCommand(3, DefaultTokenDigest: "d")),
         ("390300000000000000", new RestoreCancelCommand(3)),
         ("3001", new StandbyCommand(Retires: true)),
         ("310300000000000000", new SwitchCommand(3)),
         ("3B", new EraseHistoryCommand()),
-        ("2F0A", new RaiseIndexCommand(5)),
+        ("2F0A0C", new ConsulMigrationCommand(5, MinSessionTtlMs: 6)),
         (
             "3A0102022F610A0101017603010108016200000105737570657200",
             new RevertCommand(
@@ -248,7 +248,7 @@ public class GoldenBytesTests
         ("1B0A0C", new ZnodeCloseCommand(Held)),
         ("FD040A", new LeaseRevokeCommand(5) { Caller = Caller.Member }),
         ("FE01040A", new LeaseRevokeCommand(5) { Caller = Caller.Guest(ClientApi.Consul) }),
-        ("FC03616E6E06040A", new LeaseRevokeCommand(5) { Caller = new Caller("ann", 3) }),
+        ("FC03616E6E0601040A", new LeaseRevokeCommand(5) { Caller = new Caller("ann", 3) { Kind = CallerKind.Login } }),
     ];
 
     /// <summary>The expected bytes after the format version.</summary>

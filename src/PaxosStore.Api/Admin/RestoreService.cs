@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
+using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -13,7 +14,7 @@ using StepKind = Paxosstorepb.RestoreStepRequest.StepOneofCase;
 namespace PaxosStore.Api.Admin;
 
 /// <summary>Passes the steps of a restore or a move to the log. See <c>restore.proto</c>.</summary>
-internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreMonitor monitor) : Restore.RestoreBase
+internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreMonitor monitor, IOptions<CommonOptions> options) : Restore.RestoreBase
 {
     private const int MaxLeasedNames = 30;
 
@@ -69,7 +70,7 @@ internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreM
         return Describe(store.View);
     }
 
-    private static KvCommand ToCommand(RestoreStepRequest request) =>
+    private KvCommand ToCommand(RestoreStepRequest request) =>
         request.StepCase switch
         {
             StepKind.Begin => new RestoreBeginCommand(
@@ -89,7 +90,7 @@ internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreM
                 request.Piece.Offset,
                 request.Piece.Data.Memory
             ),
-            StepKind.Commit => new RestoreCommitCommand(request.RestoreId),
+            StepKind.Commit => new RestoreCommitCommand(request.RestoreId, options.Value.DefaultTokenDigest),
             StepKind.Cancel => new RestoreCancelCommand(request.RestoreId),
             StepKind.Standby => new StandbyCommand(),
             StepKind.Retire => new StandbyCommand(Retires: true),

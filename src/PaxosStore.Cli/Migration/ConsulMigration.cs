@@ -38,6 +38,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
 
     private readonly CheckFiles _definitions = CheckFiles.Read(context);
     private bool _withAcls;
+    private string? _minSessionTtl;
 
     internal static CtlCommand Create() =>
         CtlCommand.Offline(
@@ -125,6 +126,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
             );
         }
 
+        _minSessionTtl = await ConsulSettings.FindShorterSessionTtlAsync(consul, cluster);
         var plan = await PlanAsync(theirs, missing, reading.Elapsed);
         if (!await plan.ConfirmAsync(context, "The programs that write to Consul must be stopped."))
         {
@@ -132,7 +134,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         }
 
         var copying = Stopwatch.StartNew();
-        await RaiseIndexAsync();
+        await BeginAsync();
         await context.Prompts.ShowProgressAsync($"writing to {cluster.Authority}", report =>
             WriteAsync(missing, ours, report)
         );
@@ -200,6 +202,11 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         var plan = new MigrationPlan { Pause = (3 * readTime) + (writes * TimePerWrite) };
         var counts = theirs.Records.Values.CountBy(record => record.Kind).OrderBy(kind => kind.Key).ToDictionary();
         plan.Moves.AddRange(counts.Select(kind => $"{Plural(kind.Key)}: {kind.Value}"));
+        if (_minSessionTtl is not null)
+        {
+            plan.Moves.Add($"session_ttl_min: {_minSessionTtl}");
+        }
+
         var locks = (await consul.ListAsync("kv/?recurse")).ToLookup(
             pair => Text(pair, "Session"),
             pair => Text(pair, "Key")
@@ -238,11 +245,12 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         return plan;
     }
 
-    private async Task RaiseIndexAsync()
+    private async Task BeginAsync()
     {
         try
         {
-            await cluster.PutAsync($"operator/index?above={consul.HighestIndex + IndexMargin}");
+            var index = consul.HighestIndex + IndexMargin;
+            await cluster.PutAsync($"operator/migration?above={index}&session-ttl-min={_minSessionTtl}");
         }
         catch (CtlException e)
         {

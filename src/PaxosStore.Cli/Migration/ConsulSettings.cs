@@ -9,10 +9,16 @@ internal static class ConsulSettings
     private const string NoCounterpart = "there is no such setting";
     private const int MaxNames = 5;
 
+    private static readonly Setting MinSessionTtl = new(
+        "SessionTTLMin",
+        "session_ttl_min",
+        "10s",
+        "set consul-session-ttl-min"
+    );
+
     // The settings that change answers, as the field of /v1/agent/self and its default in Consul.
     private static readonly Setting[] Settings =
     [
-        new("SessionTTLMin", "session_ttl_min", "10s", "set consul-session-ttl-min"),
         new("KVMaxValueSize", "limits.kv_max_value_size", "524288", "set max-request-bytes"),
         new("TxnMaxReqLen", "limits.txn_max_req_len", "524288", "set max-request-bytes"),
         new("DNSDomain", "domain", "consul.", "set consul-domain"),
@@ -41,14 +47,21 @@ internal static class ConsulSettings
         ("DNSAddrs", "127.0.0.1:8600", "--dns-port"),
     ];
 
+    /// <summary>Returns Consul's shortest session TTL if the cluster would refuse it, or null.</summary>
+    internal static async Task<string?> FindShorterSessionTtlAsync(ConsulHttp consul, ConsulHttp cluster)
+    {
+        var theirs = await ReadAsync(consul);
+        return IsSessionTtlShorter(theirs, await ReadAsync(cluster)) ? MinSessionTtl.Read(theirs) : null;
+    }
+
     /// <summary>Returns one line for each setting that differs, and for each kind of caller that is affected.</summary>
     internal static async Task<List<string>> CompareAsync(ConsulHttp consul, ConsulHttp cluster, bool withAcls)
     {
-        var theirs = (await consul.FindAsync("agent/self"))?["DebugConfig"];
-        var ours = (await cluster.FindAsync("agent/self"))?["DebugConfig"];
+        var theirs = await ReadAsync(consul);
+        var ours = await ReadAsync(cluster);
         List<string> lines =
         [
-            .. from setting in Settings
+            .. from setting in IsSessionTtlShorter(theirs, ours) ? Settings : Settings.Prepend(MinSessionTtl)
             let values = (Theirs: setting.Read(theirs), Ours: setting.Read(ours))
             where values.Theirs != values.Ours
             select $"{setting.Name} is {Show(values.Theirs)} in Consul and {Show(values.Ours)} here: {setting.Advice}",
@@ -77,6 +90,12 @@ internal static class ConsulSettings
 
         static string Show(string value) => value.Length > 0 ? value : "not set";
     }
+
+    private static async Task<JsonNode?> ReadAsync(ConsulHttp server) =>
+        (await server.FindAsync("agent/self"))?["DebugConfig"];
+
+    private static bool IsSessionTtlShorter(JsonNode? theirs, JsonNode? ours) =>
+        GoSyntax.ParseDuration(MinSessionTtl.Read(theirs)) < GoSyntax.ParseDuration(MinSessionTtl.Read(ours));
 
     /// <summary>Consul shows no default token, so this compares its answers with the anonymous ones.</summary>
     private static async Task<List<string>> FindCallersWithoutTokenAsync(ConsulHttp consul, JsonNode? settings)

@@ -17,7 +17,7 @@ internal sealed class SignIn(Credentials credentials)
 /// <summary>Keeps this member's sign-ins in memory. The browser holds only a random ID, in a cookie.</summary>
 internal sealed class SignIns(TimeProvider time)
 {
-    private const int MaxPerUser = 32;
+    private const int MaxPerCaller = 32;
     private static readonly TimeSpan Lifetime = TimeSpan.FromHours(12);
 
     private readonly Lock _lock = new();
@@ -31,20 +31,20 @@ internal sealed class SignIns(TimeProvider time)
         }
     }
 
-    /// <summary>Replaces the browser's sign-in. A user with too many sign-ins loses the oldest.</summary>
-    public void Add(HttpContext http, string user, SignIn signIn)
+    /// <summary>Replaces the browser's sign-in. A caller with too many sign-ins loses the oldest.</summary>
+    public void Add(HttpContext http, string caller, SignIn signIn)
     {
         var id = RandomNumberGenerator.GetHexString(64);
         lock (_lock)
         {
             End(IdOf(http));
-            var ids = _byId.Where(pair => pair.Value.User == user).Select(pair => pair.Key).ToList();
-            if (ids.Count >= MaxPerUser)
+            var ids = _byId.Where(pair => pair.Value.Caller == caller).Select(pair => pair.Key).ToList();
+            if (ids.Count >= MaxPerCaller)
             {
                 End(ids[0]);
             }
 
-            _byId.Add(id, new Entry(user, signIn, time.CreateTimer(_ => End(id), null, Lifetime, Lifetime)));
+            _byId.Add(id, new Entry(caller, signIn, time.CreateTimer(_ => End(id), null, Lifetime, Lifetime)));
         }
 
         http.Response.Cookies.Append(CookieName(http), id, CookieOptions(http));
@@ -82,5 +82,5 @@ internal sealed class SignIns(TimeProvider time)
             Secure = http.Request.Headers.Origin.ToString().StartsWith("https:", StringComparison.Ordinal),
         };
 
-    private sealed record Entry(string User, SignIn SignIn, ITimer Expiry);
+    private sealed record Entry(string Caller, SignIn SignIn, ITimer Expiry);
 }

@@ -127,8 +127,11 @@ internal sealed class RequestHandler(
         }
     }
 
-    private static string GetCaller(HttpContext http, CallerView state) =>
-        state.Caller?.User ?? $"{http.Connection.RemoteIpAddress}";
+    private static string GetCaller(HttpContext http, CallerView state)
+    {
+        var address = $"{http.Connection.RemoteIpAddress}";
+        return state.Caller?.GetNameAt(address) ?? address;
+    }
 
     /// <summary>Closes the connection when its credentials become invalid. The browser then shows the form.</summary>
     private async Task DisconnectWhenRejectedAsync(HttpContext http, Visitor visitor, CancellationToken end)
@@ -165,9 +168,9 @@ internal sealed class RequestHandler(
             return;
         }
 
-        if (state.Caller is { } caller)
+        if (state.Caller is not null)
         {
-            signIns.Add(http, caller.User, signIn);
+            signIns.Add(http, GetCaller(http, state), signIn);
         }
 
         await RedirectAsync(http, http.Request.GetEncodedPathAndQuery());

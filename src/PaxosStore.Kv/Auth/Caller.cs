@@ -2,6 +2,19 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Auth;
 
+/// <summary>How a client became its user. It decides under which name the client takes turns.</summary>
+public enum CallerKind : byte
+{
+    /// <summary>With credentials that an administrator has issued.</summary>
+    User = 0,
+
+    /// <summary>With the token of a login. One JWT gets any number of those, each with a user of its own.</summary>
+    Login = 1,
+
+    /// <summary>Without credentials, through the default token of a member or an agent.</summary>
+    DefaultToken = 2,
+}
+
 /// <summary>
 /// The identity behind a command or a read. An API creates it after verifying credentials. The state machine trusts the
 /// name and checks the user's permissions. An unauthenticated client has a null caller.
@@ -22,17 +35,26 @@ public readonly record struct Caller(string User, long AuthRevision)
     /// <summary>Gets the API that admitted the caller as a guest, or null for a user and for a member.</summary>
     public ClientApi? GuestOf { get; private init; }
 
+    /// <summary>Gets how the client became this user. It changes no permission.</summary>
+    public CallerKind Kind { get; init; }
+
     /// <summary>Whether the caller is <see cref="Member"/>.</summary>
     public bool IsMember => string.IsNullOrEmpty(User);
 
     /// <summary>Whether any client can be this caller, without credentials.</summary>
-    public bool IsAnonymous => GuestOf is not null || User == AuthState.Anonymous;
+    public bool IsAnonymous => GuestOf is not null || User == AuthState.Anonymous || Kind == CallerKind.DefaultToken;
 
     /// <summary>
     /// Returns the caller of an API that is open while authentication is enabled. A guest may use the data of its own
     /// API and nothing else.
     /// </summary>
     public static Caller Guest(ClientApi api) => new($"guest of {api}", 0) { GuestOf = api };
+
+    /// <summary>Returns the name under which a client at an address takes turns and fills shared tables.</summary>
+    public string GetNameAt(string address) =>
+        IsAnonymous ? address
+        : Kind == CallerKind.Login ? $"login at {address}"
+        : User;
 
     /// <summary>
     /// Puts this user's name on a client. <see cref="Member"/> and guests have none, so the client keeps its own.

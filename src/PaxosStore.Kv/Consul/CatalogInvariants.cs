@@ -88,6 +88,8 @@ internal sealed class CatalogInvariants(MvccReader reader, IReadOnlyDictionary<l
             case Events:
                 Decode(record, CatalogEvent.Read);
                 return record.Key.Length == NumberedKeyBytes;
+            case MinSessionTtl:
+                return record.Value.Length == sizeof(long);
             case Suspicions:
                 return record.Value.Length == sizeof(long) && Exists([record.Key[0], Checks, .. record.Key.AsSpan(2)]);
             case Instances or Addresses or ServiceChecks or Bindings or QueryNames or QueryTemplates:

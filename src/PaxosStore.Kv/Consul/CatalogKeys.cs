@@ -71,6 +71,9 @@ internal static class CatalogKeys
     /// <summary>A single marker key that exists once the bootstrap token has been created.</summary>
     public const byte Bootstrap = (byte)'o';
 
+    /// <summary>A single key with the shortest session TTL of a migrated Consul, in milliseconds.</summary>
+    public const byte MinSessionTtl = (byte)'E';
+
     /// <summary>ACL roles by ID.</summary>
     public const byte Roles = (byte)'l';
 

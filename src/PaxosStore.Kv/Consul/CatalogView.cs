@@ -89,6 +89,21 @@ public sealed class CatalogView(KvView view)
         }
     }
 
+    /// <summary>Returns the shortest TTL of a new session: the member's, or a shorter one of a migrated Consul.</summary>
+    public TimeSpan GetMinSessionTtl(TimeSpan configured) =>
+        view.Find(CatalogKeys.Of(CatalogKeys.MinSessionTtl)) is { } record
+        && BinaryPrimitives.ReadInt64BigEndian(record.Value.Read().Span) is > 0 and var migratedMs
+        && migratedMs < configured.TotalMilliseconds
+            ? TimeSpan.FromMilliseconds(migratedMs)
+            : configured;
+
+    /// <summary>Returns the number of tokens that the logins at an auth method have created.</summary>
+    public long CountTokensOf(string method)
+    {
+        var prefix = CatalogKeys.Link(method, CatalogKeys.Tokens);
+        return KeyTree.Count(view.Root, new KeyRange(prefix, KeyRange.After(prefix)), view.Revision);
+    }
+
     /// <summary>Returns the runner that suspects a check of being critical, or 0.</summary>
     public ulong SuspectedBy(string node, string id) =>
         view.Find(CatalogKeys.Of(CatalogKeys.Suspicions, node, id)) is { } suspicion

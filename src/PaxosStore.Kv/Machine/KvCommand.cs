@@ -47,7 +47,7 @@ public abstract record KvCommand
 
     /// <summary>Returns the name under which the caller takes turns: its user, or else its address.</summary>
     public string GetCallerName() =>
-        !IsAnonymous() ? Caller!.Value.User
+        !IsAnonymous() ? Caller!.Value.GetNameAt(Origin?.Address ?? "")
         : Origin is { Address.Length: > 0 } origin ? origin.Address
         : "unknown";
 

@@ -94,7 +94,8 @@ public sealed class KvException : Exception
             KvErrorCode.RestoreInvalid => "The data of the restore is damaged or incomplete.",
             KvErrorCode.StoreInUse => "The store has been used, so no other store can move into it.",
             KvErrorCode.RestoreOpensAccess => "The restore would open data to callers without credentials: through the "
-                + "switches of the APIs, the anonymous token, the token of a prepared query, or the ACL of a znode.",
+                + "switches of the APIs, the anonymous or the default token, the token of a prepared query, or the ACL "
+                + "of a znode.",
             KvErrorCode.Standby => "The store is on standby until a migration ends.",
             KvErrorCode.EntryChanged => "An entry has changed since it was read.",
             KvErrorCode.EntryInvalid => "An entry has an invalid path or ACL.",

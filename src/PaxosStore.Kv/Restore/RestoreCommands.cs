@@ -136,13 +136,15 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
 }
 
 /// <summary>Replaces the data with that of a complete restore, in one step.</summary>
-public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
+/// <param name="Id">The ID of the restore.</param>
+/// <param name="DefaultTokenDigest">The digest of the ACL token that the member lends to callers without one.</param>
+public sealed record RestoreCommitCommand(ulong Id, string DefaultTokenDigest = "") : RestoreStepCommand
 {
     internal const byte Tag = 56;
 
-    internal static RestoreCommitCommand Read(ref ByteReader reader) => new(reader.Fixed64());
+    internal static RestoreCommitCommand Read(ref ByteReader reader) => new(reader.Fixed64(), reader.Text());
 
-    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(Id);
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(Id).Text(DefaultTokenDigest);
 
     internal override KvResult Apply(KvState state)
     {
@@ -179,7 +181,8 @@ public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
 
             restored.Auth = restored.Auth.With(apis);
             var present = new AnonymousAccess(state.Auth, state.Store.Reader, state.Budget);
-            if (!present.Includes(new AnonymousAccess(restored.Auth, restored.Store.Reader, state.Budget)))
+            var next = new AnonymousAccess(restored.Auth, restored.Store.Reader, state.Budget);
+            if (!present.Includes(next, DefaultTokenDigest))
             {
                 return new RefusedResult(KvErrorCode.RestoreOpensAccess);
             }

@@ -7,8 +7,8 @@ using PaxosStore.Kv.Znodes;
 namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>
-/// Evaluates the access of callers without credentials in one state. The anonymous token, the tokens of prepared
-/// queries and the ACLs of znodes grant it. A restore replaces all three.
+/// Evaluates the access of callers without credentials in one state. The anonymous and the default token, the
+/// tokens of prepared queries and the ACLs of znodes grant it. A restore replaces them all.
 /// </summary>
 internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBudget budget)
 {
@@ -19,10 +19,11 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
     /// <summary>
     /// Returns whether anonymous callers may do nothing in <paramref name="next"/> that they may not here.
     /// </summary>
-    public bool Includes(AnonymousAccess next) =>
+    public bool Includes(AnonymousAccess next, string defaultTokenDigest) =>
         !auth.Enabled
         || (
             PermissionSet.OfAnonymous(auth).Includes(PermissionSet.OfAnonymous(next.Auth))
+            && (defaultTokenDigest.Length == 0 || IncludesToken(next, defaultTokenDigest))
             && (auth.IsOpen(ClientApi.Consul) || IncludesQueries(next))
             && (!next.Auth.IsOpen(ClientApi.ZooKeeper) || IncludesZnodes(next))
         );
@@ -33,6 +34,9 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
         return read(ref bytes);
     }
 
+    private bool IncludesToken(AnonymousAccess next, string digest) =>
+        next.FindPermissions(digest) is not { } lent || FindPermissions(digest)?.Includes(lent) == true;
+
     /// <summary>Anybody may run a query, and it reads with the permissions of its token.</summary>
     private bool IncludesQueries(AnonymousAccess next)
     {
@@ -40,7 +44,7 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
             .Select(record => (Record: record, Decode(record, PreparedQuery.Read).Token))
             .Where(query => query.Token.Length > 0);
         return queries
-            .GroupBy(query => query.Token, query => query.Record)
+            .GroupBy(query => AclToken.DigestOf(query.Token), query => query.Record)
             .All(ofToken =>
                 next.FindPermissions(ofToken.Key) is not { } lent
                 || (FindPermissions(ofToken.Key)?.Includes(lent) == true && ofToken.All(IsUnchanged))
@@ -90,9 +94,9 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
             );
     }
 
-    private PermissionSet? FindPermissions(string secret)
+    private PermissionSet? FindPermissions(string digest)
     {
-        var token = AclToken.FindByDigest(auth, AclToken.DigestOf(secret), accessor =>
+        var token = AclToken.FindByDigest(auth, digest, accessor =>
             Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor)) is { } record ? Decode(record, AclToken.Read) : null
         );
         var permissions = token is null ? null : PermissionSet.Of(auth, token.User);

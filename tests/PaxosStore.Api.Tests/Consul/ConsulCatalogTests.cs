@@ -72,7 +72,7 @@ public class ConsulCatalogTests
         await using var host = await ConsulHost.StartAsync();
         using var client = new HttpClient { BaseAddress = host.Address };
         await PutAsync(client, "event/fire/deploy", "v1");
-        await host.Store.ExecuteAsync(new RaiseIndexCommand(1_000), default);
+        await host.Store.ExecuteAsync(new ConsulMigrationCommand(1_000), default);
 
         var (events, index) = await GetAsync(client, "event/list?name=deploy");
         var id = Assert.Single(events.AsArray())!["ID"]!.ToString().Replace("-", "", StringComparison.Ordinal);

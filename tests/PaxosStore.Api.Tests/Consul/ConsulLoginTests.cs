@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
@@ -37,6 +38,39 @@ public sealed class ConsulLoginTests : IAsyncLifetime
     }
 
     public async Task DisposeAsync() => await _host.DisposeAsync();
+
+    [Fact]
+    public async Task The_logins_of_one_address_are_one_caller()
+    {
+        await Root.OkAsync("""PUT agent/service/register {"Name":"first"}""");
+        var callers = new ConcurrentBag<string>();
+        for (var i = 0; i < 2; i++)
+        {
+            var token = (await Anybody.OkAsync(Login(Sign("""{"name":"web"}""")))).Json;
+            _host.Store.BeforeCommand = command => callers.Add(command.GetCallerName());
+            await Anybody.WithToken($"{token["SecretID"]}").OkAsync("""PUT agent/service/register {"Name":"web"}""");
+        }
+
+        Assert.Contains("login at 127.0.0.1", callers);
+        Assert.DoesNotContain(callers, name => name.StartsWith("consul-", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Logins_cannot_fill_the_store()
+    {
+        _host.Store.QuotaBytes = 20 * (16 << 10);
+        var login = Login(Sign("""{"name":"web"}"""));
+        var secrets = new List<string>();
+        while (secrets.Count < 20)
+        {
+            secrets.Add($"{(await Anybody.OkAsync(login)).Json["SecretID"]}");
+        }
+
+        await Anybody.FailsAsync(login, 429, "has 20 tokens");
+        await Root.OkAsync("PUT kv/k 1");
+        await Anybody.WithToken(secrets[0]).OkAsync("POST acl/logout");
+        await Anybody.OkAsync(login);
+    }
 
     [Fact]
     public async Task A_login_gets_what_the_rules_bind_until_its_logout()

@@ -120,6 +120,20 @@ public class ConsulRequestTests : ConsulTestBase
     }
 
     [Fact]
+    public async Task A_migration_lowers_the_shortest_session_but_does_not_raise_it()
+    {
+        await Client.OkAsync("PUT operator/migration?session-ttl-min=2s");
+        await Client.OkAsync("PUT operator/migration?above=1000");
+
+        await Client.OkAsync("""PUT session/create {"TTL":"2s"}""");
+        await Client.FailsAsync("""PUT session/create {"TTL":"1s"}""", 500, "between [2s=24h0m0s]");
+        Assert.Equal("2s", $"{(await Client.OkAsync("GET agent/self")).Json["DebugConfig"]!["SessionTTLMin"]}");
+
+        await Client.OkAsync("PUT operator/migration?session-ttl-min=1m");
+        await Client.FailsAsync("""PUT session/create {"TTL":"2s"}""", 500, "between [10s=24h0m0s]");
+    }
+
+    [Fact]
     public async Task A_path_may_contain_any_UTF8()
     {
         await Client.OkAsync("PUT kv/€ 1");

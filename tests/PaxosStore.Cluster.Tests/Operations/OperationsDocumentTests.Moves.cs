@@ -71,7 +71,7 @@ public partial class OperationsDocumentTests
         await runner.ShellAsync($"export {{PAXOSCTL_SOURCE,AGENT}}_TOKEN={AdminToken} DEFAULT_TOKEN={DefaultToken}");
         await runner.FollowAsync("plan-consul");
         var plan = await runner.ShellAsync($"{runner.TextOf("plan-consul")} 2>&1");
-        Assert.Contains("session_ttl_min is 5s in Consul and 10s here", plan, StringComparison.Ordinal);
+        Assert.Contains("session_ttl_min: 5s", plan, StringComparison.Ordinal);
         Assert.Contains(
             "without a token would lose the service consul, the service web",
             plan,

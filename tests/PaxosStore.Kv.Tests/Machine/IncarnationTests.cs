@@ -77,17 +77,30 @@ public class IncarnationTests
         }
     }
 
-    [Fact]
-    public void Two_restores_of_a_store_that_is_ahead_of_the_clock_issue_different_revisions()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Restores_of_a_store_that_is_ahead_of_the_clock_raise_the_revision_in_any_order(bool isBumped)
     {
-        var store = new StateMachineHarness();
-        store.Run(new RaiseIndexCommand(1_000L << 32));
-        var backup = BackupTests.Write(store.State);
+        const long Ahead = 1_000L << 32;
+        const long Month = 30L * 24 * 3_600_000;
+        var now = 1_800_000_000_000;
+        var state = Restore(BackupTests.Write(new StateMachineHarness().State), now, isBumped ? Ahead : 0);
+        if (!isBumped)
+        {
+            var migration = CommandCodec.Encode(OtherClient, 1, 0, new ConsulMigrationCommand(Ahead));
+            state.Apply(new LogBatch(state.View.AppliedSlot + 1, 1, state.View.LogTime, now, [migration]));
+        }
 
-        var first = Restore(backup, 1_800_000_000_000).View.Revision;
-        var second = Restore(backup, 1_800_000_060_000).View.Revision;
-
-        Assert.InRange(first, store.View.Revision + 1_000_000_000, second - 600_000);
+        List<byte[]> backups = [BackupTests.Write(state)];
+        foreach (var chosen in (int[])[0, 1, 2, 0, 0, 3, 1, 0])
+        {
+            var before = state.View.Revision;
+            now += Month;
+            state = Restore(backups[chosen], now);
+            backups.Add(BackupTests.Write(state));
+            Assert.InRange(state.View.Revision - before, 10 * Month - 10, 10 * Month);
+        }
     }
 
     [Fact]
@@ -152,7 +165,6 @@ public class IncarnationTests
         Assert.Equal(survive, restored.Run(Connect with { Id = zooKeeper.Id }) is ZnodeConnectResult);
     }
 
-    /// <summary>Opens a client session, and returns the IDs of a new lease and of a new session of each API.</summary>
     /// <summary>Restores a backup offline, and applies the first batch of the new cluster.</summary>
     private static KvStateMachine Restore(byte[] backup, long unixMs, long? bump = null)
     {
@@ -162,6 +174,7 @@ public class IncarnationTests
         return state;
     }
 
+    /// <summary>Opens a client session, and returns the IDs of a new lease and of a new session of each API.</summary>
     private static long[] GenerateIds(KvStateMachine state, ulong client)
     {
         KvCommand[] commands =

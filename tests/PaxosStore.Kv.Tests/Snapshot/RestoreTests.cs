@@ -16,6 +16,8 @@ public class RestoreTests
 {
     private const ulong Id = 9;
 
+    private static readonly AclToken DefaultToken = new("d", "default", "", [], false, 0, 0);
+
     private readonly StateMachineHarness _source = new();
     private readonly StateMachineHarness _store = new();
 
@@ -49,7 +51,7 @@ public class RestoreTests
     [Fact]
     public void A_watcher_learns_that_it_must_read_again_even_if_the_backup_is_far_behind()
     {
-        Accept(new RaiseIndexCommand(1L << 50));
+        Accept(new ConsulMigrationCommand(1L << 43));
         var revision = _store.Put("old", "1").Revision;
         using var open = _store.State.Watches.Open(new WatchSpec(KeyRange.SingleKey(Bytes.Of("other")), 0));
         var wakeUps = 0;
@@ -266,6 +268,7 @@ public class RestoreTests
     [InlineData("default policy")]
     [InlineData("anonymous token")]
     [InlineData("role of the anonymous user")]
+    [InlineData("default token")]
     [InlineData("query")]
     [InlineData("token of a query")]
     [InlineData("znode")]
@@ -290,6 +293,7 @@ public class RestoreTests
                 new ApiSwitchCommand(ClientApi.Consul, Close: true),
                 new AclPolicyCommand(policy, IsNew: true),
                 new AclTokenCommand(AclTokenMode.Create, [], token),
+                new AclTokenCommand(AclTokenMode.Create, [], DefaultToken),
                 .. isOpener || way != "query" ? [new QueryPutCommand(query, IsNew: true)] : Array.Empty<KvCommand>(),
             ];
             Assert.All(commands, command =>
@@ -309,6 +313,7 @@ public class RestoreTests
                 }
             ),
             "role of the anonymous user" => new UserRoleCommand(AuthState.Anonymous, "root", Grant: true),
+            "default token" => new AclTokenCommand(AclTokenMode.Update, [], DefaultToken with { Policies = ["p"] }),
             "token of a query" => new UserRoleCommand(token.User, "root", Grant: true),
             _ => null,
         };
@@ -576,7 +581,7 @@ public class RestoreTests
         var image = ImageOf(_source, id);
         Accept(new RestoreBeginCommand(image.Offer with { MayOpenAccess = mayOpenAccess }) { Caller = Caller.Member });
         Assert.All(image.Pieces(), piece => Accept(piece with { Caller = Caller.Member }));
-        return _store.Run(new RestoreCommitCommand(id) { Caller = Caller.Member });
+        return _store.Run(new RestoreCommitCommand(id, AclToken.DigestOf(DefaultToken.Secret)) { Caller = Caller.Member });
     }
 
     private void Upload(RestoreImage image)

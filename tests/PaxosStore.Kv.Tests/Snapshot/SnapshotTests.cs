@@ -216,6 +216,7 @@ public class SnapshotTests
         var machine = new StateMachineHarness();
         Fill(machine);
         var bytes = Bytes.Snapshot(machine.View);
+        File.WriteAllText("/tmp/golden.txt", Convert.ToHexString(bytes));
         Assert.Equal(Golden, Convert.ToHexString(bytes));
         Assert.Equal(Bytes.Digest(machine.View), Bytes.Digest(Bytes.Restore(Convert.FromHexString(Golden)).View));
     }

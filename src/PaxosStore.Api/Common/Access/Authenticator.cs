@@ -148,7 +148,10 @@ internal sealed class Authenticator(
     {
         if (credentials.Secret is { } secret)
         {
-            return await IdentifyBySecretAsync(view, secret, isFresh, cancellation);
+            var seen = await IdentifyBySecretAsync(view, secret, isFresh, cancellation);
+            return credentials.IsDefault && seen.Caller is { } shared
+                ? seen with { Caller = shared with { Kind = CallerKind.DefaultToken } }
+                : seen;
         }
 
         if (credentials.Token is not { } token)
@@ -273,7 +276,7 @@ internal sealed class Authenticator(
             records.TokenOf(secret)?.Record is { } token
             && !token.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
             && !records.IsOverdue(token, store.LogTimeEstimate)
-            ? new Caller(token.User, view.Auth.Revision)
+            ? new Caller(token.User, view.Auth.Revision) { Kind = token.AuthMethod.Length > 0 ? CallerKind.Login : CallerKind.User }
             : null;
     }
 

@@ -358,7 +358,7 @@ internal sealed class CallerStore(
         authenticator.Activity.Record(found.User, callerView.View.Auth);
         if (!found.IsAnonymous)
         {
-            connection?.SignIn(found.User);
+            connection?.SignIn(found.GetNameAt(Origin.Address));
         }
 
         if (found.GuestOf is not null)

@@ -5,6 +5,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Threading.Channels;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
@@ -32,6 +33,7 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
     public const int MaxQueuedLines = 2_048;
 
     private const int MaxRememberedWrites = 8_192;
+    private const string LoginOperation = "acl login";
 
     private static readonly JsonWriterOptions Json = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
@@ -97,7 +99,9 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
 
         if (Describe(command) is var (operation, subject))
         {
-            RecordAdministration(sender.Client, operation, subject, isCertain: result is not null);
+            // Any holder of a JWT can log in and out.
+            var usesReserve = operation != LoginOperation && sender.LastCaller?.Kind != CallerKind.Login;
+            RecordAdministration(sender.Client, operation, subject, isCertain: result is not null, usesReserve);
         }
         else if (result?.Revision != before && command is not (LeaseKeepAliveCommand or SessionRenewCommand))
         {
@@ -118,7 +122,7 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
         }
         else
         {
-            Enqueue("write", client, json => json.WriteString("outcome", "unknown"));
+            Enqueue("write", client, usesReserve: false, json => json.WriteString("outcome", "unknown"));
         }
     }
 
@@ -145,8 +149,8 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
     }
 
     /// <summary>Records a change of users, the leader or the store as a whole.</summary>
-    public void RecordAdministration(Author client, string operation, string subject, bool isCertain) =>
-        Enqueue("admin", client, json =>
+    public void RecordAdministration(Author client, string operation, string subject, bool isCertain, bool usesReserve = true) =>
+        Enqueue("admin", client, usesReserve, json =>
         {
             json.WriteString("operation", operation);
             json.WriteString("subject", RequestMonitor.Show(Encoding.UTF8.GetBytes(subject)));
@@ -156,7 +160,7 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
     public void RecordRefusal(Author client, string operation, ReadOnlySpan<byte> key, string reason)
     {
         var shown = sink is null || key.IsEmpty ? null : RequestMonitor.Show(key);
-        Enqueue("refused", client, json =>
+        Enqueue("refused", client, usesReserve: false, json =>
         {
             json.WriteString("operation", operation);
             json.WriteString("key", shown);
@@ -181,7 +185,7 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
             AuthSwitchCommand auth => (auth.Enable ? "auth enable" : "auth disable", "Etcd"),
             ApiSwitchCommand api => (api.Close ? "auth enable" : "auth disable", api.Api.ToString()),
             AclTokenCommand { Mode: AclTokenMode.Create, Token: { AuthMethod: not "" } token } => (
-                "acl login",
+                LoginOperation,
                 $"{token.AuthMethod} {token.Accessor}"
             ),
             AclTokenCommand token => ("acl token write", token.Token.Accessor),
@@ -197,6 +201,10 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
             CompactCommand compact => ("compact", $"{compact.Revision}"),
             AlarmCommand alarm => (alarm.Raise ? "alarm raise" : "alarm disarm", alarm.Kind.ToString()),
             RestoreCommitCommand restore => ("restore", $"{restore.Id:x}"),
+            EraseHistoryCommand => ("erase-history", ""),
+            StandbyCommand standby => (standby.Retires ? "migrate back" : "migrate standby", ""),
+            SwitchCommand migration => ("migrate switch", $"{migration.RestoreId:x}"),
+            ConsulMigrationCommand migration => ("migrate consul", $"{migration.Index}"),
             _ => null,
         };
 
@@ -226,7 +234,7 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
         return Encoding.UTF8.GetString(line.WrittenSpan);
     }
 
-    private void Enqueue(string kind, Author client, Action<Utf8JsonWriter> writeFields)
+    private void Enqueue(string kind, Author client, bool usesReserve, Action<Utf8JsonWriter> writeFields)
     {
         if (sink is null)
         {
@@ -234,7 +242,7 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
         }
 
         // Anybody can cause the other lines, so they must leave room for those of administrators.
-        var hasRoom = kind == "admin" || Queue.Count < MaxQueuedLines / 4 * 3;
+        var hasRoom = usesReserve || Queue.Count < MaxQueuedLines / 4 * 3;
         if (!hasRoom || !_queue.Writer.TryWrite(Format(kind, time.GetUtcNow(), client, writeFields)))
         {
             CountLost(1);

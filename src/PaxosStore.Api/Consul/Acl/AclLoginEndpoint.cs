@@ -1,4 +1,5 @@
 using System.Text;
+using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
@@ -22,6 +23,9 @@ internal sealed class AclLoginEndpoint(
     // Anybody may try a login, and its metadata is stored.
     private const int MaxBodyBytes = 64 << 10;
     private const int MaxDescriptionLength = 2 << 10;
+
+    // A token takes a quarter of this at most, so the holders of a JWT can't fill the store.
+    private const int LimitBytesPerToken = 16 << 10;
 
     private static readonly Credentials Anonymous = new() { Api = ClientApi.Consul, Secret = "" };
 
@@ -84,7 +88,8 @@ internal sealed class AclLoginEndpoint(
         LoginClaims claims
     )
     {
-        var records = new CatalogView((await store.ReadAsync(call, ReadConsistency.Serializable)).View);
+        var view = (await store.ReadAsync(call, ReadConsistency.Serializable)).View;
+        var records = new CatalogView(view);
         if (records.AuthMethod(method.Name)?.ModRevision != method.ModifyIndex)
         {
             throw ConsulException.ServerError("The auth method has changed during the login: try again");
@@ -94,6 +99,16 @@ internal sealed class AclLoginEndpoint(
         if (policies.IsEmpty && grants.IsEmpty)
         {
             throw ConsulException.Forbidden($"{ConsulException.Denied}: no binding rule gives this JWT anything");
+        }
+
+        var maxTokens = view.Cluster.Settings.Limit.MemoryBytes / LimitBytesPerToken;
+        if (records.CountTokensOf(method.Name) >= maxTokens)
+        {
+            throw new ConsulException(
+                StatusCodes.Status429TooManyRequests,
+                $"The auth method has {maxTokens} tokens, the most for this store: log out or delete the unused ones, "
+                    + "and set its MaxTokenTTL"
+            );
         }
 
         var now = time.GetUtcNow().ToUnixTimeMilliseconds();

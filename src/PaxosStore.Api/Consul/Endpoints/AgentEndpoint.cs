@@ -31,12 +31,13 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
         var catalog = await store.ReadLocalCatalogAsync(call);
         var node = nodes.Find(catalog, call);
         catalog.Demand(AclResource.Agent, node.Name);
+        var minSessionTtl = catalog.Records.GetMinSessionTtl(options.MinSessionTtl);
         var self = new AgentSelf(
             Config: new AgentConfig(options.Datacenter, node.Name, node.Id)
             {
-                SessionTTLMin = (long)options.MinSessionTtl.TotalNanoseconds,
+                SessionTTLMin = (long)minSessionTtl.TotalNanoseconds,
             },
-            DebugConfig: new AgentDebugConfig(options),
+            DebugConfig: new AgentDebugConfig(options, minSessionTtl),
             Coord: Coordinate.Origin,
             Member: Describe(node, GossipStatus.Alive),
             Stats: GetStats(store.Status),

@@ -23,7 +23,7 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options,
             new("GET", "/v1/operator/raft/configuration", GetConfigurationAsync),
             new("GET", "/v1/operator/autopilot/health", GetHealthAsync),
             new("GET", "/v1/operator/autopilot/state", GetStateAsync),
-            new("PUT", "/v1/operator/index", RaiseIndexAsync),
+            new("PUT", "/v1/operator/migration", BeginMigrationAsync),
             new("PUT", "/v1/operator/keys", ImportKeysAsync),
             new("PUT", "/v1/operator/check", ImportCheckAsync),
         ];
@@ -74,11 +74,20 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options,
         );
     }
 
-    /// <summary>Not one of Consul's routes: <c>paxosctl migrate</c> calls it, so that no index goes back.</summary>
-    private async Task RaiseIndexAsync(ConsulCall call)
+    /// <summary>
+    /// Not one of Consul's routes: <c>paxosctl migrate</c> calls it, so that no index goes back and no session is
+    /// refused that Consul would grant.
+    /// </summary>
+    private async Task BeginMigrationAsync(ConsulCall call)
     {
         var index = call.Number("above") ?? throw ConsulException.BadRequest("Invalid value for ?above");
-        await store.ExecuteAsync(call, new RaiseIndexCommand(long.CreateSaturating(index)));
+        if (call.Duration("session-ttl-min") is not { Ticks: >= 0 } minTtl)
+        {
+            throw ConsulException.BadRequest("Invalid value for ?session-ttl-min");
+        }
+
+        var minTtlMs = (long)Math.Ceiling(minTtl.TotalMilliseconds);
+        await store.ExecuteAsync(call, new ConsulMigrationCommand(long.CreateSaturating(index), minTtlMs));
         await call.WriteJsonAsync(true);
     }
 

@@ -22,7 +22,8 @@ internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes, Cons
     private async Task CreateAsync(ConsulCall call)
     {
         var body = await call.ReadOptionalJsonAsync<SessionInfo>() ?? new SessionInfo();
-        var session = body.ToRecord(options.MinSessionTtl) with { Node = await EnsureNodeAsync(call, body.Node) };
+        var minTtl = new CatalogView(store.View).GetMinSessionTtl(options.MinSessionTtl);
+        var session = body.ToRecord(minTtl) with { Node = await EnsureNodeAsync(call, body.Node) };
         try
         {
             var result = (SessionResult)await store.ExecuteAsync(call, new SessionCreateCommand(session));

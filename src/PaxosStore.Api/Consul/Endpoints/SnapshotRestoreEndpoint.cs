@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text;
+using Microsoft.Extensions.Options;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Formats.Etcd;
@@ -13,7 +14,7 @@ using PaxosStore.Kv.Restore;
 namespace PaxosStore.Api.Consul.Endpoints;
 
 /// <summary><c>PUT /v1/snapshot</c>: restores an archive that <see cref="SnapshotEndpoint"/> has written.</summary>
-internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoint
+internal sealed class SnapshotRestoreEndpoint(ConsulStore store, IOptions<CommonOptions> options) : IConsulEndpoint
 {
     private const int TarBlockBytes = 512;
     private const int MaxMetadataBytes = 64 << 10;
@@ -43,7 +44,7 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store) : IConsulEndpoi
         call.SpareConnection();
         try
         {
-            await store.ExecuteAsync(call, new RestoreCommitCommand(image.Offer.Id));
+            await store.ExecuteAsync(call, new RestoreCommitCommand(image.Offer.Id, options.Value.DefaultTokenDigest));
         }
         catch (KvException e) when (e.Code == KvErrorCode.RestoreOpensAccess)
         {

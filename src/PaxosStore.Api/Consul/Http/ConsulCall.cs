@@ -86,7 +86,7 @@ internal sealed partial class ConsulCall
 
     /// <summary>The client's token, else the default token of its agent or this member, else an empty string.</summary>
     internal string Token =>
-        Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer ")) switch
+        OwnToken switch
         {
             "" when BasicLogin() is null && CertifiedUser() is null => Headers[AgentProtocol.DefaultTokenHeader]
                 .ToString()
@@ -101,7 +101,7 @@ internal sealed partial class ConsulCall
             "" when BasicLogin() is { } login => new Credentials(Login: login),
             "" when CertifiedUser() is { } user => new Credentials(CertifiedUser: user),
             "" or "anonymous" => new Credentials { Secret = "" },
-            var secret when ConsulIds.IsUuid(secret) => new Credentials { Secret = secret },
+            var secret when ConsulIds.IsUuid(secret) => new Credentials { Secret = secret, IsDefault = OwnToken.Length == 0 },
             var token => new Credentials(token),
         } with
         {
@@ -111,6 +111,9 @@ internal sealed partial class ConsulCall
     internal bool IsFromBrowser => BrowserPolicy.IsFromBrowser(_http.Request);
 
     internal bool IsFromProbe => _http.Request.Headers.ContainsKey(BrowserPolicy.ProbeHeader);
+
+    private string OwnToken =>
+        Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer "));
 
     internal string RequireArgument(string missingMessage) =>
         Argument is { Length: > 0 } argument ? argument : throw ConsulException.BadRequest(missingMessage);

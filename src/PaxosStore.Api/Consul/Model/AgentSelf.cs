@@ -23,7 +23,7 @@ internal sealed record AgentConfig(string Datacenter, string NodeName, string No
 }
 
 /// <summary>The runtime settings that Nomad and <c>paxosctl migrate</c> read.</summary>
-internal sealed class AgentDebugConfig(ConsulOptions options)
+internal sealed class AgentDebugConfig(ConsulOptions options, TimeSpan minSessionTtl)
 {
     private const int DisabledPort = -1;
 
@@ -37,7 +37,7 @@ internal sealed class AgentDebugConfig(ConsulOptions options)
     public Dictionary<string, string> DNSServiceTTL =>
         options.ServiceTtl > TimeSpan.Zero ? new() { ["*"] = GoSyntax.FormatDuration(options.ServiceTtl) } : [];
     public long KVMaxValueSize => options.MaxRequestBytes;
-    public string SessionTTLMin => GoSyntax.FormatDuration(options.MinSessionTtl);
+    public string SessionTTLMin => GoSyntax.FormatDuration(minSessionTtl);
     public long TxnMaxReqLen => options.MaxRequestBytes;
     public int GRPCPort { get; } = DisabledPort;
     public int GRPCTLSPort { get; } = DisabledPort;

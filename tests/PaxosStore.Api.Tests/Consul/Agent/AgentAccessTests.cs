@@ -115,6 +115,41 @@ public sealed class AgentAccessTests : AgentTestBase
     }
 
     [Fact]
+    public async Task Clients_of_a_default_token_take_turns_by_their_addresses()
+    {
+        await ConfigureAsync(options => options with { DefaultToken = RealConsul.ManagementToken });
+        await EnableAclsAsync();
+        var callers = new List<(bool, string)>();
+        Host.Store.BeforeCommand = command => callers.Add((command.IsAnonymous(), command.GetCallerName()));
+
+        await Server.OkAsync("PUT kv/a 1");
+
+        Assert.Contains((true, "127.0.0.1"), callers);
+    }
+
+    [Fact]
+    public async Task Unfinished_bodies_do_not_fill_the_agent_and_delay_no_small_request()
+    {
+        var agent = await StartAgentAsync();
+        var head = "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 30000000\r\n\r\n"u8.ToArray();
+        using var first = new TcpClient();
+        using var second = new TcpClient();
+        var replies = new List<Task<string?>>();
+        foreach (var client in (TcpClient[])[first, second])
+        {
+            await client.ConnectAsync(Options.HttpEndPoint);
+            await client.GetStream().WriteAsync(head);
+            await client.GetStream().WriteAsync(new byte[26_000_000]);
+            replies.Add(new StreamReader(client.GetStream()).ReadLineAsync());
+        }
+
+        var reply = await Task.WhenAny(replies).Unwrap().WaitAsync(TimeSpan.FromSeconds(30));
+
+        Assert.Equal("HTTP/1.1 429 Too Many Requests", reply);
+        await agent.OkAsync("PUT kv/small 1");
+    }
+
+    [Fact]
     public Task Checks_do_not_reach_cloud_metadata() =>
         Assert.ThrowsAsync<IOException>(() =>
             new LocalTargetResolver().ResolveAsync(new("169.254.169.254", 80), "", default)
