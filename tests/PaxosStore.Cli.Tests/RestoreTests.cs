@@ -67,7 +67,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     public async Task A_backup_comes_from_a_member_that_is_current_or_with_a_warning()
     {
         await using var stale = await ApiHost.StartAsync();
-        stale.Store.Fault = KvErrorCode.Timeout;
+        stale.Store.Fault = new KvException(KvErrorCode.Timeout);
         var both = $"{Run.GetEndpoints(stale)},{Run.GetEndpoints(_api).Split('=')[1]}";
 
         var current = await Run.Async(both, "--timeout=1", "snapshot", "save", _folder.At("current"));

@@ -5,6 +5,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Kv.Tests;

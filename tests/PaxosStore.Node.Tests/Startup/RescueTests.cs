@@ -1,7 +1,7 @@
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Snapshot;
+using PaxosStore.Kv.Restore;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Tests.MultiNode;
 

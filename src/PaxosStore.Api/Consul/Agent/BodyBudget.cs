@@ -16,24 +16,33 @@ internal sealed class BodyBudget
     /// <summary>Returns a buffer that is charged as it grows, until it is disposed.</summary>
     internal MemoryStream CreateBuffer() => new Buffer(this);
 
+    private static BadHttpRequestException CreateRefusal() =>
+        new("the agent holds too many large requests: try again", StatusCodes.Status429TooManyRequests);
+
     private sealed class Buffer(BodyBudget budget) : MemoryStream
     {
         private long _chargedBytes;
+        private bool _isIncomplete;
 
-        public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+        public override async ValueTask WriteAsync(
+            ReadOnlyMemory<byte> buffer,
+            CancellationToken cancellationToken = default
+        )
         {
+            _isIncomplete = true;
             var growth = Length + buffer.Length - FreeBytesPerBody - _chargedBytes;
             _chargedBytes += Math.Max(0, growth);
             if (growth > 0 && Interlocked.Add(ref budget._usedBytes, growth) > MaxBytes)
             {
-                throw new BadHttpRequestException(
-                    "the agent holds too many large requests: try again",
-                    StatusCodes.Status429TooManyRequests
-                );
+                throw CreateRefusal();
             }
 
-            return base.WriteAsync(buffer, cancellationToken);
+            await base.WriteAsync(buffer, cancellationToken);
+            _isIncomplete = false;
         }
+
+        /// <summary>YARP hides a failed write from the copier's caller, who must not send a part of the body.</summary>
+        public override byte[] ToArray() => _isIncomplete ? throw CreateRefusal() : base.ToArray();
 
         protected override void Dispose(bool disposing)
         {

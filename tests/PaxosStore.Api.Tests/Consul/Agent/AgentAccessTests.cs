@@ -131,7 +131,7 @@ public sealed class AgentAccessTests : AgentTestBase
     public async Task Unfinished_bodies_do_not_fill_the_agent_and_delay_no_small_request()
     {
         var agent = await StartAgentAsync();
-        var head = "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 30000000\r\n\r\n"u8.ToArray();
+        var head = "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 29000000\r\n\r\n"u8.ToArray();
         using var first = new TcpClient();
         using var second = new TcpClient();
         var replies = new List<Task<string?>>();
