@@ -136,7 +136,7 @@ public sealed record ClusterMetadata
     /// <summary>
     /// Whether the store was restored, and has yet to move its revision past those of earlier stores.
     /// </summary>
-    internal bool AwaitsRevisionJump { get; init; }
+    public bool AwaitsRevisionJump { get; internal init; }
 
     /// <summary>
     /// How far a migration or a bump has put the revision ahead of the <see cref="RevisionClock"/>. Backups carry it,

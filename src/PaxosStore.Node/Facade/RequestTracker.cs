@@ -397,7 +397,8 @@ internal sealed class RequestTracker
     {
         if (!_isSessionOpen)
         {
-            if (_opening is null && UnsentCount > 0)
+            // The first session of a restored store makes its revision jump, for which reads wait.
+            if (_opening is null && (UnsentCount > 0 || (PendingReads > 0 && _view.Cluster.AwaitsRevisionJump)))
             {
                 OpenSession(now);
             }
@@ -677,6 +678,12 @@ internal sealed class RequestTracker
 
     private void CompleteReads()
     {
+        // The revision may still be below the old cluster's, and the jump would cancel a client's new watch.
+        if (_view.Cluster.AwaitsRevisionJump)
+        {
+            return;
+        }
+
         _fenced.RemoveAll(fence =>
         {
             if (fence.Slot.Number > _view.AppliedSlot)

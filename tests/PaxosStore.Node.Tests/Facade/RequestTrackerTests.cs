@@ -3,6 +3,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Facade;
 
 namespace PaxosStore.Node.Tests.Facade;
@@ -12,6 +13,28 @@ public sealed class RequestTrackerTests
 {
     private static readonly TimeSpan OneMillisecond = TimeSpan.FromMilliseconds(1);
     private readonly TrackerHarness _harness = new();
+
+    [Fact]
+    public void A_restored_store_serves_no_read_before_its_revision_has_jumped()
+    {
+        using var reader = new KvSnapshotReader();
+        foreach (var chunk in KvSnapshot.Write(new KvStateMachine().View))
+        {
+            reader.Add(chunk.Span);
+        }
+
+        var restored = new TrackerHarness(reader.Complete(new RestoreOptions()));
+        restored.Tracker.OnLeaderChanged(TrackerHarness.Leader, restored.Now);
+        var read = restored.Read();
+        var sent = restored.TakeSent();
+
+        var barrier = new ReadBarrier(sent.OfType<ReadBarrierRequest>().Single().Number, Slot.Zero);
+        restored.Tracker.Step(barrier, restored.Now);
+        Assert.False(read.Completion.Task.IsCompleted);
+
+        restored.Choose(sent.OfType<Propose>().Single());
+        Assert.True(read.Completion.Task.IsCompletedSuccessfully);
+    }
 
     [Fact]
     public void The_first_write_waits_for_a_session_to_open()

@@ -15,12 +15,15 @@ internal sealed class TrackerHarness
     public static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(7);
     public static readonly TimeSpan ElectionTimeout = TimeSpan.FromMilliseconds(600);
 
-    private readonly KvStateMachine _state = new();
+    private readonly KvStateMachine _state;
     private ulong _clients;
     private TimeSpan _logTime;
 
-    public TrackerHarness() =>
+    public TrackerHarness(KvStateMachine? state = null)
+    {
+        _state = state ?? new KvStateMachine();
         Tracker = new RequestTracker(_state.View, RequestTimeout, ElectionTimeout, () => ++_clients);
+    }
 
     public RequestTracker Tracker { get; }
 
