@@ -13,6 +13,8 @@ internal sealed class StartupGate(IKvStore store, TimeProvider time)
     /// <summary>How long a request waits, unless its protocol needs an earlier answer.</summary>
     internal static readonly TimeSpan MaxHold = TimeSpan.FromMinutes(1);
 
+    internal bool IsOpen => store.HasState;
+
     /// <summary>Waits until the member has its state.</summary>
     /// <exception cref="KvException">The limit has passed, too many requests wait, or the member stops.</exception>
     internal ValueTask PassAsync(TimeSpan limit, CancellationToken cancellation) =>

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Api.Common;
 using PaxosStore.Kv.Primitives;
@@ -40,6 +42,27 @@ public sealed class StartupGateTests : IDisposable
 
         using var client = await connecting;
         await client.DoAsync(ZkRequest.Create("/a"));
+    }
+
+    [Fact]
+    public async Task A_gRPC_client_that_waits_for_the_settings_gets_them_with_the_state()
+    {
+        await using var host = await ApiHost.StartAsync(store: _store);
+        using var client = new TcpClient();
+        await client.ConnectAsync(IPAddress.Loopback, host.Port);
+        byte[] preface = [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 0, 4, 0, 0, 0, 0, 0];
+        await client.GetStream().WriteAsync(preface);
+        var answer = new byte[9];
+        var reading = client.GetStream().ReadExactlyAsync(answer).AsTask();
+
+        // A later client that sends its request at once is served meanwhile.
+        await host.Client.Health.CheckAsync(new(), deadline: DateTime.UtcNow.AddSeconds(30));
+        Assert.False(reading.IsCompleted);
+
+        _store.IsReading = false;
+        _store.Stall!.SetResult();
+        await reading.WaitAsync(TimeSpan.FromSeconds(30));
+        Assert.Equal(4, answer[3]);
     }
 
     [Fact]

@@ -38,6 +38,7 @@ internal static class HttpServer
                 {
                     connection.RemoteEndPoint = DualStack.Unmap(connection.RemoteEndPoint);
                     connection.LocalEndPoint = DualStack.Unmap(connection.LocalEndPoint);
+                    connection.Features.Set(services.GetRequiredService<StartupGate>());
                     return next(connection);
                 }
             );

@@ -43,6 +43,11 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     /// <summary>Serves an HTTP/2 connection whose input is in cleartext.</summary>
     public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
+        if (connection.Features.Get<StartupGate>() is { IsOpen: false } gate)
+        {
+            await PrefaceHold.WaitAsync(connection, gate);
+        }
+
         var transport = connection.Transport;
         if (connection.Features.Get<ConnectionAccount>() is { } account)
         {

@@ -1,0 +1,82 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Connections;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// Delays the answer to a new HTTP/2 connection while the member has no state. gRPC's balancers then skip the member,
+/// as they skip a starting etcd. A client that sends a request without that answer, as .NET does, is served at once.
+/// </summary>
+internal static class PrefaceHold
+{
+    // RFC 9113, sections 3.4 and 4.1.
+    private const int PrefaceBytes = 24;
+    private const int FrameHeaderBytes = 9;
+    private const byte HeadersType = 1;
+
+    // A client that waits has sent only its settings.
+    private const int MaxWaitingBytes = 512;
+
+    /// <summary>Waits for the member's state or the client's first request. Consumes no input.</summary>
+    public static async Task WaitAsync(ConnectionContext connection, StartupGate gate)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(connection.ConnectionClosed);
+        var input = connection.Transport.Input;
+        var release = ReleaseAsync(gate, input, end.Token);
+        try
+        {
+            for (var isWaiting = true; isWaiting; )
+            {
+                var read = await input.ReadAsync(CancellationToken.None);
+                isWaiting = !read.IsCanceled && !read.IsCompleted && !HasRequest(read.Buffer);
+                input.AdvanceTo(read.Buffer.Start, isWaiting ? read.Buffer.End : read.Buffer.Start);
+            }
+        }
+        finally
+        {
+            await end.CancelAsync();
+            await release;
+        }
+    }
+
+    private static async Task ReleaseAsync(StartupGate gate, PipeReader input, CancellationToken end)
+    {
+        try
+        {
+            await gate.PassAsync(StartupGate.MaxHold, end);
+        }
+        catch (KvException)
+        {
+            // The client's first request gets this error.
+        }
+        catch (OperationCanceledException)
+        {
+            return;
+        }
+
+        input.CancelPendingRead();
+    }
+
+    private static bool HasRequest(in ReadOnlySequence<byte> received)
+    {
+        if (received.Length > MaxWaitingBytes)
+        {
+            return true;
+        }
+
+        var bytes = received.ToArray();
+        for (var at = PrefaceBytes; at + FrameHeaderBytes <= bytes.Length; )
+        {
+            if (bytes[at + 3] == HeadersType)
+            {
+                return true;
+            }
+
+            at += FrameHeaderBytes + ((bytes[at] << 16) | (bytes[at + 1] << 8) | bytes[at + 2]);
+        }
+
+        return false;
+    }
+}
