@@ -40,6 +40,16 @@ internal static class LeaseEndings
         {
             state.EndLease(lease.Id);
         }
+
+        // A restore restarts timers from whole seconds. Patroni asks for 1 ms, and demotes its primary after a refusal.
+        foreach (var lease in state.Store.Leases.Table.Values.Where(IsShortLockDelay))
+        {
+            state.EndLease(lease.Id);
+        }
+
+        bool IsShortLockDelay(KeyLease lease) =>
+            lease.Keys.Min is [(byte)KeySpace.Catalog, CatalogKeys.Delays, ..]
+            && lease.Deadline - state.LogTime < TimeSpan.FromSeconds(1);
     }
 
     /// <summary>Returns the author of the changes that the expiry of a lease makes.</summary>

@@ -78,6 +78,19 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_restore_brings_no_event_back()
+    {
+        using var fired = await _http.PutAsync(new Uri("event/fire/deploy", UriKind.Relative), null);
+        fired.EnsureSuccessStatusCode();
+        (await Run.Async(_api, "snapshot", "save", _folder.At("fired"))).AssertSuccess();
+
+        (await Run.Async(_api, "restore", _folder.At("fired"), "--yes", "--no-save")).AssertSuccess();
+
+        using var http = new HttpClient { BaseAddress = _http.BaseAddress };
+        Assert.Equal("[]", (await http.GetStringAsync(new Uri("event/list", UriKind.Relative))).Trim());
+    }
+
+    [Fact]
     public async Task A_restore_closes_the_connections_of_all_apis_and_their_clients_read_again()
     {
         await using var zooKeeper = await ZooKeeperHost.StartAsync(_consul.Store);
@@ -148,10 +161,12 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     [Theory]
     [InlineData("replica", "running", true)]
     [InlineData("replica", "stopped", false)]
+    [InlineData("replica", "starting", true)]
+    [InlineData("replica", "stopped", true, "true")]
     [InlineData("primary", "running", false)]
-    public async Task A_restore_refuses_while_Patroni_runs_on_a_replica(string role, string state, bool refuses)
+    public async Task A_restore_refuses_while_Patroni_runs_on_a_replica(string role, string state, bool refuses, string pause = "false")
     {
-        var member = $$"""{"state":"{{state}}","role":"{{role}}"}""";
+        var member = $$"""{"state":"{{state}}","role":"{{role}}","pause":{{pause}}}""";
         (await Run.Async(_api, "put", "/service/demo/members/p2", member, "--ttl=600")).AssertSuccess();
         string[] restore = ["restore", Backup, "--yes", "--no-save"];
 

@@ -142,6 +142,12 @@ internal sealed class ConsulContents(ConsulHttp server)
                 continue;
             }
 
+            if (key.StartsWith('/'))
+            {
+                Omissions.Add($"the key {key}, because the cluster takes no name that begins with a slash");
+                continue;
+            }
+
             // Without its session, nothing would ever delete the key.
             if (server.IsSource && Text(pair, "Session") is { Length: > 0 } holder && !releasing.Contains(holder))
             {

@@ -16,12 +16,16 @@ public static class Inventory
     /// </summary>
     public static IEnumerable<string> ListLeased(KvView view) => ListLeased(view, _ => true);
 
-    /// <summary>Enumerates the entries with which Patroni announces a running replica, on any API.</summary>
+    /// <summary>
+    /// Enumerates the entries with which Patroni announces a replica, on any API. A stopped Patroni leaves its entry
+    /// for a while, but a paused one also runs beside a stopped PostgreSQL.
+    /// </summary>
     public static IEnumerable<string> ListPatroniReplicas(KvView view) =>
         ListLeased(view, entry =>
             entry.Name.Span.IndexOf("members"u8) >= 0
-            && entry.Value.Read().Span.IndexOf("\"role\":\"replica\""u8) >= 0
-            && entry.Value.Read().Span.IndexOf("\"state\":\"running\""u8) >= 0
+            && entry.Value.Read().Span is var member
+            && member.IndexOf("\"role\":\"replica\""u8) >= 0
+            && (member.IndexOf("\"state\":\"stopped\""u8) < 0 || member.IndexOf("\"pause\":true"u8) >= 0)
         );
 
     /// <summary>Returns the parts of the live data that take the most space, largest first. Reads all keys.</summary>

@@ -165,6 +165,22 @@ public class IncarnationTests
         Assert.Equal(survive, restored.Run(Connect with { Id = zooKeeper.Id }) is ZnodeConnectResult);
     }
 
+    [Theory]
+    [InlineData(1, 0)]
+    [InlineData(15_000, 1)]
+    public void A_restore_keeps_a_lock_delay_unless_it_would_have_to_extend_it(int delayMs, int timers)
+    {
+        var old = new StateMachineHarness();
+        old.Run(RegisterNode);
+        var record = CreateConsulSession.Session with { LockDelay = TimeSpan.FromMilliseconds(delayMs) };
+        var session = ((SessionResult)old.Run(new SessionCreateCommand(record))).Session.Id;
+        old.Run(new ConsulTxnCommand([new(ConsulVerb.Lock, Bytes.Of("lock"), Bytes.Of("v"), Session: session)]));
+
+        var restored = BackupTests.Read(BackupTests.Write(old.State), RestoreOptions.ForRunningCluster);
+
+        Assert.Equal(timers, restored.View.LeaseCount);
+    }
+
     /// <summary>Restores a backup offline, and applies the first batch of the new cluster.</summary>
     private static KvStateMachine Restore(byte[] backup, long unixMs, long? bump = null)
     {
