@@ -118,10 +118,14 @@ public sealed class Diagnosis
     internal IEnumerable<(MemberCondition Member, MemberStatus Status)> Reporting =>
         Members.Where(member => member.Status is not null).Select(member => (member, member.Status!));
 
-    /// <summary>Returns the observation that knows the most about the cluster of the first started observer.</summary>
+    /// <summary>
+    /// Returns the observation that knows the most about the cluster of the first started observer, or about its
+    /// successor if that answers too.
+    /// </summary>
     public static Observation ChooseReference(IReadOnlyList<Observation> observations)
     {
         var first = observations.FirstOrDefault(seen => seen.Own.HasStarted) ?? observations[0];
+        first = observations.Where(seen => Succeeds(seen.Own, first.Own)).MaxBy(seen => seen.Own.Lineage.Order) ?? first;
         return observations
             .Where(seen => seen.Own.ClusterId == first.Own.ClusterId)
             .MaxBy(seen => (seen.Own.HasStarted, seen.Own.LeaderId != 0, seen.Own.AppliedSlot))!;
@@ -141,6 +145,9 @@ public sealed class Diagnosis
             _ => new PeerLink(to, LinkState.Unknown),
         };
     }
+
+    internal static bool Succeeds(MemberStatus later, MemberStatus earlier) =>
+        later.Lineage.Root == earlier.Lineage.Root && later.Lineage.Order > earlier.Lineage.Order;
 
     internal static string Names(IEnumerable<MemberCondition> members) =>
         string.Join(", ", members.Select(member => member.Name));

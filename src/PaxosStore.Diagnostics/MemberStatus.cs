@@ -16,6 +16,9 @@ public sealed record MemberStatus
     /// <summary>Gets the member's cluster, or 0 while it has none.</summary>
     public ulong ClusterId { get; init; }
 
+    /// <summary>Gets the origin of that cluster.</summary>
+    public LineageStatus Lineage { get; init; }
+
     /// <summary>Gets the member's ID, which is provisional while it has no cluster.</summary>
     public ulong Id { get; init; }
 

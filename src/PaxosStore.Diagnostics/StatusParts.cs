@@ -148,6 +148,15 @@ public readonly record struct BucketStatus(TimeSpan Interval, TimeSpan? Age, str
     public BackupRetention Retention { get; init; }
 }
 
+/// <summary>Relates a cluster to those whose data it took over by a recovery or an offline restore.</summary>
+/// <param name="Root">The ID of the first cluster of the line.</param>
+/// <param name="Order">Higher for a later cluster of the line.</param>
+/// <param name="AbsentMembers">
+/// The peer URLs of the predecessor that no member has now; or null. Members that return there stop only if they can
+/// connect to this cluster.
+/// </param>
+public readonly record struct LineageStatus(ulong Root, long Order, string? AbsentMembers = null);
+
 /// <summary>The purpose of a certificate.</summary>
 public enum CertificateKind
 {
@@ -176,14 +185,18 @@ public readonly record struct CertificateExpiry(CertificateKind Kind, DateTimeOf
 /// <summary>The TLS files that a port uses.</summary>
 /// <param name="Serial">The serial number of its certificate.</param>
 /// <param name="Issuer">The issuer of its certificate.</param>
-/// <param name="Authorities">The subjects of the trusted CAs. Empty if it checks no certificates.</param>
+/// <param name="Authorities">The trusted CAs by <see cref="NameAuthority"/>. Empty if it checks no certificates.</param>
 /// <param name="Revoked">Its revocation list, or null if it has none.</param>
 public sealed record TlsStatus(
     string Serial,
     string Issuer,
     IReadOnlyList<string> Authorities,
     RevocationStatus? Revoked = null
-);
+)
+{
+    /// <summary>Names a CA by its subject and its hexadecimal fingerprint, since two can have one subject.</summary>
+    public static string NameAuthority(string subject, string fingerprint) => $"{subject} ({fingerprint})";
+}
 
 /// <summary>The number of certificates in a revocation list, and a digest of their issuers and serials.</summary>
 public readonly record struct RevocationStatus(int Count, string Digest);

@@ -90,6 +90,13 @@ internal static class InitCommand
         var clientFile = Path.Combine(directory, Installation.ClientFileName);
         var layout = ReadLayout(context);
         var isNew = layout.Join.Count == 0;
+        if (!isNew && layout.Etcd is null && File.Exists(Path.Combine(tls, EtcdSite.Authorities)))
+        {
+            throw new UsageException(
+                "this cluster has the ports and the CA of an etcd: add --from-etcd and --etcd-tls, as for its founders"
+            );
+        }
+
         Subject[] subjects = isNew ? [.. layout.Members, new Subject(RootUser, [])] : [.. layout.Members];
         string[] folders = [.. layout.Members.Select(member => HostFolder.GetPath(directory, member.Name))];
 

@@ -46,6 +46,8 @@ internal readonly struct CaRotation(PemDirectory files)
 
     internal string OldSubject => _next.ReadAll(OldAuthority)[0].Subject;
 
+    internal string OldName => _next.ReadAll(OldAuthority)[0].Name;
+
     internal string NewSubject => _next.ReadAll(PemDirectory.Authorities)[0].Subject;
 
     /// <summary>Opens the CA that all who check the holder's certificate trust.</summary>

@@ -71,6 +71,37 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         return members;
     }
 
+    /// <summary>
+    /// Refuses to shut out the members of a predecessor. They stop only when they can connect to this cluster.
+    /// </summary>
+    /// <param name="members">The members.</param>
+    /// <param name="force">The option that skips the check.</param>
+    /// <exception cref="CtlException">Members of the predecessor could return.</exception>
+    internal static void RequireNoAbsentMembers(Member[] members, Option force)
+    {
+        var statuses = members.Select(member => member.Answer?.Seen?.Own.Lineage.AbsentMembers);
+        if (statuses.FirstOrDefault(urls => urls is not null) is { } absent)
+        {
+            throw new CtlException(
+                $"nothing was changed: this cluster has replaced one that had members at {absent}. If those "
+                    + "return and their certificates are refused here, they can serve as a second cluster. Make sure that "
+                    + $"they can't start, then add {force.Name}"
+            );
+        }
+    }
+
+    /// <summary>Warns that the command does not reach the certificates of etcd's CA.</summary>
+    internal void WarnOfEtcdAuthority()
+    {
+        if (_files.Has(EtcdSite.Authorities))
+        {
+            context.Output.Warn(
+                "warning: the members also trust etcd's CA, whose certificates stay valid; docs/operate/tls.md says "
+                    + "how to leave it"
+            );
+        }
+    }
+
     /// <summary>Returns every member of the list that has ever started.</summary>
     /// <exception cref="CtlException">No member answers.</exception>
     private async Task<Member[]> AskAsync()
@@ -92,10 +123,10 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
     private void RequireNothingLost(Member member)
     {
         var rotation = authority.Rotation;
-        var known = ListTrustFiles().SelectMany(subjects => subjects).ToHashSet();
+        var known = ListTrustFiles().SelectMany(names => names).ToHashSet();
         if (rotation.Phase != RotationPhase.None)
         {
-            known.Add(rotation.OldSubject);
+            known.Add(rotation.OldName);
         }
 
         var revoked = _files.ReadRevocations().Status;
@@ -123,11 +154,11 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         }
     }
 
-    /// <summary>Returns the subjects in each file of trusted CAs.</summary>
+    /// <summary>Returns the names in each file of trusted CAs.</summary>
     private IEnumerable<HashSet<string>> ListTrustFiles() =>
         from file in (string[])[PemDirectory.Authorities, EtcdSite.Authorities]
         where _files.Has(file)
-        select _files.ReadAll(file).Select(ca => ca.Subject).ToHashSet();
+        select _files.ReadAll(file).Select(ca => ca.Name).ToHashSet();
 
     /// <summary>Whoever can change the member list must not direct keys to another host.</summary>
     private bool IsEntitled(Member member)

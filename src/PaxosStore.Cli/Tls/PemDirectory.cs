@@ -47,15 +47,15 @@ internal readonly record struct PemDirectory(string Path)
         }
     }
 
-    /// <summary>Returns the subject and the PEM text of each certificate in a file.</summary>
+    /// <summary>Returns the subject, the name in a status and the PEM text of each certificate in a file.</summary>
     /// <exception cref="CtlException">The file is missing or invalid.</exception>
-    internal List<(string Subject, string Pem)> ReadAll(string file)
+    internal List<(string Subject, string Name, string Pem)> ReadAll(string file)
     {
         var certificates = new X509Certificate2Collection();
         try
         {
             certificates.ImportFromPemFile(PathOf(file));
-            return [.. certificates.Select(certificate => (certificate.Subject, certificate.ExportCertificatePem()))];
+            return [.. certificates.Select(ca => (ca.Subject, TlsStatus.NameAuthority(ca.Subject, ca.Thumbprint), ca.ExportCertificatePem()))];
         }
         catch (Exception e) when (e is CryptographicException or IOException)
         {

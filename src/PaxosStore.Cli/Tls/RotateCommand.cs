@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Setup;
 
 namespace PaxosStore.Cli.Tls;
 
@@ -14,7 +15,7 @@ internal static class RotateCommand
 
     private static readonly Option<bool> Force = Symbols.Switch(
         "--force",
-        "Continue although clients may still depend on the old CA. Those can't connect any more."
+        "Continue although clients, or the members of a replaced cluster, may still depend on the old CA."
     );
 
     internal static CtlCommand Create() =>
@@ -35,6 +36,7 @@ internal static class RotateCommand
         var authority = TlsCommands.Open(context);
         var rotation = authority.Rotation;
         var members = new MemberFiles(context, authority);
+        members.WarnOfEtcdAuthority();
         if (rotation.Phase == RotationPhase.None)
         {
             // A directory that does not belong to this cluster fails here, before it changes.
@@ -54,13 +56,15 @@ internal static class RotateCommand
                     context.Output.Result(DescribeNextSteps(authority), new JsonObject { ["done"] = false });
                     return Ctl.Success;
                 case RotationPhase.Users when !context.Get(Force):
-                    await RequireClientsMovedAsync(context, authority, await members.CheckAsync());
+                    var present = await members.CheckAsync();
+                    MemberFiles.RequireNoAbsentMembers(present, Force);
+                    await RequireClientsMovedAsync(context, authority, present);
                     break;
                 case RotationPhase.TrustNew:
                     rotation.Finish();
                     context.Output.Result(
-                        "The rotation is complete. Give all clients ca.crt once more: until then they also trust the "
-                            + "old CA.",
+                        $"The rotation is complete. Give all clients {GetTrustFile(authority)} once more: until then "
+                            + "they also trust the old CA.",
                         new JsonObject { ["done"] = true }
                     );
                     return Ctl.Success;
@@ -97,13 +101,18 @@ internal static class RotateCommand
         where !issued.IsMember && issued.Name != CertificateAuthority.RootUser
         select issued.Name;
 
+    /// <summary>After a move from etcd, the client ports show certificates of etcd's CA.</summary>
+    private static string GetTrustFile(CertificateAuthority authority) =>
+        authority.Files.Has(EtcdSite.Authorities) ? EtcdSite.Authorities : PemDirectory.Authorities;
+
     private static string DescribeNextSteps(CertificateAuthority authority)
     {
+        var trust = GetTrustFile(authority);
         var files = ListApplications(authority).Select(name => $"\n  {name}.crt {name}.key");
         return $"""
-            Now give every client the new ca.crt from {authority.Files.Path}, and each user its own files. Then make it
+            Now give every client the new {trust} from {authority.Files.Path}, and each user its own files. Then make it
             connect again. Its old files work until the next run.
-              ca.crt{string.Concat(files)}
+              {trust}{string.Concat(files)}
 
             Then run 'paxosctl tls rotate-ca' again.
             """;

@@ -41,10 +41,16 @@ internal static class QuorumChecks
             return null;
         }
 
+        var reference = cluster.Reference.Own;
+        var replaced = asked.Where(own => Diagnosis.Succeeds(reference, own)).Select(own => own.Name).Distinct();
+        var advice = string.Join(", ", replaced) is { Length: > 0 } names
+            ? $"{reference.ClusterId:x} has replaced the cluster of {names} by a recovery or a restore. Stop those "
+                + "members now, and keep their directories (docs/operate/recovery.md)."
+            : "Check the endpoints and each member's --initial-cluster. If one cluster was founded by mistake, stop "
+                + "its members, and keep their directories.";
         var problem = Problem(
             $"{clusters.Count} different clusters answer: {string.Join("; ", clusters)}",
-            "Clients that reach both see different data. Check the endpoints and each member's --initial-cluster. If "
-                + "one cluster was founded by mistake, stop its members, and keep their directories."
+            $"Clients that reach both see different data. {advice}"
         );
         return problem with { MemberIds = [.. asked.Select(own => own.Id)] };
     }

@@ -29,6 +29,8 @@ internal static class SecurityChecks
             .Select(found => Explain(found.Member, found.File, cluster))
             .Concat(FindMissingRevocations(cluster, status => status.ClientTls, "client"))
             .Concat(FindMissingRevocations(cluster, status => status.PeerTls, "peer"))
+            .Concat(FindExtraAuthorities(cluster, status => status.ClientTls, "client"))
+            .Concat(FindExtraAuthorities(cluster, status => status.PeerTls, "peer"))
             .Concat(cluster.NotChecked(status => status.Apis is not null))
             .DefaultIfEmpty(Ok(summary));
     }
@@ -117,6 +119,31 @@ internal static class SecurityChecks
             );
     }
 
+    /// <summary>A member that has missed a phase of a rotation admits other clients than its peers.</summary>
+    private static IEnumerable<Finding> FindExtraAuthorities(
+        Diagnosis cluster,
+        Func<MemberStatus, TlsStatus?> getPort,
+        string port
+    )
+    {
+        var trusting = (
+            from found in cluster.Reporting
+            let authorities = getPort(found.Status)?.Authorities ?? []
+            where authorities.Count > 0
+            select (found.Member, Authorities: authorities)
+        ).ToList();
+        return from found in trusting
+            from authority in found.Authorities
+            where trusting.Exists(other => !other.Authorities.Contains(authority))
+            group found.Member by authority into members
+            select Problem(
+                $"only the {port} port of {Names(members)} trusts the CA {members.Key}",
+                "Give all members the same CAs, for example with 'paxosctl tls deploy', or continue "
+                    + "'paxosctl tls rotate-ca'.",
+                [.. members]
+            );
+    }
+
     private static IEnumerable<Finding> CheckApis(Diagnosis cluster, StateStatus state)
     {
         if (state.OpenApis.Contains(ClientApi.Etcd))
@@ -154,6 +181,11 @@ internal static class SecurityChecks
         var caller = file.Caller is null ? "" : $" ({file.Caller})";
         var (name, advice) = file.Kind switch
         {
+            CertificateKind.ClientPort when member?.Last?.Status is { ClientTls: { } client, PeerTls: { } peer }
+                && !peer.Authorities.Any(ca => ca.StartsWith(client.Issuer, StringComparison.Ordinal)) => (
+                $"--cert-file of {member.Name}",
+                $"Get a new one from its issuer, {client.Issuer}, and replace the file. Members need no restart."
+            ),
             CertificateKind.ClientPort => ($"--cert-file of {member?.Name}", CopyToMember),
             CertificateKind.PeerPort => ($"--peer-cert-file of {member?.Name}", CopyToMember),
             CertificateKind.ClientCa => ($"--trusted-ca-file of {member?.Name}", ReplaceAuthority),

@@ -96,6 +96,7 @@ internal sealed class StatusBuilder(
         var sample = TakeSample();
         var status = Identify() with
         {
+            Lineage = facts.HasStarted ? DescribeLineage() : default,
             LacksVote = store.LacksVote,
             LeaderId = facts.Leader,
             Term = applied.View.Term,
@@ -120,6 +121,14 @@ internal sealed class StatusBuilder(
             State = facts.HasCaughtUp ? StateStatus.Of(applied.View) : null,
         };
         return _describeApis?.Invoke(status, users) ?? status;
+    }
+
+    private LineageStatus DescribeLineage()
+    {
+        var lineage = context.Lineage;
+        var former = lineage.Predecessor?.PeerUrls ?? [];
+        var absent = former.Except(context.Newest.Members.Select(member => member.Address)).ToList();
+        return new LineageStatus(lineage.Root, lineage.Order, absent.Count > 0 ? string.Join(", ", absent) : null);
     }
 
     private StorageStatus DescribeStorage(MemberFacts facts, Sample sample) =>

@@ -64,7 +64,7 @@ public sealed class TlsFiles : IDisposable
         return new TlsStatus(
             material.Certificate.SerialNumber,
             material.Certificate.Issuer,
-            [.. material.Authorities?.Select(authority => authority.Subject) ?? []],
+            [.. material.Authorities?.Select(ca => TlsStatus.NameAuthority(ca.Subject, ca.Thumbprint)) ?? []],
             Settings.CrlFile.Length > 0 ? material.Revoked.Status : null
         );
     }

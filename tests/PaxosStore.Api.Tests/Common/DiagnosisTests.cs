@@ -93,6 +93,30 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
+    public void The_successor_of_a_cluster_is_the_reference_whoever_answers_first()
+    {
+        Start(3);
+        var recovered = _statuses[3].Status with { ClusterId = 0xB, LeaderId = 3, Lineage = new(Root: 0, Order: 1) };
+
+        var diagnosis = new Diagnosis([Observe(1), new Observation(recovered, [_members[3]], [])], [], Now);
+
+        Assert.Contains("b has replaced the cluster of n1", diagnosis.Findings[0].Advice, Ordinal);
+        Assert.Equal(["n3"], diagnosis.Members.Select(member => member.Name));
+    }
+
+    [Fact]
+    public void A_member_that_trusts_one_more_CA_is_named()
+    {
+        Start(3);
+        foreach (var id in (ulong[])[1, 2, 3])
+        {
+            Change(id, status => status with { ClientTls = new("1", "new", id == 3 ? ["new", "old"] : ["new"]) });
+        }
+
+        Assert.Equal("only the client port of n3 trusts the CA old", Assert.Single(Problems("certificates")).Message);
+    }
+
+    [Fact]
     public void Two_clusters_are_found_by_their_answers_and_by_a_peer()
     {
         Start(3);

@@ -212,6 +212,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         await runner.ShellAsync($"paxosctl --endpoints {N3}:2379 put last 3; destroy {N1}; destroy {N2}; boot {N1}");
         await runner.FollowAsync("lost-majority", N3);
         await AssertVotersAsync(runner, "n3");
+        await AssertFailsAsync(runner, "paxosctl tls revoke --gone n1 n2", "they can serve as a second cluster");
         await runner.FollowAsync("rejoin");
         await AssertVotersAsync(runner, "n1", "n3");
         Assert.Equal("3", await runner.ShellAsync($"paxosctl --endpoints {N1}:2379 get last", N1));
