@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.AkkaNet.Tests.Samples;
@@ -5,6 +6,7 @@ namespace PaxosStore.AkkaNet.Tests.Samples;
 /// <summary>
 /// Keeps one cluster for all faults of a test class, so that each fault meets what the earlier ones have left.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
 public sealed class SharedSample : IAsyncLifetime
 {
     private SampleCluster? _cluster;
