@@ -141,7 +141,7 @@ public sealed class ArgumentTests
 
     [Theory]
     [InlineData("paxosctl sta", "status")]
-    [InlineData("./bin/paxosctl member re", "remove replace")]
+    [InlineData("./bin/paxosctl member re", "remove")]
     [InlineData("paxosctl --endpoints a:1 auth ", "disable enable status")]
     [InlineData("paxosctl get a --pre", "--prefix")]
     [InlineData("paxosctl status -w ", "json table")]
