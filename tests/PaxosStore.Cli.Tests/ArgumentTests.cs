@@ -49,7 +49,7 @@ public sealed class ArgumentTests
     [InlineData("unknown command 'frobnicate'\n", "frobnicate")]
     [InlineData("unknown command 'stauts'; did you mean status?", "stauts")]
     [InlineData("unknown command 'lst'; did you mean list?", "member", "lst")]
-    [InlineData("missing command; expected one of: list, add, replace", "member")]
+    [InlineData("missing command; expected one of: list, add, promote", "member")]
     [InlineData("missing FILE", "snapshot", "save")]
     [InlineData("unexpected argument 'x'", "status", "x")]
     [InlineData("missing PEER-URL", "member", "update", "5")]
