@@ -63,7 +63,9 @@ Task("Bench").IsDependentOn("Build").Does(() => Script("./scripts/bench.sh"));
 Task("Cluster").Does(() => Script("./scripts/cluster.sh", "up 3"));
 
 // A reused build process would keep its own priority.
-Task("Publish").Does(() => PublishNative(published, () => new DotNetMSBuildSettings { NodeReuse = false }));
+// With --analyzed, Build has run the analyzers on the same code.
+Task("Publish").Does(() => PublishNative(published, () =>
+    new DotNetMSBuildSettings { NodeReuse = false }.WithProperty("RunAnalyzers", $"{!HasArgument("analyzed")}")));
 
 Task("Pack").Does(() => PackRelease());
 
@@ -105,7 +107,7 @@ FilePath[] TestProjects(params string[] names) =>
 void RunAllChecks()
 {
     Parallel.Invoke(
-        () => RunDotNet($"cake --target=Publish --configuration={configuration}", niceness: 5),
+        () => RunDotNet($"cake --target=Publish --configuration={configuration} --analyzed", niceness: 5),
         () => RunTests(inProcessTests));
 
     // Akka.NET and Blazor do not promise to work natively, so the tests run the executables that ship.

@@ -28,8 +28,8 @@ internal static class LeaseEndings
     }
 
     /// <summary>
-    /// Ends the leases, sessions and timed logins of all clients, as if they had expired. The timers of checks, lock
-    /// delays, containers and TTL nodes keep running.
+    /// Ends the leases, sessions and timed logins of all clients, as if they had expired, and drops their events. The
+    /// timers of checks, lock delays, containers and TTL nodes keep running.
     /// </summary>
     public static void EndClientLeases(KvState state)
     {
@@ -46,6 +46,11 @@ internal static class LeaseEndings
         {
             state.EndLease(lease.Id);
         }
+
+        // A watcher would take the events of a backup for new ones, and run them again.
+        var edit = new CatalogEdit(state);
+        edit.Keys.KeysUnder(CatalogKeys.Of(CatalogKeys.Events)).ForEach(key => edit.Keys.Delete(key));
+        edit.Commit();
 
         bool IsShortLockDelay(KeyLease lease) =>
             lease.Keys.Min is [(byte)KeySpace.Catalog, CatalogKeys.Delays, ..]

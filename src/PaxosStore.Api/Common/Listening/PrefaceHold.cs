@@ -34,6 +34,10 @@ internal static class PrefaceHold
                 input.AdvanceTo(read.Buffer.Start, isWaiting ? read.Buffer.End : read.Buffer.Start);
             }
         }
+        catch (Exception e) when (e is IOException or ConnectionAbortedException)
+        {
+            // The web server's first read fails in the same way, and ends the connection.
+        }
         finally
         {
             await end.CancelAsync();

@@ -35,6 +35,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     private int _streamsPerSlice = FirstStreamsPerSlice;
     private int _streams;
     private int _openedStreams;
+    private volatile bool _isRewound;
 
     public PipeReader Input => this;
 
@@ -43,15 +44,17 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     /// <summary>Serves an HTTP/2 connection whose input is in cleartext.</summary>
     public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        if (connection.Features.Get<StartupGate>() is { IsOpen: false } gate)
-        {
-            await PrefaceHold.WaitAsync(connection, gate);
-        }
-
         var transport = connection.Transport;
         if (connection.Features.Get<ConnectionAccount>() is { } account)
         {
-            connection.Transport = new StreamPacer(transport, account, connection);
+            var pacer = new StreamPacer(transport, account, connection);
+            if (connection.Features.Get<StartupGate>() is { IsOpen: false } gate)
+            {
+                await PrefaceHold.WaitAsync(connection, gate);
+                pacer.Rewind();
+            }
+
+            connection.Transport = pacer;
         }
 
         try
@@ -103,9 +106,23 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
         inner.Input.AdvanceTo(consumed, examined);
     }
 
-    public override void CancelPendingRead() => inner.Input.CancelPendingRead();
+    public override void CancelPendingRead()
+    {
+        _isRewound = false;
+        inner.Input.CancelPendingRead();
+    }
 
     public override void Complete(Exception? exception = null) => inner.Input.Complete(exception);
+
+    /// <summary>
+    /// Makes a read return the examined input without new bytes, which only a canceled read does. The web server would
+    /// take that for the end of the connection, so it sees no cancellation but its own.
+    /// </summary>
+    private void Rewind()
+    {
+        _isRewound = true;
+        inner.Input.CancelPendingRead();
+    }
 
     /// <summary>A closed connection does not wait, because its streams keep their memory until it ends.</summary>
     private async Task WaitForTurnAsync()
@@ -161,7 +178,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
         }
 
         _slice = result.Buffer.Slice(0, reader.Position);
-        return new ReadResult(_slice, result.IsCanceled, result.IsCompleted && reader.End);
+        return new ReadResult(_slice, result.IsCanceled && !_isRewound, result.IsCompleted && reader.End);
     }
 
     private void TakeHeaderByte(byte next)

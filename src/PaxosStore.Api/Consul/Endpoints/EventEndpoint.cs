@@ -47,13 +47,10 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
         var name = call.Parameter("name");
         var node = nodes.Find(catalog, call).Name;
         var services = catalog.Records.ServicesOf(node).Select(service => service.Record).ToList();
-        var cluster = store.View.Cluster;
+        var incarnation = store.View.Cluster.Incarnation;
         var verdicts = new Dictionary<(string, string, string), bool>();
-
-        // A watcher would take the events of a backup for new ones, and run them again.
         var events = catalog
-            .Records.Events.Where(fired => fired.CreateRevision > cluster.IndexFloor)
-            .Select(fired => new UserEvent(fired.Record, cluster.Incarnation, fired.CreateRevision)
+            .Records.Events.Select(fired => new UserEvent(fired.Record, incarnation, fired.CreateRevision)
             {
                 LTime = fired.CreateRevision,
             })
