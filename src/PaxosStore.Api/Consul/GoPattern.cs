@@ -16,14 +16,15 @@ internal sealed class GoPattern : IDisposable
 
     private static readonly TimeSpan MatchTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly RequestAccount? _account = RequestAccount.Current;
+    private readonly RequestAccount _account;
     private readonly string _errorPrefix;
     private readonly Regex _regex;
     private long _chargedBytes;
 
     /// <exception cref="ConsulException">The pattern is invalid or too complex.</exception>
-    public GoPattern(string pattern, string errorPrefix)
+    public GoPattern(string pattern, string errorPrefix, RequestAccount account)
     {
+        _account = account;
         _errorPrefix = errorPrefix;
 
         // Compiling recurses into nested sets, and its cost grows steeply with the number of different sets.
@@ -36,7 +37,7 @@ internal sealed class GoPattern : IDisposable
             );
         }
 
-        _account?.Scheduler.RequireTurn();
+        _account.Scheduler.RequireTurn();
         Charge(MinBytes + (BytesPerSetPair * sets * sets));
         try
         {
@@ -60,7 +61,7 @@ internal sealed class GoPattern : IDisposable
 
     public void Dispose()
     {
-        _account?.Release(_chargedBytes);
+        _account.Release(_chargedBytes);
         _chargedBytes = 0;
     }
 
@@ -72,7 +73,7 @@ internal sealed class GoPattern : IDisposable
         {
             var result = match(_regex, text);
             Charge(GC.GetAllocatedBytesForCurrentThread() - allocated);
-            _account?.Charge(0, text.Length);
+            _account.Charge(0, text.Length);
             return result;
         }
         catch (RegexMatchTimeoutException)
@@ -85,7 +86,7 @@ internal sealed class GoPattern : IDisposable
     {
         if (bytes > 0)
         {
-            _account?.ChargeCompilation(bytes);
+            _account.ChargeCompilation(bytes);
             _chargedBytes += bytes;
         }
     }

@@ -64,11 +64,8 @@ internal sealed class CallInterceptor(
                 context,
                 isLong: kind != MethodType.Unary || EtcdErrors.IsLockOrElection(context.Method)
             );
-            return await (
-                kind == MethodType.Unary && RequestAccount.Current is { } account
-                    ? account.RunAsync(next, context.CancellationToken)
-                    : next()
-            );
+            var account = context.Store().Account;
+            return await (kind == MethodType.Unary ? account.RunAsync(next, context.CancellationToken) : next());
         }
         catch (IOException reset) when (kind == MethodType.DuplexStreaming)
         {

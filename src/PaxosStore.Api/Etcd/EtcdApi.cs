@@ -57,6 +57,7 @@ internal static class EtcdApi
                 .AddFilter("Grpc.AspNetCore.Server.ServerCallHandler", LogLevel.None)
         );
         services.TryAddSingleton<GrpcMetrics>();
+        services.TryAddSingleton<GrpcMessages>();
         services.TryAddSingleton<TelemetryInterceptor>();
         services.AddPrometheusExport();
         services.TryAddSingleton<CallInterceptor>();
@@ -94,7 +95,7 @@ internal static class EtcdApi
         services.TryAddSingleton(provider => new BoundService<TService>(
             provider.GetRequiredService<TService>(),
             bind,
-            provider.GetRequiredService<GrpcMetrics>()
+            provider.GetRequiredService<GrpcMessages>()
         ));
         services.TryAddSingleton<IServiceMethodProvider<BoundService<TService>>>(provider =>
             provider.GetRequiredService<BoundService<TService>>()
@@ -147,21 +148,25 @@ internal static class EtcdApi
 
     private static void MapServices(IEndpointRouteBuilder endpoints)
     {
-        endpoints.MapGrpcService<BoundService<KvService>>();
-        endpoints.MapGrpcService<BoundService<LeaseService>>();
-        endpoints.MapGrpcService<WatchService>();
-        endpoints.MapGrpcService<BoundService<LockService>>();
-        endpoints.MapGrpcService<BoundService<ElectionService>>();
-        endpoints.MapGrpcService<BoundService<ClusterService>>();
-        endpoints.MapGrpcService<BoundService<MaintenanceService>>();
-        endpoints.MapGrpcService<BoundService<AuthService>>();
-        endpoints.MapGrpcService<BoundService<RetryService>>();
-        endpoints.MapGrpcService<BoundService<ApisService>>();
-        endpoints.MapGrpcService<BoundService<RestoreService>>();
-        endpoints.MapGrpcService<BoundService<HistoryService>>();
-        endpoints.MapGrpcService<BoundService<LoadService>>();
-        endpoints.MapGrpcService<BoundService<ReportService>>();
-        endpoints.MapGrpcService<BoundService<HealthService>>();
+        IEndpointConventionBuilder[] services =
+        [
+            endpoints.MapGrpcService<BoundService<KvService>>(),
+            endpoints.MapGrpcService<BoundService<LeaseService>>(),
+            endpoints.MapGrpcService<WatchService>(),
+            endpoints.MapGrpcService<BoundService<LockService>>(),
+            endpoints.MapGrpcService<BoundService<ElectionService>>(),
+            endpoints.MapGrpcService<BoundService<ClusterService>>(),
+            endpoints.MapGrpcService<BoundService<MaintenanceService>>(),
+            endpoints.MapGrpcService<BoundService<AuthService>>(),
+            endpoints.MapGrpcService<BoundService<RetryService>>(),
+            endpoints.MapGrpcService<BoundService<ApisService>>(),
+            endpoints.MapGrpcService<BoundService<RestoreService>>(),
+            endpoints.MapGrpcService<BoundService<HistoryService>>(),
+            endpoints.MapGrpcService<BoundService<LoadService>>(),
+            endpoints.MapGrpcService<BoundService<ReportService>>(),
+            endpoints.MapGrpcService<BoundService<HealthService>>(),
+        ];
+        Array.ForEach(services, service => service.Add(GrpcMessages.PassAccount));
     }
 
     private static void MapPages(IEndpointRouteBuilder endpoints)

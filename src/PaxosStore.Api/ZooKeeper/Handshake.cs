@@ -67,7 +67,6 @@ internal sealed class Handshake(
     private async Task HandleAsync(ConnectionContext connection)
     {
         using var account = connection.Features.GetRequiredFeature<ConnectionAccount>().OpenRequest();
-        RequestAccount.Current = account;
         using var cancellation = new CancellationTokenSource(ConnectTimeout, time);
         try
         {
@@ -207,7 +206,7 @@ internal sealed class Handshake(
                 ChangeSource.ZooKeeper,
                 () => identity.Credentials,
                 isLong: true,
-                connection.Features,
+                account,
                 cancellation
             );
             await new Connection(

@@ -20,7 +20,6 @@ internal sealed class Visitor : ClaimsIdentity
 {
     private readonly CallerStore _store;
     private readonly SignIn? _signIn;
-    private readonly ConnectionAccount? _connection;
     private readonly CancellationToken _disconnected;
 
     public Visitor(Authenticator authenticator, HttpContext http, SignIn? signIn, ZooKeeperOptions? zooKeeper)
@@ -28,13 +27,12 @@ internal sealed class Visitor : ClaimsIdentity
         var certificate = Credentials.GetCertificate(http);
         var certified = new Credentials(CertifiedUser: certificate is null ? null : Credentials.GetUser(certificate));
         _signIn = signIn;
-        _connection = http.Features.Get<ConnectionAccount>();
         _disconnected = http.RequestAborted;
         _store = authenticator.For(
             ChangeSource.Dashboard,
             () => signIn is null ? certified : signIn.Credentials ?? new Credentials(),
             isLong: false,
-            http.Features,
+            RequestAccount.Of(http),
             _disconnected
         );
         UsesToken = signIn?.Credentials?.Secret is not null;
@@ -44,6 +42,9 @@ internal sealed class Visitor : ClaimsIdentity
             Znodes.Add(login);
         }
     }
+
+    /// <summary>Gets the account of the request, which for an open page is its WebSocket.</summary>
+    public RequestAccount Account => _store.Account;
 
     /// <summary>Gets the identities that znode ACLs are checked against.</summary>
     public ZnodeIdentity Znodes { get; }
@@ -85,11 +86,7 @@ internal sealed class Visitor : ClaimsIdentity
     /// <exception cref="KvException">The read fails, or the member has no memory for it.</exception>
     public async Task<Charged<T>> LoadAsync<T>(CallerView state, Func<CallerView, T> load)
     {
-        if (_connection?.OpenRequest() is not { } account)
-        {
-            return new Charged<T>(load(state), null);
-        }
-
+        var account = Account.Connection.OpenRequest();
         try
         {
             account.Subject = typeof(T);

@@ -106,7 +106,7 @@ internal sealed class RequestHandler(
         }
 
         var caller = GetCaller(http, state);
-        if (RequestAccount.Current?.TryCharge(CircuitLimit.CircuitBytes) == false || !circuits.TryAcquire(caller))
+        if (!visitor.Account.TryCharge(CircuitLimit.CircuitBytes) || !circuits.TryAcquire(caller))
         {
             await PlainText.WriteAsync(http, StatusCodes.Status503ServiceUnavailable, "Too many pages are open.");
             return;

@@ -145,7 +145,7 @@ internal sealed class UserForms(Visitor visitor, Passwords passwords, TimeProvid
     private async Task<string> HashAsync(string password)
     {
         await ReadAsAdminAsync();
-        return await passwords.HashAsync(password, CancellationToken.None);
+        return await passwords.HashAsync(password, visitor.Account, CancellationToken.None);
     }
 
     private async Task<KvView> ReadAsAdminAsync()

@@ -17,6 +17,7 @@ namespace PaxosStore.Api.Tests.Common;
 public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
 {
     private readonly InMemoryKvStore _store = new();
+    private readonly TestRequest _request = new();
     private ServiceProvider _services = null!;
 
     private Authenticator Authenticator => _services.GetRequiredService<Authenticator>();
@@ -50,12 +51,16 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
 
     public async Task DisposeAsync() => await _services.DisposeAsync();
 
-    public void Dispose() => _store.Dispose();
+    public void Dispose()
+    {
+        _request.Dispose();
+        _store.Dispose();
+    }
 
     [Fact]
     public async Task Tokens_passwords_and_certificates_identify_the_user()
     {
-        var token = (await Authenticator.SignInAsync(new Login("ann", "secret"), default)).Token;
+        var token = (await Authenticator.SignInAsync(new Login("ann", "secret"), _request.Account, default)).Token;
         foreach (
             var credentials in (Credentials[])
                 [new(token), new(Login: new Login("ann", "secret")), new(CertifiedUser: "ann")]
@@ -127,7 +132,7 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
             ChangeSource.Etcd,
             () => credentials,
             isLong: true,
-            connection: null,
+            _request.Account,
             default
         );
         await connection.AdmitAsync(AccessRule.ByContent);
@@ -187,10 +192,10 @@ public sealed class CallerStoreTests : IAsyncLifetime, IDisposable
     }
 
     private CallerStore StoreFor(Credentials credentials) =>
-        Authenticator.For(ChangeSource.Etcd, () => credentials, isLong: false, connection: null, default);
+        Authenticator.For(ChangeSource.Etcd, () => credentials, isLong: false, _request.Account, default);
 
     private Task<string> HashAsync(string password) =>
-        _services.GetRequiredService<Passwords>().HashAsync(password, default);
+        _services.GetRequiredService<Passwords>().HashAsync(password, _request.Account, default);
 
     private async Task AsMemberAsync(KvCommand command) =>
         await _store.ExecuteAsync(command with { Caller = Caller.Member }, default);

@@ -216,13 +216,13 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     public async Task Even_a_short_pattern_on_a_short_text_is_a_large_read()
     {
         using var connection = OpenConnection();
-        using var account = RequestAccount.Current = connection.OpenRequest();
+        using var account = connection.OpenRequest();
 
         Assert.True(await account.RunAsync(MatchAsync, CancellationToken.None));
 
         Task<bool> MatchAsync()
         {
-            using var pattern = new GoPattern("a", "filter");
+            using var pattern = new GoPattern("a", "filter", account);
             return Task.FromResult(pattern.IsMatch("a") && account.Scheduler.IsLargeRead);
         }
     }
@@ -262,14 +262,18 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     public async Task A_flood_of_wrong_passwords_does_not_make_another_caller_fail()
     {
         var passwords = new Passwords(Options.Create(new CommonOptions { BcryptCost = 6 }));
-        var hash = await passwords.HashAsync("secret", CancellationToken.None);
+        using var attacker = new TestRequest();
+        var hash = await passwords.HashAsync("secret", attacker.Account, CancellationToken.None);
         using var leaves = new CancellationTokenSource();
-        var flood = Enumerable.Range(0, 400).Select(_ => passwords.VerifyAsync("guess", hash, leaves.Token).AsTask());
-        var guesses = Task.WhenAll(flood);
+        var guesses = Task.WhenAll(
+            Enumerable
+                .Range(0, 400)
+                .Select(_ => passwords.VerifyAsync("guess", hash, attacker.Account, leaves.Token).AsTask())
+        );
         using var connection = OpenConnection();
-        using var account = RequestAccount.Current = connection.OpenRequest();
+        using var account = connection.OpenRequest();
 
-        Assert.True(await passwords.VerifyAsync("secret", hash, CancellationToken.None));
+        Assert.True(await passwords.VerifyAsync("secret", hash, account, CancellationToken.None));
 
         await leaves.CancelAsync();
         Assert.False(await Record.ExceptionAsync(() => guesses) is KvException);

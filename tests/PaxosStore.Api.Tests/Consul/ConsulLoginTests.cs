@@ -198,7 +198,8 @@ public sealed class ConsulLoginTests : IAsyncLifetime
     [InlineData("^(?P<name>a)$", "a", "b")]
     public void A_pattern_matches_what_it_matches_in_Go(string pattern, string match, string other)
     {
-        using var compiled = new GoPattern(pattern, "");
+        using var request = new TestRequest();
+        using var compiled = new GoPattern(pattern, "", request.Account);
         Assert.Equal((true, false), (compiled.IsMatch(match), compiled.IsMatch(other)));
     }
 

@@ -18,9 +18,10 @@ public sealed class ResetStreamTests
     {
         await using var api = await ApiHost.StartAsync();
         var interceptor = api.Services.GetRequiredService<CallInterceptor>();
+        using var request = new TestRequest();
         var call = new GatewayCall(
             "/etcdserverpb.Watch/Watch",
-            new Microsoft.AspNetCore.Http.DefaultHttpContext(),
+            request.CreateHttpContext(),
             "",
             CancellationToken.None
         );
@@ -40,9 +41,10 @@ public sealed class ResetStreamTests
     {
         await using var api = await ApiHost.StartAsync();
         var interceptor = api.Services.GetRequiredService<CallInterceptor>();
+        using var request = new TestRequest();
         var call = new GatewayCall(
             "/etcdserverpb.Maintenance/Status",
-            new Microsoft.AspNetCore.Http.DefaultHttpContext(),
+            request.CreateHttpContext(),
             "",
             CancellationToken.None
         );

@@ -1,5 +1,4 @@
 using System.Net;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Options;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -73,18 +72,17 @@ internal sealed class Authenticator(
     /// <param name="source">The API that the client uses.</param>
     /// <param name="getCredentials">Returns the client's credentials.</param>
     /// <param name="isLong">Whether the call can outlive its token; see <see cref="CallerStore"/>.</param>
-    /// <param name="connection">The features of the client's connection or request.</param>
+    /// <param name="account">The account of the client's request or stream.</param>
     /// <param name="disconnected">Cancelled when the client disconnects.</param>
     internal CallerStore For(
         ChangeSource source,
         Func<Credentials> getCredentials,
         bool isLong,
-        IFeatureCollection? connection,
+        RequestAccount account,
         CancellationToken disconnected
     )
     {
-        var account = connection?.Get<ConnectionAccount>();
-        var address = (account?.Remote as IPEndPoint)?.Address;
+        var address = (account.Connection.Remote as IPEndPoint)?.Address;
         address = address is { IsIPv4MappedToIPv6: true } ? address.MapToIPv4() : address;
         return new CallerStore(store, this, gate, getCredentials, isLong, account, disconnected)
         {
@@ -100,7 +98,11 @@ internal sealed class Authenticator(
     /// <see cref="KvErrorCode.AuthNotEnabled"/>, <see cref="KvErrorCode.AuthFailed"/>, or any error of
     /// <see cref="IKvStore.ExecuteAsync"/>.
     /// </exception>
-    internal async ValueTask<IssuedToken> SignInAsync(Login login, CancellationToken cancellation)
+    internal async ValueTask<IssuedToken> SignInAsync(
+        Login login,
+        RequestAccount account,
+        CancellationToken cancellation
+    )
     {
         for (var attempt = 1; ; attempt++)
         {
@@ -110,7 +112,7 @@ internal sealed class Authenticator(
                 throw new KvException(KvErrorCode.AuthNotEnabled);
             }
 
-            var (user, revision) = await IdentifyByPasswordAsync(view, login, cancellation);
+            var (user, revision) = await IdentifyByPasswordAsync(view, login, account, cancellation);
             if (_jwt is not null)
             {
                 var signed = _jwt.Create(user, revision, await GetIncarnationAsync(view, cancellation));
@@ -143,6 +145,7 @@ internal sealed class Authenticator(
         KvView view,
         Credentials credentials,
         bool isFresh,
+        RequestAccount account,
         CancellationToken cancellation
     )
     {
@@ -158,7 +161,7 @@ internal sealed class Authenticator(
         {
             if (credentials.Login is { } login)
             {
-                return new CallerView(view, await IdentifyByPasswordAsync(view, login, cancellation));
+                return new CallerView(view, await IdentifyByPasswordAsync(view, login, account, cancellation));
             }
 
             return new CallerView(
@@ -215,6 +218,7 @@ internal sealed class Authenticator(
     internal async ValueTask<CallerView> IdentifyOnOpenApiAsync(
         KvView view,
         Credentials credentials,
+        RequestAccount account,
         CancellationToken cancellation
     )
     {
@@ -226,7 +230,7 @@ internal sealed class Authenticator(
 
         try
         {
-            var found = await IdentifyAsync(view, credentials, isFresh: true, cancellation);
+            var found = await IdentifyAsync(view, credentials, isFresh: true, account, cancellation);
             return view.Auth.CheckAdmin(found.Caller) == KvErrorCode.None ? found : guest;
         }
         catch (KvException e) when (e.Code == KvErrorCode.AuthFailed)
@@ -310,12 +314,17 @@ internal sealed class Authenticator(
         );
     }
 
-    private async ValueTask<Caller> IdentifyByPasswordAsync(KvView view, Login login, CancellationToken cancellation)
+    private async ValueTask<Caller> IdentifyByPasswordAsync(
+        KvView view,
+        Login login,
+        RequestAccount account,
+        CancellationToken cancellation
+    )
     {
         var isValid =
             view.Auth.Users.TryGetValue(login.User, out var user)
             && user.PasswordHash is { } hash
-            && await passwords.VerifyAsync(login.Password, hash, cancellation);
+            && await passwords.VerifyAsync(login.Password, hash, account, cancellation);
         return isValid ? new Caller(login.User, view.Auth.Revision) : throw new KvException(KvErrorCode.AuthFailed);
     }
 }

@@ -44,7 +44,7 @@ internal sealed class CallerStore(
     StartupGate gate,
     Func<Credentials> getCredentials,
     bool isLong,
-    ConnectionAccount? connection,
+    RequestAccount account,
     CancellationToken disconnected
 )
 {
@@ -73,6 +73,9 @@ internal sealed class CallerStore(
 
     /// <summary>Gets whether the caller has passed the call's <see cref="AccessRule"/>.</summary>
     internal bool IsAdmitted { get; private set; }
+
+    /// <summary>Gets the account that pays for the call's input, reads and replies.</summary>
+    internal RequestAccount Account => account;
 
     internal RequestMonitor Monitor => authenticator.Monitor;
 
@@ -128,14 +131,14 @@ internal sealed class CallerStore(
         for (var attempt = 1; ; attempt++)
         {
             var caller = renews && _renewsWithoutAuth ? Caller.Member : await AuthorizeAsync(command, cancellation);
-            RequestAccount.Current?.Scheduler.OnWrite();
+            account.Scheduler.OnWrite();
             try
             {
                 var result = await store.ExecuteAsync(command with { Caller = caller, Origin = Origin }, cancellation);
                 Monitor.Audit.RecordCommand(this, command, before, result);
 
-                result = await RequestAccount.LoadAsync(result, cancellation);
-                RequestAccount.Current?.Charge((long)result.RecordCount * IReadBudget.RecordBytes, scannedBytes: 0);
+                result = await account.LoadAsync(result, cancellation);
+                account.Charge((long)result.RecordCount * IReadBudget.RecordBytes, scannedBytes: 0);
 
                 // A renewal without a caller succeeds only while authentication is disabled.
                 if (renews && caller is null && _user is null)
@@ -169,7 +172,7 @@ internal sealed class CallerStore(
     internal async ValueTask ExecuteVerifiedAsync(KvCommand command, CancellationToken cancellation)
     {
         var before = store.View.Revision;
-        RequestAccount.Current?.Scheduler.OnWrite();
+        account.Scheduler.OnWrite();
         try
         {
             var result = await store.ExecuteAsync(
@@ -197,16 +200,15 @@ internal sealed class CallerStore(
     {
         await gate.PassAsync(StartupGate.MaxHold, cancellation);
         var view = await store.ReadAsync(consistency, cancellation);
-        var request = RequestAccount.Current;
-        if (request is { Scheduler.IsLargeRead: true })
+        if (account.Scheduler.IsLargeRead)
         {
             // A waiting read must not keep an old view in memory.
-            await request.Scheduler.WaitForTurnAsync(cancellation);
+            await account.Scheduler.WaitForTurnAsync(cancellation);
             view = store.View;
         }
 
         var seen = await IdentifyAsync(view, isFresh: consistency == ReadConsistency.Linearizable, cancellation);
-        return request is null ? seen : seen with { View = request.Meter(seen.View) };
+        return seen with { View = account.Meter(seen.View) };
     }
 
     /// <summary>Returns a linearizable view after authorizing <paramref name="op"/> against it.</summary>
@@ -347,8 +349,8 @@ internal sealed class CallerStore(
         }
 
         var callerView = isOpen
-            ? await authenticator.IdentifyOnOpenApiAsync(view, credentials, cancellation)
-            : await authenticator.IdentifyAsync(view, credentials, isFresh, cancellation);
+            ? await authenticator.IdentifyOnOpenApiAsync(view, credentials, account, cancellation)
+            : await authenticator.IdentifyAsync(view, credentials, isFresh, account, cancellation);
         LastCaller = callerView.Caller;
         if (callerView.Caller is not { } found || callerView.View.Auth.CheckUser(found) != KvErrorCode.None)
         {
@@ -358,7 +360,7 @@ internal sealed class CallerStore(
         authenticator.Activity.Record(found.User, callerView.View.Auth);
         if (!found.IsAnonymous)
         {
-            connection?.SignIn(found.GetNameAt(Origin.Address));
+            account.Connection.SignIn(found.GetNameAt(Origin.Address));
         }
 
         if (found.GuestOf is not null)

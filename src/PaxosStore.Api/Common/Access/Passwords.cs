@@ -25,18 +25,27 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.RequestTooLarge"/>: the password has more than 72 bytes, and bcrypt ignores the rest.
     /// </exception>
-    internal Task<string> HashAsync(string password, CancellationToken cancellation)
+    internal Task<string> HashAsync(string password, RequestAccount account, CancellationToken cancellation)
     {
         if (Encoding.UTF8.GetByteCount(password) > MaxBytes)
         {
             throw new KvException(KvErrorCode.RequestTooLarge);
         }
 
-        return RunAsync(() => BCrypt.Net.BCrypt.HashPassword(password, options.Value.BcryptCost), cancellation);
+        return RunAsync(
+            () => BCrypt.Net.BCrypt.HashPassword(password, options.Value.BcryptCost),
+            account,
+            cancellation
+        );
     }
 
     /// <summary>Returns whether the password matches the hash.</summary>
-    internal async ValueTask<bool> VerifyAsync(string password, string hash, CancellationToken cancellation)
+    internal async ValueTask<bool> VerifyAsync(
+        string password,
+        string hash,
+        RequestAccount account,
+        CancellationToken cancellation
+    )
     {
         var bytes = Encoding.UTF8.GetBytes(password);
         if (bytes.Length > MaxBytes)
@@ -45,7 +54,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
         }
 
         var digest = HMACSHA256.HashData(_key, bytes);
-        return IsCached(hash, digest) || await RunAsync(Verify, cancellation);
+        return IsCached(hash, digest) || await RunAsync(Verify, account, cancellation);
 
         // After a restart, many clients wait with the same password.
         bool Verify()
@@ -60,18 +69,18 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
         }
     }
 
-    private async Task<T> RunAsync<T>(Func<T> work, CancellationToken cancellation)
+    private async Task<T> RunAsync<T>(Func<T> work, RequestAccount account, CancellationToken cancellation)
     {
         // The request keeps its view while it waits.
-        var connection = RequestAccount.Current?.Connection;
-        connection?.OnWaiting(true);
+        var connection = account.Connection;
+        connection.OnWaiting(true);
         try
         {
-            await _queue.WaitAsync(connection?.Caller ?? "", cancellation).ConfigureAwait(false);
+            await _queue.WaitAsync(connection.Caller, cancellation).ConfigureAwait(false);
         }
         finally
         {
-            connection?.OnWaiting(false);
+            connection.OnWaiting(false);
         }
 
         var result = work();

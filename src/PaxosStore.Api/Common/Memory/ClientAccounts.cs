@@ -54,7 +54,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
 
     public void Dispose() => AnonymousTurn.Dispose();
 
-    /// <summary>Opens <see cref="RequestAccount.Current"/> for each HTTP request.</summary>
+    /// <summary>Serves each HTTP request with a <see cref="RequestAccount"/> among its features.</summary>
     internal sealed class RequestFilter : IStartupFilter
     {
         public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
@@ -62,12 +62,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
 
         private static async Task FilterAsync(HttpContext http, RequestDelegate next)
         {
-            if (http.Features.Get<ConnectionAccount>() is not { } connection)
-            {
-                await next(http);
-                return;
-            }
-
+            var connection = http.Features.GetRequiredFeature<ConnectionAccount>();
             if (!HttpProtocol.IsHttp2(http.Request.Protocol))
             {
                 await ServeAsync(http, connection, next);
@@ -116,7 +111,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
 
             using var body = request.Meter(http.Request.BodyReader, http);
             http.Features.Set<IRequestBodyPipeFeature>(body);
-            RequestAccount.Current = request;
+            http.Features.Set(request);
             await next(http);
 
             // gRPC leaves its reply in the web server's buffer, which must stay charged until the client has read it.

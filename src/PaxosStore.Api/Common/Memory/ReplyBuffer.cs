@@ -6,7 +6,7 @@ namespace PaxosStore.Api.Common;
 /// <summary>
 /// Collects a reply in segments, each charged before it is allocated, and sends it at the client's pace.
 /// </summary>
-/// <param name="account">The account of the request; null for none.</param>
+/// <param name="account">The account of the request; null for a short error, which must never be refused.</param>
 internal sealed class ReplyBuffer(RequestAccount? account) : IBufferWriter<byte>
 {
     private const int MinSegmentBytes = 1 << 10;

@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
@@ -23,21 +24,12 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     // The work of any message or read of a stream. The charge of the stream covers its memory.
     private const long MessageBytes = 256;
 
-    private static readonly AsyncLocal<RequestAccount?> Ambient = new();
-
     private readonly IMeasurement? _measurement = Metering.Meter?.Invoke(MeteredWork.Request);
     private long _chargedBytes;
     private Part _input;
     private Part _read;
     private Part _reply;
     private long _reservedBytes;
-
-    /// <summary>Gets or sets the account of the running HTTP request; null on a host without accounts.</summary>
-    public static RequestAccount? Current
-    {
-        get => Ambient.Value;
-        set => Ambient.Value = value;
-    }
 
     public ConnectionAccount Connection => connection;
 
@@ -48,6 +40,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
 
     /// <summary>Gets whether a charged reply waits for the client.</summary>
     public bool IsSending { get; private set; }
+
+    /// <summary>Returns the account that <see cref="ClientAccounts"/> has opened for an HTTP request.</summary>
+    public static RequestAccount Of(HttpContext http) => http.Features.GetRequiredFeature<RequestAccount>();
 
     /// <summary>Charges memory that lasts until <see cref="Release"/> or the end of the request.</summary>
     public bool TryCharge(long bytes)
@@ -123,10 +118,10 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         CancellationToken disconnected
     ) => Scheduler.ReadAsync(this, state, read, disconnected);
 
-    /// <summary>Reads the large values of a write's result, and charges them to the current request.</summary>
+    /// <summary>Reads the large values of a write's result, and charges them.</summary>
     /// <exception cref="KvException">They can't be read. The error says that the write was applied.</exception>
-    public static ValueTask<KvResult> LoadAsync(KvResult result, CancellationToken disconnected) =>
-        result.NeedsLoading() && Current is { } account ? account.LoadLargeAsync(result, disconnected) : new(result);
+    public ValueTask<KvResult> LoadAsync(KvResult result, CancellationToken disconnected) =>
+        result.NeedsLoading() ? LoadLargeAsync(result, disconnected) : new(result);
 
     /// <summary>Returns the view with this budget, unless the request is a stream that meters its own reads.</summary>
     public KvView Meter(KvView view) => Scheduler.IsReading ? view.WithBudget(this) : view;
@@ -143,6 +138,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         Scheduler.CountWork(allocatedBytes + scannedBytes);
         Grow(ref _read, allocatedBytes);
     }
+
+    /// <summary>Makes the request wait for its turn, because it will visit the whole state.</summary>
+    public Task BeginFullScanAsync(CancellationToken disconnected) => Scheduler.WaitForTurnAsync(disconnected);
 
     /// <summary>Reports a scan of the whole state. It holds one value at a time, and pays with its turn.</summary>
     public void OnFullScan(KvView view) => _measurement?.Charge(view.Used.Bytes);

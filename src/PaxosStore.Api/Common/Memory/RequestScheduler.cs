@@ -32,10 +32,6 @@ internal sealed class RequestScheduler(ConnectionAccount connection, FairQueue l
     /// <summary>Gets whether the request has written, so that it cannot start again.</summary>
     public bool HasWritten { get; private set; }
 
-    /// <summary>Makes the current request wait for its turn, because it will visit the whole state.</summary>
-    public static Task BeginFullScanAsync(CancellationToken disconnected) =>
-        RequestAccount.Current?.Scheduler.WaitForTurnAsync(disconnected) ?? Task.CompletedTask;
-
     /// <summary>Runs a request's handler, and runs it again as a large read if it needs that before it writes.</summary>
     public async Task<T> RunAsync<T>(RequestAccount account, Func<Task<T>> handler, CancellationToken disconnected)
     {

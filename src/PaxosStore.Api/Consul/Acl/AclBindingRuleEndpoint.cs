@@ -52,7 +52,7 @@ internal sealed class AclBindingRuleEndpoint(AclStore acl) : IConsulEndpoint
         var noMethod = AclAuthMethodEndpoint.DescribeMissing(owner);
         var method = AuthMethodInfo.From(records.AuthMethod(owner) ?? throw ConsulException.ServerError(noMethod));
         var rule = body with { ID = id, AuthMethod = owner };
-        Bindings.Validate(rule, JwtSettings.Parse(method.Config));
+        Bindings.Validate(rule, JwtSettings.Parse(method.Config), call.Account);
         var errors = new Dictionary<KvErrorCode, string>
         {
             [KvErrorCode.AuthMethodNotFound] = noMethod,

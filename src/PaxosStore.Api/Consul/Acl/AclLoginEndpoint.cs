@@ -46,13 +46,7 @@ internal sealed class AclLoginEndpoint(
     private async Task LoginAsync(ConsulCall call)
     {
         // A client may still send the token that has expired.
-        call.Store = authenticator.For(
-            ChangeSource.Consul,
-            () => Anonymous,
-            isLong: false,
-            call.Features,
-            call.Aborted
-        );
+        call.Store = authenticator.For(ChangeSource.Consul, () => Anonymous, isLong: false, call.Account, call.Aborted);
         await call.ReadBodyAsync(MaxBodyBytes);
         var body = await call.ReadJsonAsync<LoginRequest>();
         var description = Describe(body.Meta);
@@ -95,7 +89,7 @@ internal sealed class AclLoginEndpoint(
             throw ConsulException.ServerError("The auth method has changed during the login: try again");
         }
 
-        var (policies, grants) = Bindings.Of(records, method.Name, settings, claims, options.Datacenter);
+        var (policies, grants) = Bindings.Of(records, method.Name, settings, claims, options.Datacenter, call.Account);
         if (policies.IsEmpty && grants.IsEmpty)
         {
             throw ConsulException.Forbidden($"{ConsulException.Denied}: no binding rule gives this JWT anything");

@@ -19,13 +19,14 @@ internal sealed partial record Bindings(ImmutableArray<string> Policies, Immutab
         string method,
         JwtSettings settings,
         LoginClaims claims,
-        string datacenter
+        string datacenter,
+        RequestAccount account
     )
     {
         var policies = new List<string>();
         var grants = new List<AclGrant>();
         var rules = records.BindingRulesOf(method).Select(BindingRuleInfo.From);
-        foreach (var rule in rules.Where(rule => ParseSelector(rule)(claims)))
+        foreach (var rule in rules.Where(rule => ParseSelector(rule, account)(claims)))
         {
             var name = Render(rule, settings, key => claims.Values.GetValueOrDefault(key, ""));
             switch (rule.BindType)
@@ -53,22 +54,22 @@ internal sealed partial record Bindings(ImmutableArray<string> Policies, Immutab
     }
 
     /// <exception cref="ConsulException">The rule is invalid for a method with these settings.</exception>
-    internal static void Validate(BindingRuleInfo rule, JwtSettings settings)
+    internal static void Validate(BindingRuleInfo rule, JwtSettings settings, RequestAccount account)
     {
         if (rule.BindType is not ("service" or "node" or "role" or "policy"))
         {
             throw Invalid($"unknown BindType \"{rule.BindType}\": use service, node, role or policy");
         }
 
-        ParseSelector(rule);
+        ParseSelector(rule, account);
         if (!IsValidName(rule.BindType, Render(rule, settings, _ => "x")))
         {
             throw Invalid($"invalid BindName: \"{rule.BindName}\" makes no name of a {rule.BindType}");
         }
     }
 
-    private static Func<LoginClaims, bool> ParseSelector(BindingRuleInfo rule) =>
-        FilterParser.Parse(rule.Selector, ConsulJson.Contract<LoginClaims>(), isStrict: true);
+    private static Func<LoginClaims, bool> ParseSelector(BindingRuleInfo rule, RequestAccount account) =>
+        FilterParser.Parse(rule.Selector, ConsulJson.Contract<LoginClaims>(), account, isStrict: true);
 
     /// <summary>Fills in the variables. As in Consul, their values get lower case.</summary>
     private static string Render(BindingRuleInfo rule, JwtSettings settings, Func<string, string> getValue) =>

@@ -55,7 +55,7 @@ internal sealed class AgentAuthenticator(Authenticator authenticator)
                 ChangeSource.Consul,
                 () => credentials,
                 isLong: false,
-                call.Features,
+                call.Account,
                 call.Aborted
             );
             var state = await store.ReadAsync(ReadConsistency.Serializable, call.Aborted);

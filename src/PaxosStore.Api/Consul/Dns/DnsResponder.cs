@@ -45,7 +45,6 @@ internal sealed class DnsResponder(
         using var sender = new ConnectionAccount(accounts, new IPEndPoint(client, 0), abort: static () => { });
         using var account = sender.OpenRequest();
         account.Subject = "a DNS query";
-        RequestAccount.Current = account;
         try
         {
             account.ChargeInput(QueryBytes);
@@ -100,7 +99,7 @@ internal sealed class DnsResponder(
             catalog = catalog.ForToken(digest, time.GetUtcNow(), store.LogTimeEstimate);
         }
 
-        var zone = new DnsZone(catalog, options, prepared => queries.Execute(catalog, prepared, client));
+        var zone = new DnsZone(catalog, options, account, prepared => queries.Execute(catalog, prepared, client));
         if (zone.Contains(question.Name))
         {
             var records = DnsSizeLimit.Trim(await LookupAsync(zone, question, response), query, protocol);

@@ -15,8 +15,14 @@ internal sealed record ZoneRecords(List<DnsRecordBase> Answers, List<DnsRecordBa
 /// <summary>Looks up the names of services, nodes and addresses in the catalog. It does not follow aliases.</summary>
 /// <param name="catalog">The catalog as the anonymous token sees it, because DNS has no credentials.</param>
 /// <param name="options">The domain, the datacenter and the TTLs.</param>
+/// <param name="account">The account of the query.</param>
 /// <param name="runQuery">Runs a prepared query for the client.</param>
-internal sealed class DnsZone(ConsulCatalog catalog, ConsulOptions options, Func<QueryInfo, QueryResult> runQuery)
+internal sealed class DnsZone(
+    ConsulCatalog catalog,
+    ConsulOptions options,
+    RequestAccount account,
+    Func<QueryInfo, QueryResult> runQuery
+)
 {
     private const int MaxNameServers = 3;
 
@@ -115,7 +121,10 @@ internal sealed class DnsZone(ConsulCatalog catalog, ConsulOptions options, Func
 
     private ZoneRecords? LookupQuery(DnsQuestion question, string name)
     {
-        if (name.Length > DnsRecords.MaxNameLength || QueryExecutor.Resolve(catalog.Records, name) is not { } query)
+        if (
+            name.Length > DnsRecords.MaxNameLength
+            || QueryExecutor.Resolve(catalog.Records, name, account) is not { } query
+        )
         {
             return null;
         }

@@ -36,7 +36,7 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
 
         string GetPattern(string parameter)
         {
-            using var validated = Compile(call.Parameter(parameter), $"Invalid {parameter} filter");
+            using var validated = Compile(call.Parameter(parameter), call.Account, $"Invalid {parameter} filter");
             return call.Parameter(parameter);
         }
     }
@@ -69,24 +69,24 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
             var filters = (fired.NodeFilter, fired.ServiceFilter, fired.TagFilter);
             if (!verdicts.TryGetValue(filters, out var verdict))
             {
-                verdicts[filters] = verdict = Targets(fired, node, services);
+                verdicts[filters] = verdict = Targets(fired, node, services, call.Account);
             }
 
             return verdict;
         }
     }
 
-    private static bool Targets(UserEvent fired, string node, List<CatalogService> services)
+    private static bool Targets(UserEvent fired, string node, List<CatalogService> services, RequestAccount account)
     {
-        using var nodeFilter = Compile(fired.NodeFilter);
-        using var serviceFilter = Compile(fired.ServiceFilter);
-        using var tagFilter = Compile(fired.TagFilter);
+        using var nodeFilter = Compile(fired.NodeFilter, account);
+        using var serviceFilter = Compile(fired.ServiceFilter, account);
+        using var tagFilter = Compile(fired.TagFilter, account);
         return nodeFilter?.IsMatch(node) != false && (serviceFilter is null || services.Exists(IsTargeted));
 
         bool IsTargeted(CatalogService service) =>
             serviceFilter.IsMatch(service.Name) && (tagFilter is null || service.Tags.Any(tagFilter.IsMatch));
     }
 
-    private static GoPattern? Compile(string pattern, string errorPrefix = "Invalid filter") =>
-        pattern.Length == 0 ? null : new(pattern, errorPrefix);
+    private static GoPattern? Compile(string pattern, RequestAccount account, string errorPrefix = "Invalid filter") =>
+        pattern.Length == 0 ? null : new(pattern, errorPrefix, account);
 }

@@ -147,7 +147,7 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         string CutAfterSeparator(ReadOnlySpan<byte> key)
         {
             var offset = separator.Length == 0 ? -1 : key[prefixLength..].IndexOf(separator);
-            call.Account?.Charge(2L * key.Length, 0);
+            call.Account.Charge(2L * key.Length, 0);
             return Encoding.UTF8.GetString(offset < 0 ? key : key[..(prefixLength + offset + separator.Length)]);
         }
     }

@@ -83,7 +83,7 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store, IOptions<Common
         try
         {
             var file = await ReadStateFileAsync(call);
-            await RequestScheduler.BeginFullScanAsync(call.Aborted);
+            await call.Account.BeginFullScanAsync(call.Aborted);
             ReadAt read = (offset, into) => file.AsSpan((int)offset, into.Length).CopyTo(into);
             KvBackupReader.CheckHash(read, file.Length);
             return new KvBackupReader(read, file.Length - SHA256.HashSizeInBytes).CreateImage(isMigration: false);
@@ -109,7 +109,7 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store, IOptions<Common
         var blocks = (metadataBytes + TarBlockBytes - 1) / TarBlockBytes;
         await archive.ReadExactlyAsync(new byte[blocks * TarBlockBytes], call.Aborted);
         var length = await ReadTarHeaderAsync(archive, SnapshotEndpoint.StateFile, call.Aborted);
-        if (length > Array.MaxLength || call.Account?.TryCharge(BufferBytes + (length * MemoryPerFileByte)) == false)
+        if (length > Array.MaxLength || !call.Account.TryCharge(BufferBytes + (length * MemoryPerFileByte)))
         {
             throw ConsulException.TooLarge(
                 $"The member has too little memory to convert the snapshot. Extract {SnapshotEndpoint.StateFile} "

@@ -28,17 +28,17 @@ internal sealed record FilterComparison(string[] Selector, FilterOperator Operat
     private string Name => string.Join('.', Selector);
 
     /// <exception cref="ConsulException">The type has no such field, or the field has no such operator.</exception>
-    internal Predicate<object?> Compile(JsonTypeInfo type, int depth = 0)
+    internal Predicate<object?> Compile(JsonTypeInfo type, RequestAccount account, int depth = 0)
     {
         if (depth == Selector.Length)
         {
-            var test = CompileTest(type);
+            var test = CompileTest(type, account);
             return field => test(field) != IsNegated;
         }
 
         if (type.Kind == JsonTypeInfoKind.Enumerable)
         {
-            var testElement = Compile(type.Options.GetTypeInfo(type.ElementType!), depth);
+            var testElement = Compile(type.Options.GetTypeInfo(type.ElementType!), account, depth);
             return field => field is IEnumerable<object> list && list.Any(element => testElement(element));
         }
 
@@ -49,7 +49,7 @@ internal sealed record FilterComparison(string[] Selector, FilterOperator Operat
             var resultIfMissing = IsStrict
                 ? IsNegated != (Operator == FilterOperator.Empty)
                 : IsNegated || Operator == FilterOperator.Matches;
-            var testEntry = Compile(type.Options.GetTypeInfo(type.ElementType!), depth + 1);
+            var testEntry = Compile(type.Options.GetTypeInfo(type.ElementType!), account, depth + 1);
             return field => field is IDictionary map && map.Contains(key) ? testEntry(map[key]) : resultIfMissing;
         }
 
@@ -59,11 +59,11 @@ internal sealed record FilterComparison(string[] Selector, FilterOperator Operat
             throw Error($"Selector \"{Name}\" is not valid");
         }
 
-        var testProperty = Compile(type.Options.GetTypeInfo(property.PropertyType), depth + 1);
+        var testProperty = Compile(type.Options.GetTypeInfo(property.PropertyType), account, depth + 1);
         return owner => testProperty(owner is null ? null : property.Get!(owner));
     }
 
-    private Predicate<object?> CompileTest(JsonTypeInfo type)
+    private Predicate<object?> CompileTest(JsonTypeInfo type, RequestAccount account)
     {
         var isText = type.Type == typeof(string) || type.Type.IsEnum;
         switch (Operator)
@@ -91,7 +91,11 @@ internal sealed record FilterComparison(string[] Selector, FilterOperator Operat
             case FilterOperator.In when type.ElementType == typeof(string):
                 return field => field is IEnumerable<string> list && list.Contains(Value);
             case FilterOperator.Matches when isText:
-                var pattern = new GoPattern(Value, $"{ErrorPrefix}Failed to compile regular expression \"{Value}\"");
+                var pattern = new GoPattern(
+                    Value,
+                    $"{ErrorPrefix}Failed to compile regular expression \"{Value}\"",
+                    account
+                );
                 return field => pattern.IsMatch(ToText(field));
             case FilterOperator.Empty when type.ElementType is not null:
                 return field => field is not ICollection { Count: > 0 };

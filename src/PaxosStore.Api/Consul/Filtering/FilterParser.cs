@@ -5,7 +5,7 @@ namespace PaxosStore.Api.Consul.Filtering;
 /// <summary>
 /// Compiles a filter expression: comparisons joined by <c>not</c>, <c>and</c> and <c>or</c>, in order of precedence.
 /// </summary>
-internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type, bool isStrict)
+internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type, RequestAccount account, bool isStrict)
 {
     private const int MaxDepth = 100;
     private const int MaxPatterns = 16;
@@ -15,9 +15,15 @@ internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type, boo
     /// <summary>Returns a predicate over items of the type. A blank expression selects all items.</summary>
     /// <param name="text">The expression.</param>
     /// <param name="type">The contract of the items.</param>
+    /// <param name="account">Pays for the patterns.</param>
     /// <param name="isStrict">See <see cref="FilterComparison.IsStrict"/>.</param>
     /// <exception cref="ConsulException">The expression is invalid.</exception>
-    internal static Func<T, bool> Parse<T>(string text, JsonTypeInfo<T> type, bool isStrict = false)
+    internal static Func<T, bool> Parse<T>(
+        string text,
+        JsonTypeInfo<T> type,
+        RequestAccount account,
+        bool isStrict = false
+    )
     {
         if (string.IsNullOrWhiteSpace(text))
         {
@@ -25,7 +31,7 @@ internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type, boo
         }
 
         var scanner = new FilterScanner(text);
-        var expression = new FilterParser(scanner, type, isStrict).ParseOr(depth: 0);
+        var expression = new FilterParser(scanner, type, account, isStrict).ParseOr(depth: 0);
         scanner.ExpectEnd();
         return item => expression(item);
     }
@@ -71,7 +77,7 @@ internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type, boo
             return scanner.TrySymbol(")") ? group : throw scanner.Error("\")\" is expected");
         }
 
-        return (ParseComparison() with { IsStrict = isStrict }).Compile(type);
+        return (ParseComparison() with { IsStrict = isStrict }).Compile(type, account);
     }
 
     private FilterComparison ParseComparison()

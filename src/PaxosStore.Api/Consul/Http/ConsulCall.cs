@@ -28,16 +28,15 @@ internal sealed partial class ConsulCall
     {
         _http = http;
         _options = options;
+        Account = RequestAccount.Of(http);
         var target = http.Features.Get<IHttpRequestFeature>()!.RawTarget.Split('?', 2);
         Path = RequestTarget.Unescape(target[0]);
         RawQuery = target.Length > 1 ? target[1] : "";
         _parameters = RequestTarget.ParseQuery(RawQuery);
     }
 
-    /// <summary>
-    /// The memory of the request; null in an agent. A large read makes the handler run a second time.
-    /// </summary>
-    internal RequestAccount? Account { get; } = RequestAccount.Current;
+    /// <summary>The memory of the request. A large read makes the handler run a second time.</summary>
+    internal RequestAccount Account { get; }
 
     /// <summary>Whether a blocking query has waited already, in an earlier run of the handler.</summary>
     internal bool HasWaited { get; set; }
@@ -74,8 +73,6 @@ internal sealed partial class ConsulCall
     internal string Argument => Encoding.UTF8.GetString(ArgumentBytes);
 
     internal IHeaderDictionary Headers => _http.Request.Headers;
-
-    internal IFeatureCollection Features => _http.Features;
 
     internal IPAddress? RemoteAddress => _http.Connection.RemoteIpAddress;
 
@@ -148,7 +145,7 @@ internal sealed partial class ConsulCall
     internal TimeSpan? Duration(string name) => GoSyntax.ParseDuration(Parameter(name).IfEmpty("0"));
 
     /// <summary>Compiles <c>?filter=</c> for items of the given type.</summary>
-    internal Func<T, bool> Filter<T>() => FilterParser.Parse(Parameter("filter"), ConsulJson.Contract<T>());
+    internal Func<T, bool> Filter<T>() => FilterParser.Parse(Parameter("filter"), ConsulJson.Contract<T>(), Account);
 
     /// <summary>Returns the body as a stream of any length. The caller must charge what it keeps.</summary>
     internal Stream OpenUnlimitedBody()
@@ -162,14 +159,14 @@ internal sealed partial class ConsulCall
     internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes)
     {
         // A handler that has authorized its caller keeps that view while the body arrives.
-        Account?.Connection.OnWaiting(true);
+        Account.Connection.OnWaiting(true);
         try
         {
             return _body ??= await ReceiveBodyAsync(maxBytes);
         }
         finally
         {
-            Account?.Connection.OnWaiting(false);
+            Account.Connection.OnWaiting(false);
         }
     }
 
@@ -182,7 +179,7 @@ internal sealed partial class ConsulCall
         while ((read = await _http.Request.Body.ReadAsync(buffer.Memory, Aborted)) > 0)
         {
             CheckSize(body.Length + read);
-            Account?.ChargeInput(3 * (body.Length + read));
+            Account.ChargeInput(3 * (body.Length + read));
             body.Write(buffer.Memory.Span[..read]);
         }
 
@@ -206,11 +203,7 @@ internal sealed partial class ConsulCall
         where T : class
     {
         var body = await ReadBodyAsync();
-        if (Account is { } account)
-        {
-            await account.BeginDecodingAsync(2 * DecodingCost.OfJson(new ReadOnlySequence<byte>(body)));
-        }
-
+        await Account.BeginDecodingAsync(2 * DecodingCost.OfJson(new ReadOnlySequence<byte>(body)));
         var json = body.AsSpan().Trim(" \t\r\n"u8);
         var isEmpty = json.IsEmpty || json.SequenceEqual("null"u8);
         return isEmpty ? null : RequestDecoder.Decode(json, ConsulJson.Contract<T>(), errorPrefix);

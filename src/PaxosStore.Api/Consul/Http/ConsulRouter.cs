@@ -44,7 +44,7 @@ internal sealed class ConsulRouter(
         {
             call = new ConsulCall(http, options);
             call.Agent = await agents.AuthenticateAsync(call);
-            await (call.Account?.RunAsync(() => DispatchOnceAsync(call), call.Aborted) ?? DispatchAsync(call));
+            await call.Account.RunAsync(() => DispatchOnceAsync(call), call.Aborted);
         }
         catch (ConsulException e)
         {

@@ -70,7 +70,7 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
         var consistency = store.GetConsistency(call);
         var catalog = store.OpenCatalog(await store.ReadAsync(call, consistency));
         store.SetQueryHeaders(call, catalog.Revision, consistency);
-        return (catalog, QueryExecutor.Resolve(catalog.Records, name) ?? throw NotFound());
+        return (catalog, QueryExecutor.Resolve(catalog.Records, name, call.Account) ?? throw NotFound());
     }
 
     private async Task CreateAsync(ConsulCall call)
@@ -108,7 +108,7 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
         // Rendering validates the template, which can be costly, so the permission is checked first.
         var catalog = store.OpenCatalog(await store.ReadAsync(call, ReadConsistency.Linearizable));
         catalog.Demand(AclResource.Query, body.Name, Access.Write);
-        QueryTemplate.Render(body, ConsulNames.CheckLength(body.Name));
+        QueryTemplate.Render(body, ConsulNames.CheckLength(body.Name), call.Account);
         try
         {
             await ModifyAsync(call, new QueryPutCommand(body.ToRecord(id), isNew));

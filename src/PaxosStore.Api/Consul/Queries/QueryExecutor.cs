@@ -11,11 +11,11 @@ namespace PaxosStore.Api.Consul.Queries;
 internal sealed class QueryExecutor(IKvStore store, ClientNodes nodes, ConsulOptions options, TimeProvider time)
 {
     /// <summary>Finds a query by its ID, by its name, or as the template with the longest matching prefix.</summary>
-    internal static QueryInfo? Resolve(CatalogView records, string name)
+    internal static QueryInfo? Resolve(CatalogView records, string name, RequestAccount account)
     {
         // A template needs a name to fill its variables, so its ID does not select it.
         var query = records.Query(name) is { Record.IsTemplate: false } byId ? byId : records.QueryNamed(name);
-        return query is null ? null : QueryTemplate.Render(QueryInfo.From(query), name);
+        return query is null ? null : QueryTemplate.Render(QueryInfo.From(query), name, account);
     }
 
     /// <summary>Returns the matching instances in random order, but those on the nearest node first.</summary>

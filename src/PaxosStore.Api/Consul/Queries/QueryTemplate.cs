@@ -11,7 +11,7 @@ internal static partial class QueryTemplate
 
     /// <summary>Returns the query for a name. A query that is not a template is returned unchanged.</summary>
     /// <exception cref="ConsulException">The template is invalid.</exception>
-    internal static QueryInfo Render(QueryInfo query, string name)
+    internal static QueryInfo Render(QueryInfo query, string name, RequestAccount account)
     {
         if (!query.IsTemplate)
         {
@@ -26,7 +26,7 @@ internal static partial class QueryTemplate
         var pattern = query.Template.Regexp;
         var match =
             pattern.Length > 0
-                ? new GoPattern(pattern, "failed compiling template: Bad Regexp").Match(name)
+                ? new GoPattern(pattern, "failed compiling template: Bad Regexp", account).Match(name)
                 : Match.Empty;
         var variables = 0;
         var service = query.Service with

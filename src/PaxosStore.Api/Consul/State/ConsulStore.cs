@@ -48,7 +48,7 @@ internal sealed class ConsulStore(
     internal async ValueTask<KvResult> ExecuteAsync(ConsulCall call, KvCommand command)
     {
         // A request that has read keeps its view while its write waits, so its connection is charged for that.
-        var connection = call.HasRead ? call.Account?.Connection : null;
+        var connection = call.HasRead ? call.Account.Connection : null;
         connection?.OnWaiting(true);
         try
         {
@@ -152,7 +152,7 @@ internal sealed class ConsulStore(
         // An unchanged result is watched from the current revision, because the index may have been compacted.
         var result = Run(query, state, index);
         var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
-        call.Account?.EndRead();
+        call.Account.EndRead();
         return (result.WiderTopic is { } wider ? [result.WatchedKeys, wider.Range] : [result.WatchedKeys], lastSeen);
     }
 
@@ -251,7 +251,7 @@ internal sealed class ConsulStore(
             ChangeSource.Consul,
             () => call.Credentials,
             isLong: false,
-            call.Features,
+            call.Account,
             call.Aborted
         );
 }

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -22,10 +23,10 @@ internal static class CallClient
             ChangeSource.Etcd,
             () => GetCredentials(context),
             isLong,
-            context.Http().Features,
+            RequestAccount.Of(context.Http()),
             context.CancellationToken
         );
-        context.UserState[typeof(CallerStore)] = caller;
+        context.Http().Features.Set(caller);
         return caller.AdmitAsync(AccessRules.GetRule(context.Method));
     }
 
@@ -35,11 +36,11 @@ internal static class CallClient
 
     /// <summary>Returns the store for the call's client.</summary>
     internal static CallerStore Store(this ServerCallContext context) =>
-        (CallerStore)context.UserState[typeof(CallerStore)];
+        context.Http().Features.GetRequiredFeature<CallerStore>();
 
     /// <summary>Returns the store for the call's client, or null if the call ended before its admission.</summary>
     internal static CallerStore? FindStore(this ServerCallContext context) =>
-        context.UserState.TryGetValue(typeof(CallerStore), out var store) ? (CallerStore)store : null;
+        context.Http().Features.Get<CallerStore>();
 
     /// <summary>Returns whether the client asked for the call to fail when there is no leader.</summary>
     internal static bool RequiresLeader(this ServerCallContext context) => GetHeader(context, "hasleader") == "true";

@@ -24,8 +24,8 @@ internal sealed class GatewayExchange(
     // A message near the size limit is less than twice as large in JSON as in protobuf.
     private readonly JsonValueSplitter _values = new(input, 2L * maxMessageBytes);
 
-    private readonly RequestAccount? _account = RequestAccount.Current;
-    private readonly ReplyBuffer _reply = new(RequestAccount.Current);
+    private readonly RequestAccount _account = RequestAccount.Of(http);
+    private readonly ReplyBuffer _reply = new(RequestAccount.Of(http));
 
     private bool _isBroken;
     private bool _writesChunks;
@@ -45,7 +45,7 @@ internal sealed class GatewayExchange(
             var found = await _values.ReadAsync(
                 json =>
                 {
-                    _account?.ChargeInput(DecodingCost.OfJson(json));
+                    _account.ChargeInput(DecodingCost.OfJson(json));
                     message = create();
                     JsonReader.Read(json, (IMessage)message);
                 },
@@ -83,7 +83,7 @@ internal sealed class GatewayExchange(
     internal Task ReplyAsync(IMessage reply)
     {
         Buffer(reply, JsonWriter.Write);
-        _account?.EndRead();
+        _account.EndRead();
         return SendAsync(StatusCodes.Status200OK, _reply);
     }
 

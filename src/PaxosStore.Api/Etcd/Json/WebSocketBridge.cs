@@ -30,13 +30,13 @@ internal static class WebSocketBridge
         using var socket = await http.WebSockets.AcceptWebSocketAsync(protocol);
         using var disconnected = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         var input = new Pipe();
-        using var metered = RequestAccount.Current?.Meter(input.Reader, http);
+        using var metered = RequestAccount.Of(http).Meter(input.Reader, http);
         var output = new Pipe();
         var receiving = ReceiveAsync(socket, input.Writer, disconnected);
         var sending = SendAsync(socket, output.Reader, disconnected.Token, http.RequestAborted);
         try
         {
-            await call(metered ?? input.Reader, output.Writer, authorization, disconnected.Token);
+            await call(metered, output.Writer, authorization, disconnected.Token);
         }
         finally
         {

@@ -47,11 +47,13 @@ internal sealed class KeyQueue(CallerStore store)
     /// <summary>
     /// Returns the first key of a sorted read. A long queue makes that a large read, also after a write.
     /// </summary>
-    internal static async ValueTask<KeyValue?> FindAsync(KvView view, RangeOp op, CancellationToken cancellation)
+    internal async ValueTask<KeyValue?> FindAsync(KvView view, RangeOp op, CancellationToken cancellation)
     {
-        var result = RequestAccount.Current is { } account
-            ? await account.ReadAsync(view, (view, budget) => view.WithBudget(budget).Range(op), cancellation)
-            : view.Range(op);
+        var result = await store.Account.ReadAsync(
+            view,
+            (view, budget) => view.WithBudget(budget).Range(op),
+            cancellation
+        );
         return result.Kvs.FirstOrDefault();
     }
 

@@ -53,6 +53,7 @@ internal sealed class AuthService(
         {
             var (token, revision, term) = await authenticator.SignInAsync(
                 new Login(request.Name, request.Password),
+                context.Store().Account,
                 context.CancellationToken
             );
             return new AuthenticateResponse { Header = headers.At(revision, term), Token = token };
@@ -239,7 +240,7 @@ internal sealed class AuthService(
     {
         try
         {
-            return await passwords.HashAsync(password, context.CancellationToken);
+            return await passwords.HashAsync(password, context.Store().Account, context.CancellationToken);
         }
         catch (KvException e) when (e.Code == KvErrorCode.RequestTooLarge)
         {

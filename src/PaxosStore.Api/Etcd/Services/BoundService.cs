@@ -3,7 +3,6 @@ using Google.Protobuf.Reflection;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Json;
-using PaxosStore.Api.Etcd.Metrics;
 
 namespace PaxosStore.Api.Etcd.Services;
 
@@ -21,7 +20,7 @@ internal interface IBoundService
 internal sealed class BoundService<TService>(
     TService service,
     Action<ServiceBinderBase, TService> bind,
-    GrpcMetrics metrics
+    GrpcMessages messages
 ) : IServiceMethodProvider<BoundService<TService>>, IBoundService
     where TService : class
 {
@@ -29,9 +28,9 @@ internal sealed class BoundService<TService>(
     public void Bind(GatewayMethods gateway) => bind(gateway, service);
 
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<BoundService<TService>> context) =>
-        bind(new Binder(context, metrics), service);
+        bind(new Binder(context, messages), service);
 
-    private sealed class Binder(ServiceMethodProviderContext<BoundService<TService>> context, GrpcMetrics metrics)
+    private sealed class Binder(ServiceMethodProviderContext<BoundService<TService>> context, GrpcMessages messages)
         : ServiceBinderBase
     {
         public override void AddMethod<TRequest, TResponse>(
@@ -88,8 +87,7 @@ internal sealed class BoundService<TService>(
             DeserializationContext context
         )
         {
-            metrics.BytesReceived.Add(context.PayloadLength);
-            GrpcMessages.ChargeRequest(context, getType);
+            messages.ChargeRequest(context, getType);
             try
             {
                 return marshaller.ContextualDeserializer(context);
@@ -105,12 +103,11 @@ internal sealed class BoundService<TService>(
         {
             var message = (IMessage)reply!;
             var size = message.CalculateSize();
-            GrpcMessages.ChargeReply(size);
-            metrics.BytesSent.Add(size);
+            messages.ChargeReply(size);
             context.SetPayloadLength(size);
             message.WriteTo(context.GetBufferWriter());
             context.Complete();
-            RequestAccount.Current?.EndRead();
+            GrpcMessages.EndRead();
         }
     }
 }

@@ -132,7 +132,7 @@ internal sealed class ElectionService(
         var oldest = KeyQueue.Oldest(request.Name.Memory);
         var view = await caller.ReadAsync(oldest, cancellation);
         var revision = view.Revision;
-        var kv = await KeyQueue.FindAsync(view, oldest, cancellation);
+        var kv = await new KeyQueue(caller).FindAsync(view, oldest, cancellation);
         try
         {
             if (kv is null)

@@ -43,19 +43,11 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         var view = await ReadAsync(op, request.Serializable, context);
         var header = headers.At(view);
         var chunks = new RangeChunker(view, op, _limits.MaxRequestBytes);
-        var account = RequestAccount.Current;
+        var store = context.Store();
 
         // Each chunk reads the latest view at the same revision, so a slow client keeps no old view in memory.
-        RangeResult? ReadChunk(CallerStore store, IReadBudget? budget) =>
-            chunks.Next(budget is null ? store.View : store.View.WithBudget(budget));
-        while (
-            (
-                account is null
-                    ? ReadChunk(context.Store(), budget: null)
-                    : await account.ReadAsync(context.Store(), ReadChunk, context.CancellationToken)
-            )
-                is { } chunk
-        )
+        RangeResult? ReadChunk(CallerStore caller, IReadBudget budget) => chunks.Next(caller.View.WithBudget(budget));
+        while (await store.Account.ReadAsync(store, ReadChunk, context.CancellationToken) is { } chunk)
         {
             var reply = FromKv.ToReply(chunk);
             reply.Header = chunks.IsAtEnd ? header : null;

@@ -121,8 +121,7 @@ internal sealed class MaintenanceService(
     /// </summary>
     public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
     {
-        await RequestScheduler.BeginFullScanAsync(context.CancellationToken);
-        var (view, digest) = ScanLatestView(view => view.ComputeDigest());
+        var (view, digest) = await ScanLatestViewAsync(context, view => view.ComputeDigest());
         return new HashResponse { Header = headers.At(view), Hash = BinaryPrimitives.ReadUInt32LittleEndian(digest) };
     }
 
@@ -132,8 +131,7 @@ internal sealed class MaintenanceService(
     /// </summary>
     public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
     {
-        await RequestScheduler.BeginFullScanAsync(context.CancellationToken);
-        var (view, hash) = ScanLatestView(view => view.HashKv(request.Revision));
+        var (view, hash) = await ScanLatestViewAsync(context, view => view.HashKv(request.Revision));
         return new HashKVResponse
         {
             Header = headers.At(view),
@@ -151,7 +149,7 @@ internal sealed class MaintenanceService(
     )
     {
         using var end = streams.Begin(context);
-        await RequestScheduler.BeginFullScanAsync(end.Token);
+        await context.Store().Account.BeginFullScanAsync(end.Token);
         using var backup = admin.OpenBackup();
         context.Store().RecordBackup();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(end.Token, backup.Cancelled);
@@ -188,12 +186,14 @@ internal sealed class MaintenanceService(
     }
 
     /// <summary>Scans the latest view, and retries with a newer view if a compaction interrupts the scan.</summary>
-    private (KvView View, T Result) ScanLatestView<T>(Func<KvView, T> scan)
+    private async Task<(KvView View, T Result)> ScanLatestViewAsync<T>(ServerCallContext context, Func<KvView, T> scan)
     {
+        var account = context.Store().Account;
+        await account.BeginFullScanAsync(context.CancellationToken);
         while (true)
         {
             var view = store.View;
-            RequestAccount.Current?.OnFullScan(view);
+            account.OnFullScan(view);
             try
             {
                 return (view, scan(view));

@@ -7,7 +7,6 @@ using Grpc.Core;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Api.Etcd.Json;
-using PaxosStore.Api.Etcd.Metrics;
 using PaxosStore.Api.Etcd.Watching;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
@@ -23,7 +22,7 @@ internal sealed class WatchService(
     ReplyHeaders headers,
     IOptions<EtcdApiOptions> options,
     StreamCancellation streams,
-    GrpcMetrics metrics,
+    GrpcMessages messages,
     TimeProvider time
 ) : IBoundService
 {
@@ -51,15 +50,10 @@ internal sealed class WatchService(
     {
         context.ReportIncarnation(store);
         using var end = streams.Begin(context);
-        var account = RequestAccount.Current;
-        var sink = new FrameSink(writer, flush, FlushBytes, context.Store(), account, isJson: context is GatewayCall);
+        var sink = new FrameSink(writer, flush, FlushBytes, context.Store(), isJson: context is GatewayCall);
         try
         {
-            await new WatchStream(store, context.Store(), headers, options.Value, sink, account).RunAsync(
-                reader,
-                time,
-                end
-            );
+            await new WatchStream(store, context.Store(), headers, options.Value, sink).RunAsync(reader, time, end);
         }
         catch (RpcException e) when (e.Status.Detail == EtcdErrors.FromStore(KvErrorCode.Overloaded).Status.Detail)
         {
@@ -74,8 +68,7 @@ internal sealed class WatchService(
 
     private WatchRequest Read(DeserializationContext context)
     {
-        metrics.BytesReceived.Add(context.PayloadLength);
-        GrpcMessages.ChargeRequest(context, static () => WatchRequest.Descriptor);
+        messages.ChargeRequest(context, static () => WatchRequest.Descriptor);
         try
         {
             return WatchRequest.Parser.ParseFrom(context.PayloadAsReadOnlySequence());
@@ -89,8 +82,7 @@ internal sealed class WatchService(
     private void Write(WatchFrame frame, SerializationContext context)
     {
         var size = WatchFrameWriter.GetSize(frame);
-        GrpcMessages.ChargeReply(size);
-        metrics.BytesSent.Add(size);
+        messages.ChargeReply(size);
         context.SetPayloadLength(size);
         WatchFrameWriter.Write(frame, context.GetBufferWriter());
         context.Complete();

@@ -14,7 +14,6 @@ internal sealed class FrameSink(
     StreamFlush flush,
     int flushBytes,
     CallerStore caller,
-    RequestAccount? account,
     bool isJson
 )
 {
@@ -49,6 +48,6 @@ internal sealed class FrameSink(
         CallRecorder.RecordEvents(caller, _bufferedBytes);
         _bufferedBytes = 0;
         await flush(cancellation);
-        account?.EndReply();
+        caller.Account.EndReply();
     }
 }

@@ -95,7 +95,7 @@ internal sealed class StreamWatcher : IDisposable
         return await caller.CheckReadAsync(auth, _range);
     }
 
-    internal WatchBatch Read(IReadBudget? budget) => _cursor.TryRead(MaxBatchBytes, budget);
+    internal WatchBatch Read(IReadBudget budget) => _cursor.TryRead(MaxBatchBytes, budget);
 
     public void Dispose()
     {

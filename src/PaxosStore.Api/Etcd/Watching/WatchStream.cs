@@ -23,8 +23,7 @@ internal sealed class WatchStream(
     CallerStore caller,
     ReplyHeaders headers,
     EtcdApiOptions options,
-    FrameSink sink,
-    RequestAccount? account
+    FrameSink sink
 )
 {
     // The account covers only a few decoded requests of a stream.
@@ -225,7 +224,7 @@ internal sealed class WatchStream(
     {
         var newSlots = _watchers.Count + _compactedIds.Count < _chargedSlots ? 0 : 1;
         var bytes = StreamWatcher.OverheadBytes + StreamWatcher.GetKeyBytes(GetRange(request)) + (newSlots * SlotBytes);
-        if (account?.TryCharge(bytes) == false)
+        if (!caller.Account.TryCharge(bytes))
         {
             return EtcdErrors.WatchRefused(EtcdErrors.FromStore(KvErrorCode.Overloaded));
         }
@@ -239,7 +238,7 @@ internal sealed class WatchStream(
     {
         _watchers.Remove(watcher.Id);
         watcher.Dispose();
-        account?.Release(watcher.KeyBytes + (reservesId ? 0 : StreamWatcher.OverheadBytes));
+        caller.Account.Release(watcher.KeyBytes + (reservesId ? 0 : StreamWatcher.OverheadBytes));
         if (reservesId)
         {
             _compactedIds.Add(watcher.Id);
@@ -272,7 +271,7 @@ internal sealed class WatchStream(
         }
         else if (_compactedIds.Remove(id))
         {
-            account?.Release(StreamWatcher.OverheadBytes);
+            caller.Account.Release(StreamWatcher.OverheadBytes);
         }
         else
         {
@@ -293,7 +292,7 @@ internal sealed class WatchStream(
         }
         catch (KvException e) when (e.Code is KvErrorCode.Compacted or KvErrorCode.ReplyTooLarge)
         {
-            account?.EndRead();
+            caller.Account.EndRead();
             Close(watcher, reservesId: true);
 
             // As in etcd, the frame carries the compact revision but no header revision. A revision that is too large
@@ -311,7 +310,8 @@ internal sealed class WatchStream(
     /// <summary>Reads the next events. The cursor keeps its place while the member has no memory for them.</summary>
     private async ValueTask<WatchBatch> ReadAsync(StreamWatcher watcher, CancellationToken cancellation)
     {
-        for (var attempt = 0; account is not null; attempt++)
+        var account = caller.Account;
+        for (var attempt = 0; ; attempt++)
         {
             try
             {
@@ -327,8 +327,6 @@ internal sealed class WatchStream(
                 await RequestAccount.BackOffAsync(cancellation);
             }
         }
-
-        return watcher.Read(budget: null);
     }
 
     private async ValueTask<long> SendAsync(
@@ -343,7 +341,7 @@ internal sealed class WatchStream(
             var refusal = batch.Auth is { } auth ? await watcher.CheckAsync(auth, caller) : KvErrorCode.None;
             if (refusal != KvErrorCode.None)
             {
-                account?.EndRead();
+                caller.Account.EndRead();
                 await RefuseAsync(watcher, refusal, cancellation);
                 return -1;
             }
@@ -353,7 +351,7 @@ internal sealed class WatchStream(
             await SendEventsAsync(watcher, batch, cancellation);
         }
 
-        account?.EndRead();
+        caller.Account.EndRead();
         if (batch.IsProgressDue)
         {
             await sink.WriteAsync(CreateFrame(watcher.Id, batch.Revision), cancellation);

@@ -4,6 +4,7 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.ZooKeeper;
@@ -15,23 +16,23 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
 {
     private readonly Command[] _commands =
     [
-        new("conf", "configuration", reports.Configuration),
-        new("cons", "connections", reports.Connections),
-        new("crst", "connection_stat_reset", reports.ResetConnections, IsPrivate: true),
-        new("dirs", "dirs", reports.Directories),
+        new("conf", "configuration", _ => reports.Configuration()),
+        new("cons", "connections", _ => reports.Connections()),
+        new("crst", "connection_stat_reset", _ => reports.ResetConnections(), IsPrivate: true),
+        new("dirs", "dirs", _ => reports.Directories()),
         new("dump", "dump", reports.Ephemerals, IsPrivate: true),
-        new("envi", "environment", Reports.Environment),
-        new("isro", "is_read_only", reports.IsReadOnly),
-        new("lead", "leader", reports.Leader),
-        new("mntr", "monitor", reports.Monitor),
-        new("ruok", "ruok", () => new Report("imok", [])),
-        new("srst", "stat_reset", reports.ResetServer, IsPrivate: true),
-        new("srvr", "server_stats", () => reports.Server(listsClients: false)),
-        new("stat", "stats", () => reports.Server(listsClients: true)),
-        new("vote", "voting_view", reports.Voters),
+        new("envi", "environment", _ => Reports.Environment()),
+        new("isro", "is_read_only", _ => reports.IsReadOnly()),
+        new("lead", "leader", _ => reports.Leader()),
+        new("mntr", "monitor", _ => reports.Monitor()),
+        new("ruok", "ruok", _ => new Report("imok", [])),
+        new("srst", "stat_reset", _ => reports.ResetServer(), IsPrivate: true),
+        new("srvr", "server_stats", _ => reports.Server(listsClients: false)),
+        new("stat", "stats", _ => reports.Server(listsClients: true)),
+        new("vote", "voting_view", _ => reports.Voters()),
         new("wchc", "watches", reports.WatchesBySession, IsPrivate: true),
         new("wchp", "watches_by_path", reports.WatchesByPath, IsPrivate: true),
-        new("wchs", "watch_summary", reports.WatchSummary),
+        new("wchs", "watch_summary", _ => reports.WatchSummary()),
     ];
 
     /// <summary>Responds to a four-letter word, unless the word is unknown.</summary>
@@ -67,7 +68,7 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
         }
 
         var found = Array.Find(_commands, command => command.Name == name || command.Word == name);
-        var account = RequestAccount.Current;
+        var account = RequestAccount.Of(http);
         var report = found is null
             ? Report.Failure($"Unknown command: {name}")
             : await RunAsync(found, account, http.RequestAborted);
@@ -90,17 +91,17 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
     }
 
     /// <summary>The commands that reveal paths list all watches or all ephemeral znodes, so they are reads.</summary>
-    private async Task<Report> RunAsync(Command command, RequestAccount? account, CancellationToken cancellation)
+    private async Task<Report> RunAsync(Command command, RequestAccount account, CancellationToken cancellation)
     {
-        if (!command.IsPrivate || account is null)
+        if (!command.IsPrivate)
         {
-            return Run(command);
+            return Run(command, account);
         }
 
-        return await account.ReadAsync(command, (_, _) => Run(command), cancellation);
+        return await account.ReadAsync(command, Run, cancellation);
     }
 
-    private Report Run(Command command)
+    private Report Run(Command command, IReadBudget budget)
     {
         try
         {
@@ -109,7 +110,7 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
                     $"{command.Word} is not executed because authentication is enabled and this command "
                         + "carries no credentials."
                 )
-                : command.Run();
+                : command.Run(budget);
         }
         catch (KvException e) when (e.Code == KvErrorCode.NotReady)
         {
@@ -122,7 +123,7 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
     }
 
     /// <param name="IsPrivate">Whether the command reveals paths or resets statistics.</param>
-    private sealed record Command(string Word, string Name, Func<Report> Run, bool IsPrivate = false);
+    private sealed record Command(string Word, string Name, Func<IReadBudget, Report> Run, bool IsPrivate = false);
 }
 
 /// <summary>The output of an admin command, as text and as JSON fields.</summary>

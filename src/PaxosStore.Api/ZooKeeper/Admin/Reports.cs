@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text.Json;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 
@@ -185,29 +186,29 @@ internal sealed class Reports(
         return Report.Of(fields, (name, value) => $"zk_{name}\t{value}");
     }
 
-    public Report Ephemerals()
+    public Report Ephemerals(IReadBudget budget)
     {
         var view = store.View;
         var ephemerals = ZnodeSession
             .All(view)
             .SelectMany(id => ZnodeSession.Ephemerals(view, id), (id, path) => (id, path));
-        var owners = Charge(ephemerals, e => e.path).ToLookup(e => e.id, e => e.path);
+        var owners = Charge(ephemerals, e => e.path, budget).ToLookup(e => e.id, e => e.path);
         var report = Groups("session_id_to_ephemeral_paths", owners, id => $"0x{id:x}:", path => path);
         return report with { Text = $"Sessions with Ephemerals ({owners.Count}):\n{report.Text}" };
     }
 
-    public Report WatchesBySession() =>
+    public Report WatchesBySession(IReadBudget budget) =>
         Groups(
             "session_id_to_watched_paths",
-            Charge(watches.List(), watch => watch.Path).ToLookup(watch => watch.SessionId, watch => watch.Path),
+            Charge(watches.List(), watch => watch.Path, budget).ToLookup(watch => watch.SessionId, watch => watch.Path),
             id => $"0x{id:x}",
             path => path
         );
 
-    public Report WatchesByPath() =>
+    public Report WatchesByPath(IReadBudget budget) =>
         Groups(
             "path_to_session_ids",
-            Charge(watches.List(), watch => watch.Path).ToLookup(watch => watch.Path, watch => watch.SessionId),
+            Charge(watches.List(), watch => watch.Path, budget).ToLookup(watch => watch.Path, watch => watch.SessionId),
             path => path,
             id => $"0x{id:x}"
         );
@@ -246,12 +247,11 @@ internal sealed class Reports(
         string.Concat(items.Select(item => line(item) + "\n"));
 
     /// <summary>Charges a list of paths with the copies that a report makes.</summary>
-    private static IEnumerable<T> Charge<T>(IEnumerable<T> items, Func<T, string> getPath)
+    private static IEnumerable<T> Charge<T>(IEnumerable<T> items, Func<T, string> getPath, IReadBudget budget)
     {
-        var account = RequestAccount.Current;
         foreach (var item in items)
         {
-            account?.Charge(256 + (12L * getPath(item).Length), 0);
+            budget.Charge(256 + (12L * getPath(item).Length), 0);
             yield return item;
         }
     }

@@ -37,7 +37,12 @@ public sealed class WebSocketBridgeTests
         builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
         var app = builder.Build();
         app.UseWebSockets();
-        app.Run(http => WebSocketBridge.RunAsync(http, call));
+        app.Run(async http =>
+        {
+            using var request = new TestRequest();
+            http.Features.Set(request.Account);
+            await WebSocketBridge.RunAsync(http, call);
+        });
         await app.StartAsync();
         return app;
     }
