@@ -553,10 +553,12 @@ public sealed partial class Acceptor
 
         for (var slot = _log.Chosen.Next; slot <= m.Through; slot = slot.Next)
         {
-            ThrowUnless(
-                _log.TryGet(slot, out _, out _),
-                $"{slot} is marked as chosen (≤ {m.Through}) but its value is missing"
-            );
+            if (!_log.TryGet(slot, out _, out _))
+            {
+                throw new InvariantViolationException(
+                    $"{slot} is marked as chosen (≤ {m.Through}) but its value is missing"
+                );
+            }
         }
 
         _log.MoveChosen(m.Through);

@@ -72,18 +72,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         switch (message)
         {
             case StartAcceptor m:
-                _roles = m.Roles;
-                _hadRoomAt = _context.Elapsed;
-                var journal = Journal;
-                _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_context, journal, _log)), "catch-up");
-                var isVoter = _roles.Acceptor.Configurations.IsVoterInAll(_context.Self);
-                _context.Facts.Update(facts => facts with { MayVote = isVoter });
-                Dispatch(_roles.Begin());
-                if (!_isWriting && _unwritten is null)
-                {
-                    NotifyStarted();
-                }
-
+                Start(m.Roles);
                 break;
             case PeerMessage m when _roles is not null && _context.Routes.Accepts(m):
                 Dispatch(_roles.Step(Role.Acceptor, m.From, m.Message, _context.Now));
@@ -136,6 +125,21 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         );
     }
 
+    private void Start(Roles roles)
+    {
+        _roles = roles;
+        _hadRoomAt = _context.Elapsed;
+        var journal = Journal;
+        _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_context, journal, _log)), "catch-up");
+        var isVoter = roles.Acceptor.Configurations.IsVoterInAll(_context.Self);
+        _context.Facts.Update(facts => facts with { MayVote = isVoter });
+        Dispatch(roles.Begin());
+        if (!_isWriting && _unwritten is null)
+        {
+            NotifyStarted();
+        }
+    }
+
     private void Dispatch(RoleOutput output)
     {
         if (output.Stop == StopReason.Outdated)
@@ -183,7 +187,8 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         }
     }
 
-    private void PublishLastWrite() => _context.Facts.Update(facts => facts with { LastWrite = LastSequenceNr });
+    private void PublishLastWrite() =>
+        _context.Facts.Update(LastSequenceNr, static (facts, write) => facts with { LastWrite = write });
 
     private void PublishDoneVersion()
     {
@@ -242,7 +247,9 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             return;
         }
 
-        _context.Facts.Update(facts => (facts with { DiskLevel = level }).CompareDisks(_context.Self, _context.Newest));
+        _context.Facts.Update(level, (facts, level) =>
+            (facts with { DiskLevel = level }).CompareDisks(_context.Self, _context.Newest)
+        );
         switch (level)
         {
             case DiskLevel.Ample:

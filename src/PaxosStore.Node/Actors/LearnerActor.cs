@@ -202,9 +202,9 @@ internal sealed class LearnerActor : UntypedActor
 
         // Update the routes before Apply announces a membership change.
         UpdateRoutes();
-        foreach (var chosen in output.ValuesToApply)
+        for (var i = 0; i < output.ValuesToApply.Count; i++)
         {
-            Apply(chosen);
+            Apply(output.ValuesToApply[i]);
         }
 
         if (_state.View.AppliedSlot >= _receivingSlot)

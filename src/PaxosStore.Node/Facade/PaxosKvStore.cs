@@ -173,23 +173,18 @@ internal sealed class PaxosKvStore : IKvStore
         return result.OrThrow(_context.View);
     }
 
-    public async ValueTask<KvView> ReadAsync(ReadConsistency consistency, CancellationToken cancellationToken)
+    public ValueTask<KvView> ReadAsync(ReadConsistency consistency, CancellationToken cancellationToken)
     {
         if (consistency == ReadConsistency.Serializable && HasState)
         {
-            return View;
+            return new(View);
         }
 
         var created = new PendingRead();
         var read = Interlocked.CompareExchange(ref _nextRead, created, null) ?? created;
         Signal();
-        var view = await read.Completion.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
-        if (!HasState)
-        {
-            _context.Facts.Update(facts => facts with { HasCaughtUp = true });
-        }
-
-        return view;
+        var barrier = read.Completion.Task.WaitAsync(cancellationToken);
+        return new(HasState ? barrier : CatchUpAsync(barrier));
     }
 
     public async ValueTask<KvView> ReadAsync(long revision, CancellationToken cancellationToken)
@@ -213,6 +208,13 @@ internal sealed class PaxosKvStore : IKvStore
     }
 
     public IKvWatcher Watch(WatchSpec spec) => State.Watches.Open(spec);
+
+    private async Task<KvView> CatchUpAsync(Task<KvView> barrier)
+    {
+        var view = await barrier.ConfigureAwait(false);
+        _context.Facts.Update(facts => facts with { HasCaughtUp = true });
+        return view;
+    }
 
     /// <summary>
     /// Returns a cached size, because many requests read the status, and measuring lists directories.

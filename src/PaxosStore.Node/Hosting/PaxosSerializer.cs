@@ -38,7 +38,7 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
     public override byte[] ToBinary(object obj) =>
         obj switch
         {
-            PeerMessage m => Counted(_metrics?.PeerBytesSent, m.Encoded ??= WireCodec.ToWire(m).ToByteArray()),
+            PeerMessage m => Counted(_metrics?.PeerBytesSent, m.Encode()),
             JournalBatch b => JournalCodec.Encode(b),
             JoinRequest r => JoinCodec.ToWire(r).ToByteArray(),
             JoinAnswer r => JoinCodec.ToWire(r).ToByteArray(),
@@ -50,9 +50,7 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
     public override object FromBinary(byte[] bytes, string manifest) =>
         manifest switch
         {
-            PeerManifest => WireCodec.FromWire(
-                WirePeerMessage.Parser.ParseFrom(Counted(_metrics?.PeerBytesReceived, bytes))
-            ),
+            PeerManifest => PeerMessage.Decode(Counted(_metrics?.PeerBytesReceived, bytes)),
             JournalManifest => JournalCodec.Decode(bytes),
             JoinRequestManifest => JoinCodec.FromWire(WireJoinRequest.Parser.ParseFrom(bytes)),
             JoinAnswerManifest => JoinCodec.FromWire(WireJoinAnswer.Parser.ParseFrom(bytes)),

@@ -86,14 +86,15 @@ internal sealed class MemberContext
     }
 
     /// <summary>Publishes the state after a slot or a snapshot.</summary>
-    public void RecordApplied(KvView view, TimeSpan at) => Applied.Update(state => state with { View = view, At = at });
+    public void RecordApplied(KvView view, TimeSpan at) =>
+        Applied.Update((view, at), static (state, applied) => state with { View = applied.view, At = applied.at });
 
     /// <summary>Raises <see cref="AppliedState.ChosenSlot"/>.</summary>
     public void RecordChosen(long slot)
     {
         if (slot > Applied.Value.ChosenSlot)
         {
-            Applied.Update(state => state with { ChosenSlot = Math.Max(slot, state.ChosenSlot) });
+            Applied.Update(slot, static (state, slot) => state with { ChosenSlot = Math.Max(slot, state.ChosenSlot) });
         }
     }
 

@@ -11,11 +11,14 @@ internal sealed class Published<T>(T initial, TimeProvider time)
     public T Value => _value;
 
     /// <param name="change">Returns the next value. It runs under a lock.</param>
-    public void Update(Func<T, T> change)
+    public void Update(Func<T, T> change) => Update(change, static (value, change) => change(value));
+
+    /// <summary>Updates the value without a closure, for changes that come with every message.</summary>
+    public void Update<TArgument>(TArgument argument, Func<T, TArgument, T> change)
     {
         lock (_gate)
         {
-            _value = change(_value);
+            _value = change(_value, argument);
 
             // The conditions run here, so that a frequent update wakes no thread in vain.
             foreach (var waiter in _waiters)

@@ -54,9 +54,9 @@ internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
         }
         else if (Lanes.IsOrdered(message.Message) && (bytes > MaxAkkaBytes || connection.IsBacklogged))
         {
-            message.Encoded ??= WireCodec.ToWire(message).ToByteArray();
-            context.Metrics.PeerBytesSent.Add(message.Encoded.Length);
-            connection.WriteData(message.Encoded);
+            var encoded = message.Encode();
+            context.Metrics.PeerBytesSent.Add(encoded.Length);
+            connection.WriteData(encoded);
         }
         else
         {
@@ -70,7 +70,7 @@ internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
         context.Metrics.PeerBytesReceived.Add(encoded.Length);
         try
         {
-            var message = WireCodec.FromWire(WirePeerMessage.Parser.ParseFrom(encoded));
+            var message = PeerMessage.Decode(encoded);
             context.Routes.Forward(message, GetReceiver(message.Message));
         }
         catch (Exception e) when (e is InvalidProtocolBufferException or InvalidDataException)

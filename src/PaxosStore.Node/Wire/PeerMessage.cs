@@ -1,4 +1,5 @@
 using Akka.Actor;
+using Google.Protobuf;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
 
@@ -13,14 +14,22 @@ namespace PaxosStore.Node.Wire;
 /// <param name="Message">The message.</param>
 internal sealed record PeerMessage(ulong ClusterId, MemberId From, Message Message) : INoSerializationVerificationNeeded
 {
+    private byte[]? _encoded;
+
     /// <summary>The sender's peer URL, for a member that has not heard of it. Empty if omitted.</summary>
     public string SenderUrl { get; init; } = "";
 
     /// <summary>The version of the sender's newest configuration if that lists the URL, and 0 otherwise.</summary>
     public long SenderVersion { get; init; }
 
-    /// <summary>The encoded message, kept after the first use because the message may go to several members.</summary>
-    internal byte[]? Encoded { get; set; }
+    /// <summary>Reads a span, for which protobuf allocates no stream.</summary>
+    /// <exception cref="InvalidProtocolBufferException">The bytes are malformed.</exception>
+    /// <exception cref="InvalidDataException">The message has no known body.</exception>
+    public static PeerMessage Decode(ReadOnlySpan<byte> bytes) =>
+        WireCodec.FromWire(WirePeerMessage.Parser.ParseFrom(bytes));
+
+    /// <summary>Returns the bytes, and keeps them because the message may go to several members.</summary>
+    public byte[] Encode() => _encoded ??= WireCodec.ToWire(this).ToByteArray();
 
     /// <summary>
     /// Returns whether a message carries <see cref="SenderUrl"/>. A member repeats these to a peer that does not
