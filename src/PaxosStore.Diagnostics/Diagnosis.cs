@@ -125,7 +125,8 @@ public sealed class Diagnosis
     public static Observation ChooseReference(IReadOnlyList<Observation> observations)
     {
         var first = observations.FirstOrDefault(seen => seen.Own.HasStarted) ?? observations[0];
-        first = observations.Where(seen => Succeeds(seen.Own, first.Own)).MaxBy(seen => seen.Own.Lineage.Order) ?? first;
+        first = observations.Where(seen => Succeeds(seen.Own, first.Own)).MaxBy(seen => seen.Own.Lineage.Order)
+            ?? first;
         return observations
             .Where(seen => seen.Own.ClusterId == first.Own.ClusterId)
             .MaxBy(seen => (seen.Own.HasStarted, seen.Own.LeaderId != 0, seen.Own.AppliedSlot))!;

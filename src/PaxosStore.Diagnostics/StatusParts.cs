@@ -185,7 +185,7 @@ public readonly record struct CertificateExpiry(CertificateKind Kind, DateTimeOf
 /// <summary>The TLS files that a port uses.</summary>
 /// <param name="Serial">The serial number of its certificate.</param>
 /// <param name="Issuer">The issuer of its certificate.</param>
-/// <param name="Authorities">The trusted CAs by <see cref="NameAuthority"/>. Empty if it checks no certificates.</param>
+/// <param name="Authorities">The trusted CAs by <see cref="NameAuthority"/>. Empty if it checks none.</param>
 /// <param name="Revoked">Its revocation list, or null if it has none.</param>
 public sealed record TlsStatus(
     string Serial,

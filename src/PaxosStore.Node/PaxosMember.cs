@@ -316,6 +316,11 @@ public sealed class PaxosMember : IAsyncDisposable
         {
             Fail($"the data directory can't be written ({e.Message}): check the disk, then start the member again");
         }
+        catch (Exception e)
+        {
+            // Without its housekeeping, the member would look healthy but never publish, promote or compact.
+            Fail($"its housekeeping has failed; report this, and start the member again: {e}");
+        }
     }
 
     private async Task SynchronizeAsync(Housekeeper housekeeper)

@@ -73,7 +73,11 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
         var current = await Run.Async(both, "--timeout=1", "snapshot", "save", _folder.At("current"));
         var doubtful = await Run.Async(stale, "--timeout=1", "snapshot", "save", _folder.At("doubtful"));
 
-        Assert.Contains($"revision {_api.Store.View.Revision},", current.AssertSuccess().Output, StringComparison.Ordinal);
+        Assert.Contains(
+            $"revision {_api.Store.View.Revision},",
+            current.AssertSuccess().Output,
+            StringComparison.Ordinal
+        );
         Assert.Contains("may lack acknowledged writes", doubtful.AssertSuccess().Error, StringComparison.Ordinal);
     }
 
@@ -164,7 +168,12 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     [InlineData("replica", "starting", true)]
     [InlineData("replica", "stopped", true, "true")]
     [InlineData("primary", "running", false)]
-    public async Task A_restore_refuses_while_Patroni_runs_on_a_replica(string role, string state, bool refuses, string pause = "false")
+    public async Task A_restore_refuses_while_Patroni_runs_on_a_replica(
+        string role,
+        string state,
+        bool refuses,
+        string pause = "false"
+    )
     {
         var member = $$"""{"state":"{{state}}","role":"{{role}}","pause":{{pause}}}""";
         (await Run.Async(_api, "put", "/service/demo/members/p2", member, "--ttl=600")).AssertSuccess();

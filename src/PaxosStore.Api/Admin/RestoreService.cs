@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Callers;
 using PaxosStore.Kv;
@@ -14,7 +15,12 @@ using StepKind = Paxosstorepb.RestoreStepRequest.StepOneofCase;
 namespace PaxosStore.Api.Admin;
 
 /// <summary>Passes the steps of a restore or a move to the log. See <c>restore.proto</c>.</summary>
-internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreMonitor monitor, IOptions<CommonOptions> options) : Restore.RestoreBase
+internal sealed class RestoreService(
+    IKvStore store,
+    IStoreAdmin admin,
+    RestoreMonitor monitor,
+    IOptions<CommonOptions> options
+) : Restore.RestoreBase
 {
     private const int MaxLeasedNames = 30;
 
@@ -62,12 +68,18 @@ internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreM
     {
         if (request.StepCase is StepKind.Commit or StepKind.Retire)
         {
-            context.Http().Features.Get<RestoreMonitor.Connection>()?.Spare();
+            await context.Http().Features.GetRequiredFeature<RestoreMonitor.Connection>().SpareAsync(ExecuteAsync);
+        }
+        else
+        {
+            await ExecuteAsync();
         }
 
-        await context.Store().ExecuteAsync(ToCommand(request), context.CancellationToken);
         monitor.Check();
         return Describe(store.View);
+
+        ValueTask<KvResult> ExecuteAsync() =>
+            context.Store().ExecuteAsync(ToCommand(request), context.CancellationToken);
     }
 
     private KvCommand ToCommand(RestoreStepRequest request) =>

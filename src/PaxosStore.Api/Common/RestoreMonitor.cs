@@ -4,6 +4,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Common;
 
@@ -89,10 +90,20 @@ internal sealed class RestoreMonitor(IKvStore store, TimeProvider time, ILogger<
     {
         private bool _isSpared;
 
-        /// <summary>
-        /// Keeps the connection open once, because its client sends the restore and awaits the reply.
-        /// </summary>
-        public void Spare() => Volatile.Write(ref _isSpared, true);
+        /// <summary>Runs a step that closes all connections. This one stays open, so that it gets the reply.</summary>
+        public async Task SpareAsync(Func<ValueTask<KvResult>> step)
+        {
+            Volatile.Write(ref _isSpared, true);
+            try
+            {
+                await step();
+            }
+            catch (KvException e) when (e.Outcome == KvOutcome.DidNotHappen)
+            {
+                Volatile.Write(ref _isSpared, false);
+                throw;
+            }
+        }
 
         public void Close()
         {

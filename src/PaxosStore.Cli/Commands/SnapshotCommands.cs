@@ -154,7 +154,7 @@ internal static class SnapshotCommands
         }
     }
 
-    /// <summary>The last survivor of a cluster must still give its data, so a stale member only causes a warning.</summary>
+    /// <summary>A last survivor must still give its data, so a stale member only causes a warning.</summary>
     private static async Task<MemberProbe> FindSourceAsync(CommandContext context)
     {
         var probe = await MemberProbe.FindServingAsync(context);

@@ -84,8 +84,8 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         {
             throw new CtlException(
                 $"nothing was changed: this cluster has replaced one that had members at {absent}. If those "
-                    + "return and their certificates are refused here, they can serve as a second cluster. Make sure that "
-                    + $"they can't start, then add {force.Name}"
+                    + "return and their certificates are refused here, they can serve as a second cluster. Make "
+                    + $"sure that they can't start, then add {force.Name}"
             );
         }
     }

@@ -55,7 +55,12 @@ internal readonly record struct PemDirectory(string Path)
         try
         {
             certificates.ImportFromPemFile(PathOf(file));
-            return [.. certificates.Select(ca => (ca.Subject, TlsStatus.NameAuthority(ca.Subject, ca.Thumbprint), ca.ExportCertificatePem()))];
+            return
+            [
+                .. certificates.Select(ca =>
+                    (ca.Subject, TlsStatus.NameAuthority(ca.Subject, ca.Thumbprint), ca.ExportCertificatePem())
+                ),
+            ];
         }
         catch (Exception e) when (e is CryptographicException or IOException)
         {

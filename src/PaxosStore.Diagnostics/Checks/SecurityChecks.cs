@@ -181,8 +181,9 @@ internal static class SecurityChecks
         var caller = file.Caller is null ? "" : $" ({file.Caller})";
         var (name, advice) = file.Kind switch
         {
-            CertificateKind.ClientPort when member?.Last?.Status is { ClientTls: { } client, PeerTls: { } peer }
-                && !peer.Authorities.Any(ca => ca.StartsWith(client.Issuer, StringComparison.Ordinal)) => (
+            CertificateKind.ClientPort
+                when member?.Last?.Status is { ClientTls: { } client, PeerTls: { } peer }
+                    && !peer.Authorities.Any(ca => ca.StartsWith(client.Issuer, StringComparison.Ordinal)) => (
                 $"--cert-file of {member.Name}",
                 $"Get a new one from its issuer, {client.Issuer}, and replace the file. Members need no restart."
             ),

@@ -44,7 +44,7 @@ internal static class EtcdBuckets
     /// <summary>A PaxosStore-specific meta key for the peer URLs of the members, separated by commas.</summary>
     public const string PeerUrls = "paxosstorePeerUrls";
 
-    /// <summary>A PaxosStore-specific meta key for the revision's lead over the clock (64 bits), if it has one.</summary>
+    /// <summary>A PaxosStore-specific meta key for the revision's lead over the clock (64 bits).</summary>
     public const string ClockLead = "paxosstoreClockLead";
 
     public const string AuthEnabled = "authEnabled";

@@ -121,7 +121,11 @@ public sealed class KvBackupReader
             Slot = LogIndex,
             Term = (ulong)Number(EtcdBuckets.Meta, EtcdBuckets.Term),
             Auth = ReadAuth(),
-            Cluster = ClusterMetadata.Initial with { Incarnation = ReadIncarnation(), ClockLead = Number(EtcdBuckets.Meta, EtcdBuckets.ClockLead) },
+            Cluster = ClusterMetadata.Initial with
+            {
+                Incarnation = ReadIncarnation(),
+                ClockLead = Number(EtcdBuckets.Meta, EtcdBuckets.ClockLead),
+            },
         };
         foreach (var (id, ttl, ending) in ReadLeases())
         {

@@ -89,7 +89,7 @@ public sealed class CatalogView(KvView view)
         }
     }
 
-    /// <summary>Returns the shortest TTL of a new session: the member's, or a shorter one of a migrated Consul.</summary>
+    /// <summary>Returns the shortest session TTL: the member's, or a shorter one of a migrated Consul.</summary>
     public TimeSpan GetMinSessionTtl(TimeSpan configured) =>
         view.Find(CatalogKeys.Of(CatalogKeys.MinSessionTtl)) is { } record
         && BinaryPrimitives.ReadInt64BigEndian(record.Value.Read().Span) is > 0 and var migratedMs

@@ -185,7 +185,11 @@ public sealed record ClusterMetadata
 
     /// <summary>Returns the metadata for a restored cluster, which inherits the feature level and the lead.</summary>
     internal ClusterMetadata ForNewCluster() =>
-        new() { Settings = new() { FeatureLevel = Settings.FeatureLevel }, ClockLead = ClockLead };
+        new()
+        {
+            Settings = new() { FeatureLevel = Settings.FeatureLevel },
+            ClockLead = ClockLead,
+        };
 
     /// <summary>Returns the metadata after a restore into the running store, with a new incarnation.</summary>
     internal ClusterMetadata AfterRestore(RestoreOffer offer, ulong migratedFrom) =>

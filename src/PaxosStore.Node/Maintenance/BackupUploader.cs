@@ -151,7 +151,9 @@ internal sealed partial class BackupUploader(
             return;
         }
 
-        var longest = peers.Select(peer => peer!.Value.Status.Bucket ?? default).Aggregate(settings, BucketSchedule.Extend);
+        var longest = peers
+            .Select(peer => peer!.Value.Status.Bucket ?? default)
+            .Aggregate(settings, BucketSchedule.Extend);
         foreach (var backup in BucketSchedule.SelectExpired(await bucket.ListAsync(folder, stopping), latest, longest))
         {
             var couldDelete = _mayDelete;

@@ -116,7 +116,11 @@ internal sealed class StatusBuilder(
                 ? new BackupStatus(schedule.Interval, now - facts.LastBackupAt, facts.HasBackupFailed)
                 : null,
             Bucket = context.Settings.Backups is { Bucket: not null } uploads
-                ? new BucketStatus(uploads.Interval, now - facts.LastUploadAt, facts.UploadError) { Keep = uploads.Keep, Retention = uploads.Retention }
+                ? new BucketStatus(uploads.Interval, now - facts.LastUploadAt, facts.UploadError)
+                {
+                    Keep = uploads.Keep,
+                    Retention = uploads.Retention,
+                }
                 : null,
             State = facts.HasCaughtUp ? StateStatus.Of(applied.View) : null,
         };

@@ -71,7 +71,8 @@ public sealed class RevocationList
         // Every list in DER has control characters, which text lacks.
         if (content.AsSpan().ContainsAnyInRange((byte)0, (byte)8))
         {
-            return AsnDecoder.TryReadEncodedValue(content, AsnEncodingRules.DER, out _, out _, out _, out var length)
+            return
+                AsnDecoder.TryReadEncodedValue(content, AsnEncodingRules.DER, out _, out _, out _, out var length)
                 && length == content.Length
                 ? [content]
                 : throw new FormatException("a list in DER must be alone in its file");

@@ -30,6 +30,5 @@ internal static class DamageRule
     public static bool MayGiveUp(Configuration members, MemberId self, IReadOnlyList<WorkingVoter> others) =>
         others.Any(voter =>
             !voter.HasDamage && others.Count(other => !voter.Unreached.Contains(other.Id)) >= members.QuorumSize
-        )
-        && !others.Any(voter => voter.HasDamage && voter.Id.Value < self.Value);
+        ) && !others.Any(voter => voter.HasDamage && voter.Id.Value < self.Value);
 }

@@ -201,7 +201,9 @@ internal sealed partial class ValueWorker(
             let status = peer.FindStatus(now, DamageRule.MaxReportAge)
             where !peer.IsUnreachable && status is { Storage.Level: not DiskLevel.Full }
             where status.Storage.HasDamagedValue || status.Storage.ValueError is null
-            let unreached = status.Links.Where(link => link.State != LinkState.Up).Select(link => new MemberId(link.Peer))
+            let unreached = status
+                .Links.Where(link => link.State != LinkState.Up)
+                .Select(link => new MemberId(link.Peer))
             select new WorkingVoter(voter, status.Storage.HasDamagedValue, [.. unreached]);
         return DamageRule.MayGiveUp(members, context.Self, [.. others]);
     }

@@ -25,7 +25,7 @@ internal static class Pages
     public static ILocator Having(this IPage page, string selector, string text) =>
         page.Locator(selector, new() { HasText = text });
 
-    /// <summary>Waits for the search to start, because it would undo a click on the tree that was shown before.</summary>
+    /// <summary>Waits for the search to start, because it would undo a click on the earlier tree.</summary>
     public static async Task SearchAsync(this IPage page, string text)
     {
         await page.Locator(".search input").FillAsync(text);

@@ -581,7 +581,9 @@ public class RestoreTests
         var image = ImageOf(_source, id);
         Accept(new RestoreBeginCommand(image.Offer with { MayOpenAccess = mayOpenAccess }) { Caller = Caller.Member });
         Assert.All(image.Pieces(), piece => Accept(piece with { Caller = Caller.Member }));
-        return _store.Run(new RestoreCommitCommand(id, AclToken.DigestOf(DefaultToken.Secret)) { Caller = Caller.Member });
+        return _store.Run(
+            new RestoreCommitCommand(id, AclToken.DigestOf(DefaultToken.Secret)) { Caller = Caller.Member }
+        );
     }
 
     private void Upload(RestoreImage image)

@@ -28,7 +28,11 @@ public sealed class DamageRuleTests
         var others = Enumerable
             .Range(0, voters.Length)
             .Where(index => voters[index] is 'w' or 'd' or 'c')
-            .Select(index => new WorkingVoter(ids[index], voters[index] == 'd', voters[index] == 'c' ? [.. ids.Where(id => id != ids[index])] : []));
+            .Select(index => new WorkingVoter(
+                ids[index],
+                voters[index] == 'd',
+                voters[index] == 'c' ? [.. ids.Where(id => id != ids[index])] : []
+            ));
         var self = ids[voters.IndexOf('s', StringComparison.Ordinal)];
 
         Assert.Equal(mayGiveUp, DamageRule.MayGiveUp(new Configuration([.. ids]), self, [.. others]));

@@ -38,7 +38,13 @@ public sealed class RevocationListTests
         var pem = Encoding.ASCII.GetBytes(authority.Revoke(authority.Issue("app")));
         var der = RevocationList.Split(pem)[0];
 
-        byte[][] files = [[.. pem, .. der], [.. der, .. der], [.. der, .. pem], [.. pem, .. pem[..^40]]];
+        byte[][] files =
+        [
+            [.. pem, .. der],
+            [.. der, .. der],
+            [.. der, .. pem],
+            [.. pem, .. pem[..^40]],
+        ];
 
         Assert.All(files, file => Assert.Throws<MemberStartupException>(() => RevocationList.Parse("", "", file)));
     }

@@ -153,7 +153,10 @@ internal sealed class Authenticator(
         {
             var seen = await IdentifyBySecretAsync(view, secret, isFresh, cancellation);
             return credentials.IsDefault && seen.Caller is { } shared
-                ? seen with { Caller = shared with { Kind = CallerKind.DefaultToken } }
+                ? seen with
+                {
+                    Caller = shared with { Kind = CallerKind.DefaultToken },
+                }
                 : seen;
         }
 
@@ -280,7 +283,10 @@ internal sealed class Authenticator(
             records.TokenOf(secret)?.Record is { } token
             && !token.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
             && !records.IsOverdue(token, store.LogTimeEstimate)
-            ? new Caller(token.User, view.Auth.Revision) { Kind = token.AuthMethod.Length > 0 ? CallerKind.Login : CallerKind.User }
+            ? new Caller(token.User, view.Auth.Revision)
+            {
+                Kind = token.AuthMethod.Length > 0 ? CallerKind.Login : CallerKind.User,
+            }
             : null;
     }
 

@@ -149,8 +149,13 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
     }
 
     /// <summary>Records a change of users, the leader or the store as a whole.</summary>
-    public void RecordAdministration(Author client, string operation, string subject, bool isCertain, bool usesReserve = true) =>
-        Enqueue("admin", client, usesReserve, json =>
+    public void RecordAdministration(
+        Author client,
+        string operation,
+        string subject,
+        bool isCertain,
+        bool usesReserve = true
+    ) => Enqueue("admin", client, usesReserve, json =>
         {
             json.WriteString("operation", operation);
             json.WriteString("subject", RequestMonitor.Show(Encoding.UTF8.GetBytes(subject)));

@@ -38,7 +38,11 @@ internal sealed record BufferedRequest(
     internal static Uri CreateUrl(string origin, string target) =>
         new(origin + target, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
 
-    internal static async Task<BufferedRequest> FromAsync(HttpRequestMessage message, MemoryStream body, CancellationToken cancellation)
+    internal static async Task<BufferedRequest> FromAsync(
+        HttpRequestMessage message,
+        MemoryStream body,
+        CancellationToken cancellation
+    )
     {
         var target = message.RequestUri!.PathAndQuery;
         var upload = IsRestore(message.Method.Method, target.Split('?')[0]) ? message.Content : null;

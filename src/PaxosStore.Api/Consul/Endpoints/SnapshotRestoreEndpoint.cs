@@ -41,10 +41,10 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store, IOptions<Common
         }
 
         await AuthorizeAsync(call);
-        call.SpareConnection();
+        var commit = new RestoreCommitCommand(image.Offer.Id, options.Value.DefaultTokenDigest);
         try
         {
-            await store.ExecuteAsync(call, new RestoreCommitCommand(image.Offer.Id, options.Value.DefaultTokenDigest));
+            await call.SpareConnectionAsync(() => store.ExecuteAsync(call, commit));
         }
         catch (KvException e) when (e.Code == KvErrorCode.RestoreOpensAccess)
         {

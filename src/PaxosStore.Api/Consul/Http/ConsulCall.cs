@@ -10,6 +10,7 @@ using PaxosStore.Api.Consul.Filtering;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Consul.Http;
 
@@ -98,7 +99,11 @@ internal sealed partial class ConsulCall
             "" when BasicLogin() is { } login => new Credentials(Login: login),
             "" when CertifiedUser() is { } user => new Credentials(CertifiedUser: user),
             "" or "anonymous" => new Credentials { Secret = "" },
-            var secret when ConsulIds.IsUuid(secret) => new Credentials { Secret = secret, IsDefault = OwnToken.Length == 0 },
+            var secret when ConsulIds.IsUuid(secret) => new Credentials
+            {
+                Secret = secret,
+                IsDefault = OwnToken.Length == 0,
+            },
             var token => new Credentials(token),
         } with
         {
@@ -209,8 +214,9 @@ internal sealed partial class ConsulCall
         return isEmpty ? null : RequestDecoder.Decode(json, ConsulJson.Contract<T>(), errorPrefix);
     }
 
-    /// <inheritdoc cref="RestoreMonitor.Connection.Spare"/>
-    internal void SpareConnection() => _http.Features.Get<RestoreMonitor.Connection>()?.Spare();
+    /// <inheritdoc cref="RestoreMonitor.Connection.SpareAsync"/>
+    internal Task SpareConnectionAsync(Func<ValueTask<KvResult>> step) =>
+        _http.Features.GetRequiredFeature<RestoreMonitor.Connection>().SpareAsync(step);
 
     private string Authorization(string prefix)
     {
