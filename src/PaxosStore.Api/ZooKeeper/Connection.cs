@@ -176,7 +176,7 @@ internal sealed class Connection(
             _isAdmitted = !options.RequireSasl || _sasl.IsAuthenticated;
             if (_isAdmitted)
             {
-                await client.Lease.EnsureStoredAsync(memory.Caller);
+                await client.Lease.AdmitAsync(memory.Caller);
             }
         }
         catch (KvException e)

@@ -18,6 +18,7 @@ namespace PaxosStore.Api.ZooKeeper;
 internal sealed class SessionLease(
     IKvStore store,
     ZooKeeperOptions options,
+    UnadmittedSessions unadmitted,
     TimeProvider time,
     IPAddress address,
     CancellationTokenSource cancellation
@@ -29,12 +30,17 @@ internal sealed class SessionLease(
     // The command that stores the session, or null once it is stored.
     private ZnodeConnectCommand? _unstored;
 
+    // The ID of a resumed session whose client has yet to sign in, or 0.
+    private long _unadmittedId;
+
     public ZnodeSession Session { get; private set; }
 
     /// <summary>Gets the negotiated session timeout.</summary>
     public int TimeoutMs { get; private set; }
 
     private int LifetimeMs => TimeoutMs + options.TickMs;
+
+    private bool NeedsCredentials => !store.View.Auth.IsOpen(ClientApi.ZooKeeper) || options.RequireSasl;
 
     private double AgeMs => time.GetElapsedTime(_renewed).TotalMilliseconds;
 
@@ -46,6 +52,7 @@ internal sealed class SessionLease(
         var command = new ZnodeConnectCommand(request.SessionId, SHA256.HashData(password.Span), LifetimeMs);
         if (request.SessionId != 0)
         {
+            _unadmittedId = NeedsCredentials ? request.SessionId : 0;
             return await TryResumeAsync(command);
         }
 
@@ -53,19 +60,25 @@ internal sealed class SessionLease(
         Session = new ZnodeSession(Math.Max(1, random & long.MaxValue), Epoch: 0);
         _unstored = command with { Id = Session.Id };
         OnRenewed(time.GetTimestamp());
-        if (store.View.Auth.IsOpen(ClientApi.ZooKeeper) && !options.RequireSasl)
+        if (!NeedsCredentials)
         {
-            await EnsureStoredAsync(address.ToString());
+            await AdmitAsync(address.ToString());
         }
 
         return true;
     }
 
-    /// <summary>Stores a session that exists only on this connection.</summary>
+    /// <summary>Learns that the client may use the API, and stores a session that is new.</summary>
     /// <param name="owner">The user or address for which the session counts.</param>
     /// <exception cref="KvException">The store is unavailable, or has no room for the session.</exception>
-    public async ValueTask EnsureStoredAsync(string owner)
+    public async ValueTask AdmitAsync(string owner)
     {
+        if (_unadmittedId != 0)
+        {
+            unadmitted.OnAdmitted(_unadmittedId);
+            _unadmittedId = 0;
+        }
+
         if (_unstored is { } command)
         {
             await AttachAsync(command with { Owner = owner });
@@ -127,6 +140,11 @@ internal sealed class SessionLease(
 
     private async Task<KvResult> ExtendAsync(KvCommand command)
     {
+        if (_unadmittedId != 0 && !unadmitted.MayRenew(_unadmittedId, TimeSpan.FromMilliseconds(LifetimeMs)))
+        {
+            throw new KvException(KvErrorCode.PermissionDenied);
+        }
+
         var sent = time.GetTimestamp();
         var result = await ExecuteAsync(command with { Origin = _client });
         OnRenewed(sent);

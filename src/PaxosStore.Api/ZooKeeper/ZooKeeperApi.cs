@@ -16,6 +16,7 @@ public static class ZooKeeperApi
         services
             .AddSingleton(options)
             .AddSingleton<Clients>()
+            .AddSingleton<UnadmittedSessions>()
             .AddSingleton<WatchTable>()
             .AddSingleton<Reports>()
             .AddSingleton<AdminCommands>();

@@ -42,9 +42,9 @@ internal static class RevisionClock
         return revision < MinRevision ? 0 : Margin + (clock % MinRevision);
     }
 
-    /// <summary>Returns how far a revision is ahead of the clock, or 0.</summary>
+    /// <summary>Returns how far a revision is ahead of the clock, or 0. A clock that was never set gives none.</summary>
     internal static long GetLead(long revision, long unixMs) =>
-        revision < MinRevision ? 0 : Math.Max(0, revision - Read(unixMs));
+        Read(unixMs) is >= MinRevision and var clock ? Math.Max(0, revision - clock) : 0;
 
     private static long Read(long unixMs) =>
         (Math.Clamp(unixMs, EpochUnixMs, EpochUnixMs + MaxMs) - EpochUnixMs) * RevisionsPerMs;

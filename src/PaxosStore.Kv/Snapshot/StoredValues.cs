@@ -44,6 +44,14 @@ public static class StoredValues
     /// <summary>Returns whether a piece of an unfinished restore is damaged. It reads them all.</summary>
     public static bool HasDamagedRestore(KvView view) => view.Restore?.Pieces.Exists(IsDamaged) == true;
 
+    /// <summary>Drops the unfinished restore of a stopped member's state, and returns its ID.</summary>
+    public static ulong DropRestore(this KvStateMachine machine)
+    {
+        var id = machine.View.Restore?.Offer.Id ?? 0;
+        machine.Rebuild(static state => state.DropRestore());
+        return id;
+    }
+
     /// <summary>
     /// Reads the pieces of an unfinished restore again, which can take long. Call it after a snapshot was loaded, once
     /// its values have their places. Otherwise the restore's next command does it.

@@ -18,6 +18,7 @@ internal sealed class CatchUpActor(MemberContext context, IActorRef journal, ILo
 {
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private JournalRead? _read;
+    private string? _damage;
     private Slot _snapshotRequestedAt;
 
     protected override void OnReceive(object message)
@@ -33,21 +34,28 @@ internal sealed class CatchUpActor(MemberContext context, IActorRef journal, ILo
             case ReplayedMessage { Persistent: { Payload: JournalBatch batch } write }:
                 _read?.Add(new JournalWrite(write.SequenceNr, batch.Records));
                 break;
+            case ReplayedMessage { Persistent.Payload: DamagedBatch damaged }:
+                _damage = damaged.Reason;
+                break;
             case RecoverySuccess when _read is { } read:
-                context.Routes.Send(read.Complete() ?? FallBackToSnapshot(read));
-                _read = null;
+                Answer(read, _damage);
                 break;
             case ReplayMessagesFailure m when _read is { } read:
-                var reason = m.Cause.GetBaseException().Message;
-                if (_logThrottle.ShouldLog(reason))
-                {
-                    log.JournalReadFailed(reason);
-                }
-
-                context.Routes.Send(FallBackToSnapshot(read));
-                _read = null;
+                Answer(read, m.Cause.GetBaseException().Message);
                 break;
         }
+    }
+
+    private void Answer(JournalRead read, string? failure)
+    {
+        if (failure is not null && _logThrottle.ShouldLog(failure))
+        {
+            log.JournalReadFailed(failure);
+        }
+
+        context.Routes.Send((failure is null ? read.Complete() : null) ?? FallBackToSnapshot(read));
+        _read = null;
+        _damage = null;
     }
 
     /// <summary>The newest snapshot may be older than the unreadable value, so the learner takes a new one.</summary>

@@ -51,7 +51,7 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
         manifest switch
         {
             PeerManifest => PeerMessage.Decode(Counted(_metrics?.PeerBytesReceived, bytes)),
-            JournalManifest => JournalCodec.Decode(bytes),
+            JournalManifest => DecodeBatch(bytes),
             JoinRequestManifest => JoinCodec.FromWire(WireJoinRequest.Parser.ParseFrom(bytes)),
             JoinAnswerManifest => JoinCodec.FromWire(WireJoinAnswer.Parser.ParseFrom(bytes)),
             ClaimManifest => MeetingCodec.FromWire(WireAddressClaim.Parser.ParseFrom(bytes)),
@@ -61,6 +61,18 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
                 nameof(manifest)
             ),
         };
+
+    private static object DecodeBatch(byte[] bytes)
+    {
+        try
+        {
+            return JournalCodec.Decode(bytes);
+        }
+        catch (JournalCorruptException e)
+        {
+            return new DamagedBatch(e.Message);
+        }
+    }
 
     private static byte[] Counted(Counter<long>? counter, byte[] bytes)
     {

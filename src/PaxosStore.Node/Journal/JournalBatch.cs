@@ -25,6 +25,9 @@ internal sealed record JournalBatch(ImmutableArray<JournalRecord> Records) : ISu
 /// <summary>A journal record fails its checksum or can't be decoded: the storage is damaged.</summary>
 internal sealed class JournalCorruptException(string message) : Exception(message);
 
+/// <summary>Stands for an event that can't be decoded, so that a rescue can read the later ones.</summary>
+internal sealed record DamagedBatch(string Reason) : Akka.Actor.INoSerializationVerificationNeeded;
+
 /// <summary>
 /// Encodes journal batches. Each record is a <c>WireJournalEntry</c> behind its length and its CRC-32C, both 32-bit
 /// little-endian. Decoding verifies the checksum.

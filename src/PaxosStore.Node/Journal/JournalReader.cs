@@ -97,8 +97,14 @@ internal sealed class JournalReaderActor(string persistenceId, TaskCompletionSou
     {
         if (message is RecoveryCompleted)
         {
-            Complete();
+            result.TrySetResult(_journal with { Damage = _damage });
             Context.Stop(Self);
+            return;
+        }
+
+        if (message is DamagedBatch damaged)
+        {
+            _damage ??= damaged.Reason;
             return;
         }
 
@@ -112,22 +118,10 @@ internal sealed class JournalReaderActor(string persistenceId, TaskCompletionSou
 
     protected override void OnCommand(object message) => Unhandled(message);
 
-    protected override void OnRecoveryFailure(Exception reason, object? message = null)
-    {
-        var cause = reason.GetBaseException();
-        if (cause is JournalCorruptException)
-        {
-            _damage ??= cause.Message;
-            Complete();
-            return;
-        }
-
-        Fail(cause.Message);
-    }
+    protected override void OnRecoveryFailure(Exception reason, object? message = null) =>
+        Fail(reason.GetBaseException().Message);
 
     protected override void PostStop() => Fail("its reader has stopped");
-
-    private void Complete() => result.TrySetResult(_journal with { Damage = _damage });
 
     private void Fail(string cause) => result.TrySetException(JournalReader.Unreadable(cause));
 }

@@ -79,6 +79,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
                 snapshots = SnapshotSurvey.Read(files, files.List(), owner.DirectoryId, log);
             }
 
+            snapshots = facts.RecoverRequested ? snapshots.ForRescue(files, facts.Journal.Summary) : snapshots;
             facts = facts with { Snapshot = snapshots.LatestSnapshot?.Base };
         }
         catch (FormatException e)

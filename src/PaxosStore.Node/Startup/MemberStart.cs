@@ -407,7 +407,7 @@ internal sealed class MemberStart
         {
             foreach (var batch in log.ReadBatches(log.End, source))
             {
-                ApplyFailedException.ApplyOrThrow(state, batch);
+                survey.Snapshots.Replay(state, batch);
             }
 
             if (OfflineLog.EndRescue(state, Files.Values) is { } loss)

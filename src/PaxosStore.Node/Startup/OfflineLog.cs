@@ -17,12 +17,13 @@ public sealed class OfflineLog
 {
     private const int MaxNamedKeys = 100;
 
+    private readonly SnapshotSurvey _snapshots;
     private readonly KvStateMachine _state;
     private readonly ValueFiles _values;
     private readonly Lineage _lineage;
 
     private OfflineLog(
-        KvStateMachine state,
+        SnapshotSurvey snapshots,
         ValueFiles values,
         Lineage lineage,
         LogOutline log,
@@ -30,12 +31,13 @@ public sealed class OfflineLog
         JournalSource source
     )
     {
-        _state = state;
+        _snapshots = snapshots;
+        _state = snapshots.State ?? new KvStateMachine();
         _values = values;
         _lineage = lineage;
         Entries = log.ReadBatches(new Slot(lastSlot), source);
         LastSlot = lastSlot;
-        ChosenSlot = Math.Max(log.Chosen.Number, state.View.AppliedSlot);
+        ChosenSlot = Math.Max(log.Chosen.Number, _state.View.AppliedSlot);
         MissingSlot = log.MissingSlot?.Number;
     }
 
@@ -98,7 +100,7 @@ public sealed class OfflineLog
         values.Open();
         var files = new SnapshotFiles(directory.SnapshotPath, values, NullLogger.Instance);
         var manifests = files.List().Where(manifest => manifest.Slot <= maxSnapshot);
-        var snapshots = SnapshotSurvey.Read(files, manifests, member.DirectoryId, NullLogger.Instance);
+        var snapshots = SnapshotSurvey.Read(files, manifests, member.DirectoryId, NullLogger.Instance).ForRescue(files, journal.Summary);
         var start = identity?.Start ?? LogBase.Initial(new Configuration([member.Self]));
         var log = new LogOutline(start, journal.Summary, snapshots.LatestSnapshot?.Base);
         if (log.LacksState)
@@ -121,7 +123,7 @@ public sealed class OfflineLog
             : identity is null ? null
             : StartDecision.FindLoss(journal, identity);
         return new OfflineLog(
-            snapshots.State ?? new KvStateMachine(),
+            snapshots,
             values,
             identity?.Lineage ?? new Lineage(member.ClusterId),
             log,
@@ -167,7 +169,7 @@ public sealed class OfflineLog
             foreach (var batch in Entries)
             {
                 cancellation.ThrowIfCancellationRequested();
-                ApplyFailedException.ApplyOrThrow(_state, batch);
+                _snapshots.Replay(_state, batch);
             }
         }
         catch (Exception e) when (e is ApplyFailedException or InvariantViolationException)

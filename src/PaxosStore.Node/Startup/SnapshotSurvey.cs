@@ -1,7 +1,10 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Snapshot;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
@@ -17,6 +20,11 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     /// <summary>The snapshot that holds <see cref="State"/>.</summary>
     public SnapshotManifest? LatestSnapshot => Usable.Count > 0 ? Usable[0] : null;
 
+    /// <summary>The ID of the restore that <see cref="ForRescue"/> has dropped from the state, or 0.</summary>
+    public ulong DroppedRestore { get; private init; }
+
+    private SnapshotManifest? WithDamagedRestore { get; init; }
+
     /// <summary>Loads the first of the snapshots that is valid and that a directory wrote. Modifies no file.</summary>
     /// <exception cref="FormatException">A snapshot has a valid checksum but an unsupported format.</exception>
     public static SnapshotSurvey Read(
@@ -28,6 +36,7 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     {
         var usable = new List<SnapshotManifest>();
         KvStateMachine? state = null;
+        SnapshotManifest? withDamagedRestore = null;
         foreach (var manifest in manifests)
         {
             if (manifest.DirectoryId != owner)
@@ -38,7 +47,16 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
 
             try
             {
-                state ??= Load(files, manifest, log);
+                var loaded = state ?? Load(files, manifest, log);
+
+                // The replay would refuse a restore that the cluster has committed, and go on with the old data.
+                if (state is null && StoredValues.HasDamagedRestore(loaded.View))
+                {
+                    withDamagedRestore ??= manifest;
+                    throw new SnapshotCorruptException("a piece of its unfinished restore is damaged");
+                }
+
+                state = loaded;
                 usable.Add(manifest);
             }
             catch (SnapshotCorruptException e)
@@ -47,20 +65,44 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
             }
         }
 
-        return new SnapshotSurvey(state, usable);
+        return new SnapshotSurvey(state, usable) { WithDamagedRestore = withDamagedRestore };
+    }
+
+    /// <summary>
+    /// Takes a snapshot without its damaged restore, if no other one reaches the log. Most restores that a snapshot
+    /// holds for long were never committed.
+    /// </summary>
+    public SnapshotSurvey ForRescue(SnapshotFiles files, JournalSummary journal)
+    {
+        if (WithDamagedRestore is not { } manifest || (LatestSnapshot?.Slot ?? 0) >= (journal.Base?.Through.Number ?? 0))
+        {
+            return this;
+        }
+
+        var state = files.Load(manifest);
+        return new SnapshotSurvey(state, [manifest]) { DroppedRestore = state.DropRestore() };
+    }
+
+    /// <summary>Applies an entry in a rescue.</summary>
+    /// <exception cref="MemberStartupException">The entry commits the <see cref="DroppedRestore"/>.</exception>
+    public void Replay(KvStateMachine state, LogBatch batch)
+    {
+        var commands = DroppedRestore == 0 ? [] : batch.Commands.Select(bytes => CommandCodec.Decode(bytes).Command);
+        if (commands.Any(command => command is RestoreCommitCommand commit && commit.Id == DroppedRestore))
+        {
+            throw new MemberStartupException(
+                $"slot {batch.Slot} commits a restore of which a piece is damaged: restore that backup again. "
+                    + $"'paxosctl offline export --slot {batch.Slot - 1}' saves the data from before it"
+            );
+        }
+
+        ApplyFailedException.ApplyOrThrow(state, batch);
     }
 
     private static KvStateMachine Load(SnapshotFiles files, SnapshotManifest manifest, ILogger log)
     {
         var began = Stopwatch.GetTimestamp();
         var state = files.Load(manifest);
-
-        // The replay would refuse a restore that the cluster has committed, and apply later writes to the old data.
-        if (StoredValues.HasDamagedRestore(state.View))
-        {
-            throw new SnapshotCorruptException("a piece of its unfinished restore is damaged");
-        }
-
         log.SnapshotLoaded(manifest.Slot, manifest.Bytes, (long)Stopwatch.GetElapsedTime(began).TotalMilliseconds);
         return state;
     }

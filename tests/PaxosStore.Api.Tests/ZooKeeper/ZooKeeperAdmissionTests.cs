@@ -147,6 +147,30 @@ public sealed class ZooKeeperAdmissionTests : ZooKeeperTest
     private static void AssertLoggedOnce(ZooKeeperHost host, string text) =>
         Assert.Single(host.Log.Lines(), line => line.Contains(text, StringComparison.Ordinal));
 
+    [Fact]
+    public async Task Reconnects_without_a_sign_in_renew_a_session_for_one_timeout_at_most()
+    {
+        var host = await AddSaslHostAsync();
+        using var holder = await ZkClient.ConnectAsync(host.Port);
+        await SignInAsync(holder, "kafka");
+        Assert.Contains("not executed", await ZkClient.WordAsync(host.Port, "dump"), StringComparison.Ordinal);
+
+        var stranger = await AddSaslHostAsync(TimeSpan.FromMilliseconds(200));
+        await UntilAsync(async () =>
+        {
+            try
+            {
+                using var resumed = await ZkClient.ConnectAsync(stranger.Port, timeoutMs: 1_000, holder.Session);
+                Assert.Equal(holder.Session.Id, resumed.Session.Id);
+                return false;
+            }
+            catch (IOException)
+            {
+                return true;
+            }
+        });
+    }
+
     private static async Task<string> SignInAsync(ZkClient client, string user)
     {
         var response = DigestMd5.CreateResponse((await client.DoAsync(Sasl(""))).Data!, user, "secret");
@@ -154,9 +178,10 @@ public sealed class ZooKeeperAdmissionTests : ZooKeeperTest
         return response;
     }
 
-    private Task<ZooKeeperHost> AddSaslHostAsync() =>
+    private Task<ZooKeeperHost> AddSaslHostAsync(TimeSpan? tick = null) =>
         AddHostAsync(options =>
         {
+            options.TickTime = tick ?? options.TickTime;
             options.SaslUsers = new Dictionary<string, string> { ["kafka"] = "secret", ["admin"] = "secret" };
             options.SuperUser = "admin";
             options.RequireSasl = true;

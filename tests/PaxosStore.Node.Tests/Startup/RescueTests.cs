@@ -102,6 +102,43 @@ public sealed class RescueTests(RescueTests.Original original)
         Assert.Equal([0], FindKeys(cluster["a"].Store.View));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_damaged_piece_in_all_snapshots_stops_a_rescue_only_at_the_commit(bool commits)
+    {
+        await using var cluster = await InProcessCluster.FormAsync("snapshot-count = 20", "a");
+        await cluster.PutAsync("a", "k0", new string('v', 10_000));
+        var image = Open(cluster.Backup("a")).CreateImage(isMigration: false);
+        KvCommand[] upload = [new RestoreBeginCommand(image.Offer), .. image.Pieces()];
+        foreach (var step in upload)
+        {
+            await cluster["a"].Store.ExecuteAsync(step, cluster.End);
+        }
+
+        while (cluster.LogOf("a").Count(line => line.Contains("snapshot written", StringComparison.Ordinal)) < 4)
+        {
+            await cluster.FillAsync("a", "filler", 10);
+        }
+
+        KvCommand end = commits ? new RestoreCommitCommand(image.Offer.Id) : new RestoreCancelCommand(image.Offer.Id);
+        await cluster["a"].Store.ExecuteAsync(end, cluster.End);
+        await cluster.PutAsync("a", "k1", "after");
+        await cluster.StopAsync("a");
+        Flip(Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "values")), "PXSTORE"u8.ToArray());
+
+        var log = OfflineLog.Read(cluster.DirectoryOf("a"), long.MaxValue);
+        if (commits)
+        {
+            var refusal = Assert.Throws<MemberStartupException>(() => Export(log));
+            Assert.Contains("restore that backup again", refusal.Message, StringComparison.Ordinal);
+        }
+        else
+        {
+            Assert.Equal([0, 1], Export(log));
+        }
+    }
+
     private static KvBackupReader Open(byte[] backup) =>
         new((at, into) => backup.AsSpan((int)at, into.Length).CopyTo(into), backup.Length - 32);
 

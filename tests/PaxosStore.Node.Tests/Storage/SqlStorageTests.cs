@@ -1,3 +1,4 @@
+using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using PaxosStore.Kv;
@@ -46,6 +47,39 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
         }
 
         Assert.False(Directory.Exists(DataDirectory.GetJournalPath(_path)));
+    }
+
+    [Fact]
+    public async Task A_damaged_row_hides_no_later_write_from_a_recovery()
+    {
+        var sql = await DatabaseAsync("SQLite.MS");
+        var settings = Settings(sql);
+        await using (var member = PaxosMember.Start(settings, NullLogger.Instance))
+        {
+            await member.Ready.WaitAsync(MaxWait);
+            await member.Store.ExecuteAsync(Commands.Put("early", "MARKER"), CancellationToken.None);
+            for (var i = 0; i < 50; i++)
+            {
+                await member.Store.ExecuteAsync(Commands.Put("late", $"{i}"), CancellationToken.None);
+            }
+
+            await UntilAsync(() => Startup.DiskDamage.Snapshots(_path).Length > 0);
+            await member.Store.ExecuteAsync(Commands.Put("late", "last"), CancellationToken.None);
+        }
+
+        await using (var database = new SqliteConnection(sql.Connection))
+        {
+            await database.OpenAsync();
+            await using var damage = database.CreateCommand();
+            damage.CommandText =
+                "UPDATE journal SET message = substr(message, 1, 20) WHERE instr(message, CAST('MARKER' AS BLOB))";
+            Assert.Equal(1, await damage.ExecuteNonQueryAsync());
+        }
+
+        await File.WriteAllTextAsync(Path.Combine(_path, DataFileNames.Recover), """{"revisionBump":1000}""");
+        await using var recovered = PaxosMember.Start(settings, NullLogger.Instance);
+        await recovered.Ready.WaitAsync(MaxWait);
+        Assert.Equal("last", Commands.Text(recovered.Store.View.Range(Commands.Range("late"))));
     }
 
     [SkippableTheory]

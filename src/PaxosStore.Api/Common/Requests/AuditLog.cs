@@ -100,7 +100,7 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
         if (Describe(command) is var (operation, subject))
         {
             // Any holder of a JWT can log in and out.
-            var usesReserve = operation != LoginOperation && sender.LastCaller?.Kind != CallerKind.Login;
+            var usesReserve = operation != LoginOperation && sender.LastCaller?.Kind is null or CallerKind.User;
             RecordAdministration(sender.Client, operation, subject, isCertain: result is not null, usesReserve);
         }
         else if (result?.Revision != before && command is not (LeaseKeepAliveCommand or SessionRenewCommand))

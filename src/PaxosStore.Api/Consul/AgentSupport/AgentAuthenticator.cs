@@ -44,10 +44,12 @@ internal sealed class AgentAuthenticator(Authenticator authenticator)
 
     private async ValueTask<CatalogView> AuthorizeAsync(ConsulCall call, string node)
     {
+        // Hosts may share this token, and the connection carries the requests of others, so it takes turns by address.
         var credentials = new Credentials
         {
             Api = ClientApi.Consul,
             Secret = call.Headers[AgentProtocol.TokenHeader].ToString(),
+            IsDefault = true,
         };
         try
         {

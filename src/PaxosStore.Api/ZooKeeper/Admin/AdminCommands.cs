@@ -12,7 +12,7 @@ namespace PaxosStore.Api.ZooKeeper;
 /// <summary>
 /// Serves the admin commands, both as four-letter words on the client port and as JSON under <c>/commands</c>.
 /// </summary>
-internal sealed class AdminCommands(IKvStore store, Reports reports)
+internal sealed class AdminCommands(IKvStore store, Reports reports, ZooKeeperOptions options)
 {
     private readonly Command[] _commands =
     [
@@ -105,7 +105,7 @@ internal sealed class AdminCommands(IKvStore store, Reports reports)
     {
         try
         {
-            return command.IsPrivate && !store.View.Auth.IsOpen(ClientApi.ZooKeeper)
+            return command.IsPrivate && (options.RequireSasl || !store.View.Auth.IsOpen(ClientApi.ZooKeeper))
                 ? Report.Failure(
                     $"{command.Word} is not executed because authentication is enabled and this command "
                         + "carries no credentials."
