@@ -22,6 +22,7 @@ isolated() {
 }
 
 main() {
+  [ "${1:-}" != life ] || exec "$repo/scripts/life/run.sh" "${@:2}"
   build PaxosStore.Tools
   [ $# -gt 0 ] || set -- --help
   case " $* " in

@@ -4,12 +4,15 @@ set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 scenarios=$repo/scripts/real-programs
+records=$scenarios/runs.json
+source "$scenarios/lib/launch.sh"
 
 usage() {
   cat <<TEXT
 Runs real programs against three members, kills the member that a client uses, and restores a backup.
 
   scripts/real-programs.sh [program...]      the default is all programs, one after the other
+  scripts/real-programs.sh report            only write the recorded runs into the compatibility page
 
 TEXT
   for file in "$scenarios"/*.sh; do
@@ -18,7 +21,8 @@ TEXT
   cat <<TEXT
 
 Each member and each client host has a network namespace of its own, and no traffic leaves the run. Consul's clients
-connect through the agent. Each step prints "ok" or "FAILED"; the exit code is 1 if a program failed.
+connect through the agent. Each step prints "ok" or "FAILED"; the exit code is 1 if a program failed. Each
+run is recorded in scripts/real-programs/runs.json, and in its row of docs/reference/compatibility.md.
 
 The script needs root on Debian 12, micromamba, jq and what scripts/install-test-tools.sh installs. It puts the programs
 into artifacts/tools, from conda-forge and Debian. Logs stay in artifacts/real-programs. Each program takes one or two
@@ -30,27 +34,40 @@ Environment:
 TEXT
 }
 
-die() {
-  echo "real-programs.sh: $*" >&2
-  exit 1
+# record PROGRAM RESULT VERSIONS_FILE
+# Keeps the newest run of each program.
+record() {
+  local all
+  all=$(jq --sort-keys --arg program "$1" --arg result "$2" --rawfile versions "$3" --arg date "$(date -u +%F)" \
+    --arg commit "$commit" \
+    '.[$program] = {$result, $date, $commit, versions: $versions | rtrimstr("\n") | gsub("\n"; ", ")}' "$records") &&
+    echo "$all" >"$records"
+}
+
+write_rows() {
+  local file page text start='<!-- real programs: start -->' end='<!-- real programs: end -->'
+  page=$repo/docs/reference/compatibility.md
+  text=$(<"$page")
+  [[ $text == *"$start"*"$end"* ]] || die "$page has no part between $start and $end"
+  {
+    echo "${text%%"$start"*}$start"
+    echo '| program | API | what is done | versions | last run |'
+    echo '|---|---|---|---|---|'
+    for file in "$scenarios"/*.sh; do
+      jq --raw-output --arg program "$(basename "$file" .sh)" --arg row "$(sed -n 's/^#: //p' "$file" | paste -sd ' ')" '
+        .[$program] | "| \($row) | \(.versions // "") | " +
+        if . then "\(.result) on \(.date), commit \(.commit) |" else "no run is recorded |" end' "$records"
+    done
+    echo "$end${text#*"$end"}"
+  } >"$page"
 }
 
 run_program() {
-  local scenario=$scenarios/$1.sh logs=$repo/artifacts/real-programs/$1
-  rm -rf "$logs"
-  mkdir -p "$logs"
-
-  # A separate shell keeps "set -e" in force, which bash suspends inside a condition.
-  if ! bash -euo pipefail -c 'source "$1"; source "$2"; install_program' install \
-    "$scenarios/lib/install.sh" "$scenario" >"$logs/install.log" 2>&1; then
-    tail -n 3 "$logs/install.log"
-    echo "FAILED  the installation; see $logs/install.log"
-    return 1
-  fi
-
-  # When the first process of these namespaces ends, the kernel removes all their processes, links and mounts.
-  setpriv --pdeathsig KILL unshare --net --mount --ipc --pid --mount-proc --kill-child \
-    bash "$scenarios/lib/run.sh" "$scenario" "$logs" </dev/null
+  local scenario=$scenarios/$1.sh logs=$repo/artifacts/real-programs/$1 result=passed
+  install_scenario "$scenario" "$logs" || return 1
+  touch "$logs/versions"
+  launch_scenario "$scenario" "$logs" || result='**failed**'
+  record "$1" "$result" "$logs/versions" && write_rows && [ "$result" = passed ]
 }
 
 programs=()
@@ -58,6 +75,11 @@ for argument in "$@"; do
   case "$argument" in
     -h | --help | help)
       usage
+      exit 0
+      ;;
+    report)
+      [ $# = 1 ] || die "report takes no program"
+      write_rows
       exit 0
       ;;
     *)
@@ -68,23 +90,7 @@ for argument in "$@"; do
 done
 [ $# -gt 0 ] || mapfile -t programs < <(basename -s .sh "$scenarios"/*.sh)
 
-[ "$(id -u)" = 0 ] || die "creating namespaces needs root; run this script with sudo"
-for tool in dotnet ip ss unshare nsenter setpriv curl jq; do
-  command -v "$tool" >/dev/null || die "$tool is not in the PATH; install it"
-done
-
-PAXOSTEST_SERVER=$("$repo/scripts/publish.sh") || die "the build failed"
-[ -f "$PAXOSTEST_SERVER" ] || die "there is no server at $PAXOSTEST_SERVER; check PAXOSTEST_SERVER"
-PAXOSTEST_SERVER=$(realpath "$PAXOSTEST_SERVER")
-if [ -z "${PAXOSTEST_CTL:-}" ]; then
-  dotnet build "$repo/src/PaxosStore.Cli" -c Release -o "$repo/artifacts/tools/paxosctl" --nologo -v q \
-    -nodeReuse:false </dev/null >&2 || die "the build of paxosctl failed"
-  PAXOSTEST_CTL=$repo/artifacts/tools/paxosctl/paxosctl.dll
-fi
-[ -f "$PAXOSTEST_CTL" ] || die "there is no paxosctl at $PAXOSTEST_CTL; check PAXOSTEST_CTL"
-PAXOSTEST_CTL=$(realpath "$PAXOSTEST_CTL")
-export PAXOSTEST_SERVER PAXOSTEST_CTL
-
+prepare
 trap 'exit 130' INT
 failed=()
 for program in "${programs[@]}"; do

@@ -1,4 +1,6 @@
 # HAProxy, which finds 30 instances of a service in Consul DNS
+#
+#: HAProxy | Consul DNS | `server-template` with 30 instances; member killed; an instance fails and returns; a restore
 
 install_program() {
   install_from_debian haproxy
@@ -69,7 +71,7 @@ instances_reached() {
 
 run_scenario() {
   haproxy=(env "LD_LIBRARY_PATH=$tools/haproxy/usr/lib/$(uname -m)-linux-gnu" "$tools/haproxy/usr/sbin/haproxy")
-  "${haproxy[@]}" -v | sed -n '1s/ - .*//p' | note
+  "${haproxy[@]}" -v | sed -n '1s/ - .*//p' | note_versions
   start_instances
   start_agents a b
   check "30 instances from consul.d are healthy" eventually prints 30 consul_get a 'health/service/web?passing' length

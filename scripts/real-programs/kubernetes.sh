@@ -1,4 +1,7 @@
 # kubeadm's preflight check and kube-apiserver on the etcd API
+#
+#: kubeadm, kube-apiserver | etcd | the preflight check of an external etcd; a watch misses nothing when a member is
+#: killed; a revert; a restore
 
 install_program() {
   install_from_conda kubernetes kubernetes-server=1.34 kubernetes-client=1.34
@@ -73,7 +76,7 @@ is_compacted() {
 run_scenario() {
   export KUBECONFIG=$PWD/super-admin.conf
   configmaps=/api/v1/namespaces/default/configmaps
-  kube-apiserver --version | note
+  kube-apiserver --version | note_versions
   check "kubeadm creates the certificates" create_credentials
   check "kubeadm's preflight accepts the members as an external etcd" preflight
   check "kube-apiserver is ready" start_api_server

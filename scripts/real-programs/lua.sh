@@ -1,4 +1,7 @@
 # LuaJIT and cjson, which follow a key of each API as APISIX does, also through an offline restore
+#
+#: LuaJIT with cjson, sending lua-resty-etcd's requests | etcd, Consul | a watch and a blocking query follow a key;
+#: member killed; a restore; an offline restore
 
 # No package has lua-resty-etcd, APISIX's client. lua-follow.lua sends the same requests with the same JSON library.
 install_program() {
@@ -6,11 +9,15 @@ install_program() {
   install_from_debian lua-cjson
 }
 
+libraries=usr/lib/$(uname -m)-linux-gnu
+luajit=(
+  env "LD_LIBRARY_PATH=$tools/luajit/$libraries" "LUA_CPATH=$tools/lua-cjson/$libraries/lua/5.1/?.so"
+  "$tools/luajit/usr/bin/luajit"
+)
+
 # start_follower API
 start_follower() {
-  local libraries=usr/lib/$(uname -m)-linux-gnu
-  start "$1" a env "LD_LIBRARY_PATH=$tools/luajit/$libraries" "LUA_CPATH=$tools/lua-cjson/$libraries/lua/5.1/?.so" \
-    "$tools/luajit/usr/bin/luajit" "$lib/../lua-follow.lua" "$1" m1 m2 m3
+  start "$1" a "${luajit[@]}" "$lib/../lua-follow.lua" "$1" m1 m2 m3
 }
 
 set_color() {
@@ -45,6 +52,7 @@ follow_the_restore() {
 }
 
 run_scenario() {
+  "${luajit[@]}" -e 'print(jit.version .. ", cjson " .. require("cjson")._VERSION)' | note_versions
   check "the key is set" set_color blue
   start_follower etcd
   start_follower consul

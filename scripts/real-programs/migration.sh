@@ -1,4 +1,8 @@
 # etcd moves in under Patroni, kube-apiserver and a held lock; then Consul with Vault's data, and ZooKeeper
+#
+#: Patroni, kube-apiserver, `etcdctl lock`, Vault, kazoo | [migration](../migrate/README.md) from all three into one
+#: cluster | the primary and the lock stay, and no watch misses an event; with 10,000 keys, writes pause for at most 5
+#: s; a restore
 
 scenarios=$(dirname "${BASH_SOURCE[0]}")
 source "$scenarios/patroni.sh"
@@ -10,17 +14,11 @@ etcd_urls=https://m1:2379,https://m2:2379,https://m3:2379
 max_pause=5
 
 install_program() {
-  local program
   if [ ! -x $etcd_bin/etcd ] || [ ! -x /usr/share/zookeeper/bin/zkServer.sh ] || ! command -v consul; then
     echo "etcd 3.5, ZooKeeper or Consul is missing; run scripts/install-test-tools.sh" >&2
     return 1
   fi
-  for program in patroni vault kubernetes; do
-    (
-      source "$scenarios/$program.sh"
-      install_program
-    )
-  done
+  install_programs_of patroni vault kubernetes
 }
 
 # ask ENDPOINTS ETCDCTL_ARGUMENT...
@@ -232,11 +230,34 @@ move_zookeeper() {
   check "the queue continues" prints /queue/n0000000500 kazoo m2:2181 "zk.create('/queue/n', sequence=True)"
 }
 
+# The restore ends all leases, so Patroni and Vault take their locks again.
+restore() {
+  check "kubectl creates 200 objects again" apply saved
+  check "paxosctl saves a backup" ctl snapshot save backup.snapshot
+  check "kubectl changes all objects" apply discarded
+  check "Vault changes its secret" on b vault kv put kv/answer value=0
+  check "the queue grows" prints /queue/n0000000501 kazoo m2:2181 "zk.create('/queue/n', sequence=True)"
+  check "paxosctl restores the backup" ctl restore backup.snapshot --yes --no-save
+
+  check "etcdctl's lock has ended" prints '' ask $etcd_urls get /service/lock --prefix --keys-only
+  check "etcdctl takes it again" ask $etcd_urls lock /service/lock true
+  check "Patroni has its lock back" eventually prints a ask $etcd_urls get /service/demo/leader --print-value-only
+  check "the primary accepts a row" eventually sql a 'insert into t values (2)'
+  check "kube-apiserver's cache has the objects of the backup" eventually prints 200 count_cached_objects saved
+  check "kubectl changes them again" eventually apply restored
+  check "the cache follows" eventually prints 200 count_cached_objects restored
+  check "Vault has the secret of the backup" eventually prints 42 on b vault kv get -field value kv/answer
+  check "Vault accepts a secret" eventually on b vault kv put kv/answer value=43
+  check "the queue continues from the backup" prints /queue/n0000000501 \
+    kazoo m3:2181 "zk.create('/queue/n', sequence=True)"
+}
+
 run_scenario() {
   export PYTHONPATH=$tools/patroni/usr/lib/python3/dist-packages VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN=
   export KUBECONFIG=$PWD/super-admin.conf
   configmaps=/api/v1/namespaces/default/configmaps
-  { etcd --version | sed -n 1p && patroni --version && kube-apiserver --version && vault version; } | note
+  { etcd --version | sed -n 1p && patroni --version && kube-apiserver --version && vault_version; } |
+    note_versions
   check "etcd holds 10,000 keys, and users" fill_etcd
   start_load
   inject_failures
@@ -246,4 +267,5 @@ run_scenario() {
   check "the primary and the lock are still there" all_keep_working
   check "Patroni never demoted itself" lacks '[Dd]emot' "$logs/patroni-a.log"
   check "writes paused for $(longest_pause) s" jq --null-input --exit-status "$(longest_pause) <= $max_pause"
+  restore
 }

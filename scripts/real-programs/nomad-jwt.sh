@@ -1,4 +1,7 @@
 # Nomad under ACLs: its workloads sign in with their JWTs, and register services that its own token may not
+#
+#: Nomad | Consul with ACLs | `nomad setup consul`; services and templates sign in by workload identity, also after a
+#: restore and a member's death, and sign out
 
 source "$(dirname "${BASH_SOURCE[0]}")/nomad.sh"
 source "$(dirname "${BASH_SOURCE[0]}")/lib/acl.sh"
@@ -44,7 +47,7 @@ login_status() {
 run_scenario() {
   local unsigned
   PATH=$tools/nomad/bin:$PATH
-  nomad version | sed -n 1p | note
+  nomad version | sed -n 1p | note_versions
   check "the store gets a root user" enable_auth
   check "root makes the first token" bootstrap_acls
   check "the Consul API closes" close_consul_api

@@ -1,4 +1,7 @@
 # a Nomad server and two clients that deploy a job with services, checks and a template
+#
+#: Nomad | Consul | two clients find their server and deploy a job with checks and a template; member killed; second
+#: release; a restore
 
 install_program() {
   install_from_conda nomad nomad=1.11 python=3.13
@@ -38,7 +41,7 @@ deploy() {
 }
 
 run_scenario() {
-  nomad version | sed -n 1p | note
+  nomad version | sed -n 1p | note_versions
   start_agents a b c
   start_nomad c -server -bootstrap-expect 1
   check "the server registers" eventually prints c passing_nodes c nomad rpc

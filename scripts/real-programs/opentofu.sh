@@ -1,4 +1,7 @@
 # OpenTofu manages ACLs, a service and a query: its plan is empty after a move from Consul, an apply and a restore
+#
+#: OpenTofu with the Consul provider | Consul with ACLs | policies, roles, tokens, an auth method, a service and a
+#: query; the plan is empty after a move from Consul, an apply and a restore
 
 source "$(dirname "${BASH_SOURCE[0]}")/lib/acl.sh"
 
@@ -35,7 +38,7 @@ secret_works() {
 
 run_scenario() {
   export TF_CLI_ARGS=-no-color
-  tofu version | sed -n 1p | note
+  tofu version | sed -n 1p | note_versions
   start consul c consul agent -dev -client "${address[c]}" -hcl "disable_update_check = true
     acl { enabled = true default_policy = \"deny\" tokens { master = \"$management_token\" } }"
   check "Consul is ready" eventually http a -H "X-Consul-Token: $management_token" c:8500/v1/acl/token/self

@@ -1,4 +1,6 @@
 # two Patronis with PostgreSQL on the etcd API
+#
+#: Patroni | etcd | stays primary when its member is killed; a restore; switchover; failover
 
 postgres_bin=/usr/lib/postgresql/15/bin
 
@@ -52,7 +54,7 @@ has_roles() {
 run_scenario() {
   export PYTHONPATH=$tools/patroni/usr/lib/python3/dist-packages
   PATH=$tools/patroni/usr/bin:$postgres_bin:$PATH
-  echo "$(patroni --version), $(postgres --version)" | note
+  echo "$(patroni --version), $(postgres --version)" | note_versions
   start_patroni a
   check "a becomes the primary" eventually http c a:8008/primary
   start_patroni b

@@ -1,4 +1,6 @@
 # Terraform on two hosts that share a large state and its lock in the Consul API
+#
+#: Terraform | Consul | an apply keeps its lock when its member is killed; state of 4 MB; workspaces; a restore
 
 install_program() {
   install_from_conda terraform terraform=1.15
@@ -45,7 +47,7 @@ b_reads_the_state() {
 run_scenario() {
   local session
   export CHECKPOINT_DISABLE=1 TF_CLI_ARGS=-no-color
-  terraform version | sed -n 1p | note
+  terraform version | sed -n 1p | note_versions
   head -c 3000000 /dev/urandom | base64 -w 0 >payload
   start_agents a b
   check "a initializes the backend" initialize a

@@ -1,4 +1,7 @@
 # Patroni, Vault and kazoo on the three APIs of one cluster, while etcd's API gets passwords
+#
+#: Patroni, Vault, kazoo | all three at once | all keep working when etcd's API gets passwords; a real Consul imports
+#: the export; deleting all of Consul's keys leaves Patroni alone; a restore
 
 source "$(dirname "${BASH_SOURCE[0]}")/patroni.sh"
 source "$(dirname "${BASH_SOURCE[0]}")/vault.sh"
@@ -6,13 +9,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/vault.sh"
 member_flags=(--zookeeper)
 
 install_program() {
-  local program
-  for program in patroni vault; do
-    (
-      source "$(dirname "${BASH_SOURCE[0]}")/$program.sh"
-      install_program
-    )
-  done
+  install_programs_of patroni vault
 }
 
 # The program holds a lock and writes a counter. Any error or lost connection ends it.
@@ -76,7 +73,7 @@ deleting_all_keys_leaves_patroni_alone() {
 run_scenario() {
   export PYTHONPATH=$tools/patroni/usr/lib/python3/dist-packages VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN=
   PATH=$tools/patroni/usr/bin:$tools/vault/bin:$postgres_bin:$PATH
-  { patroni --version && vault version && consul version | sed -n 1p; } | note
+  { patroni --version && vault_version && consul version | sed -n 1p; } | note_versions
 
   start_patroni a patroni secret
   start_kazoo

@@ -1,7 +1,14 @@
 # two Vaults with storage, leader lock and service registration in the Consul API
+#
+#: Vault | Consul | stays active when its member is killed; when its host dies, the standby takes over with all secrets;
+#: a restore
 
 install_program() {
   install_from_conda vault vault=2.0
+}
+
+vault_version() {
+  vault version | cut -d ' ' -f 1,2
 }
 
 start_vault() {
@@ -46,7 +53,7 @@ read_secrets() {
 
 run_scenario() {
   export VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN=
-  vault version | note
+  vault_version | note_versions
   start_agents a b
   check "Vault starts on a" start_vault a
   check "Vault starts on b" start_vault b

@@ -24,6 +24,11 @@ note() {
   sed 's/^/        /'
 }
 
+# Prints the versions of the programs, and keeps them for the record of the run.
+note_versions() {
+  tee -a "$logs/versions" | note
+}
+
 # eventually COMMAND...
 eventually() {
   local deadline=$((SECONDS + 120))

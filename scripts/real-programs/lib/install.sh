@@ -2,6 +2,17 @@
 
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)/artifacts/tools
 
+# install_programs_of SCENARIO...
+install_programs_of() {
+  local scenario
+  for scenario; do
+    (
+      source "$(dirname "${BASH_SOURCE[0]}")/../$scenario.sh"
+      install_program
+    )
+  done
+}
+
 # install_from_conda NAME PACKAGE...
 install_from_conda() {
   local directory=$tools/$1

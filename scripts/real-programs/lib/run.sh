@@ -1,6 +1,7 @@
 # run.sh SCENARIO LOGS
 # Runs one scenario inside the namespaces that real-programs.sh created. A scenario describes itself in its first line
-# and defines install_program and run_scenario.
+# and defines install_program and run_scenario. Its lines that begin with "#:" are its row on the compatibility page:
+# the programs, the API and what is done.
 set -Eeuo pipefail
 
 if [ $$ != 1 ]; then
