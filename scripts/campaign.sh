@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Builds the programs and creates the namespaces for the campaigns of tests/PaxosStore.Tools. See --help.
+# Builds the programs and creates the namespaces for the campaigns of tests/PaxosStore.Tools, or starts
+# that of scripts/life. See --help.
 set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)

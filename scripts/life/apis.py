@@ -165,7 +165,7 @@ class Consul(Https):
         return self.change(Verb="cas", Key=f"life/ring/{key}", Value=encode(text), Index=version or 0)
 
     def await_change(self, key):
-        """Returns whether a blocking query has reported a change. It outlasts the timeout of the socket otherwise."""
+        """Returns whether a blocking query has reported a change. One that misses it runs into the timeout."""
         index = self.read(key)[1] or 1
         self.http.sock.settimeout(3 * TIMEOUT)
         return self.read(key, f"&index={index}&wait=1m")[1] != index

@@ -18,7 +18,7 @@ import traceback
 
 import psycopg2
 
-from apis import FAILURES, MEMBERS, TIMEOUT, Compacted, Consul, Etcd, Kubernetes, ZooKeeper, now
+from apis import FAILURES, MEMBERS, TIMEOUT, Compacted, Consul, Etcd, Kubernetes, Refused, ZooKeeper, now
 
 LOGS = sys.argv[1]
 RING_KEYS = 20
@@ -57,6 +57,11 @@ def restore_since(moment):
     return restores[-1] if restores and restores[-1].ended > moment else None
 
 
+def is_resting():
+    with open(f"{LOGS}/events.log") as file:
+        return file.read().endswith(" step rest\n")
+
+
 class Client(threading.Thread):
     """Calls work() again and again, each time with a connection to the next member."""
 
@@ -75,6 +80,10 @@ class Client(threading.Thread):
             except (*FAILURES, psycopg2.Error) as error:
                 self.progress["errors"] += 1
                 print(time.strftime("%T"), self.name, repr(error)[:300], flush=True)
+
+                # A busy machine can explain a timeout, but without a fault the store has no reason to refuse.
+                if isinstance(error, Refused) and self.api is not Kubernetes and is_resting():
+                    violation(f"refused during a rest: {error}")
                 time.sleep(0.5)
 
     def succeed(self, began, count=1):
@@ -106,8 +115,6 @@ class Writer(Client):
         text, version = connection.read(key)
         old = float(text.split()[0]) if text else 0
         self.check(key, old, began)
-        if old != self.sightings[key][-1].value:
-            self.unanswered[key].discard(old)
         self.sightings[key].append(Sighting(old, began, now()))
 
         new, floor = now(), Writer.newest_revision

@@ -1,7 +1,8 @@
 """report.py LOGS: prints the summary of a run and writes plot.svg. The exit code is 1 if there is a violation.
 
 The clients keep the amount of data constant, so nothing may grow. A quantity's level is its median during a rest. It
-has grown if its level in the last rest exceeds the highest one in the first half of the rests by more than its margin.
+has grown if its lowest level in the last third of the rests exceeds the highest one in the first third by more than its
+margin. Garbage collections and snapshots make levels rise and fall; only a leak lifts all the late ones.
 """
 
 import collections
@@ -42,9 +43,10 @@ def find_rests(events):
     return list(zip(starts, [float(event[0]) for event in events if event[1] == "rested"]))
 
 
-def level(rows, column):
-    values = [float(row[column]) for row in rows if row[column]]
-    return statistics.median(values) if values else None
+def levels(phases, column):
+    for phase in phases:
+        if values := [float(row[column]) for row in phase if row[column]]:
+            yield statistics.median(values)
 
 
 def allowed_history_files(rows, rests):
@@ -62,19 +64,20 @@ def check_growth(member, rows, rests):
     if member == "m1" and len({row["pid"] for phase in phases for row in phase}) > 1:
         yield "m1 has restarted between the rests, which could hide a leak"
 
-    print(f"\n{member:34}{'early':>9}{'last':>9}{'limit':>9}")
+    third = max(1, len(phases) // 3)
+    print(f"\n{member:34}{'early':>9}{'late':>9}{'limit':>9}")
     for column, (title, factor, constant) in QUANTITIES.items():
-        levels = [level(phase, column) for phase in phases]
-        early, last = max((x for x in levels[: len(levels) // 2] if x is not None), default=None), levels[-1]
         if factor is None:
             continue
-        if early is None or last is None:
+        early = max(levels(phases[:third], column), default=None)
+        late = min(levels(phases[-third:], column), default=None)
+        if early is None or late is None:
             print(f"  {title:32}{'not measured':>27}")
             continue
         limit = early * factor + constant + (allowed_history_files(rows, rests) if column == "history_files" else 0)
-        print(f"  {title:32}{early:9.1f}{last:9.1f}{limit:9.1f}")
-        if last > limit:
-            yield f"{member} has grown from {early:.1f} to {last:.1f}: {title}"
+        print(f"  {title:32}{early:9.1f}{late:9.1f}{limit:9.1f}")
+        if late > limit:
+            yield f"{member} has grown from {early:.1f} to {late:.1f}: {title}"
 
 
 def plot(samples, events, rests):

@@ -44,7 +44,7 @@ metric() {
 leader() {
   local member
   for member in "${members[@]}"; do
-    [ "$(metric "$member" etcd_server_is_leader)" != 1 ] || { echo "$member" && return; }
+    [ "$(metric "$member" etcd_server_is_leader 2>/dev/null)" != 1 ] || { echo "$member" && return; }
   done
   return 1
 }
@@ -141,7 +141,7 @@ run_patroni() {
 replica() {
   local host
   for host in a b; do
-    ! http c "$host:8008/replica" >/dev/null || { echo $host && return; }
+    ! http c "$host:8008/replica" &>/dev/null || { echo $host && return; }
   done
   return 1
 }
@@ -168,7 +168,7 @@ start_clients() {
   echo "$(patroni --version), $(kube-apiserver --version)" | note_versions
   run_patroni a
   check "kubeadm creates the certificates" create_credentials
-  check "the clients get the administrator's" extract_admin_credentials
+  check "the clients get the administrator's certificate" extract_admin_credentials
   check "kube-apiserver is ready" run_api_server
   check "Patroni elects a primary" eventually sql a 'create table t as select 0 as n'
   run_patroni b

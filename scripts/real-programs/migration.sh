@@ -266,6 +266,6 @@ run_scenario() {
   move_zookeeper
   check "the primary and the lock are still there" all_keep_working
   check "Patroni never demoted itself" lacks '[Dd]emot' "$logs/patroni-a.log"
-  check "writes paused for $(longest_pause) s" jq --null-input --exit-status "$(longest_pause) <= $max_pause"
   restore
+  check "writes paused for $(longest_pause) s" jq --null-input --exit-status "$(longest_pause) <= $max_pause"
 }
