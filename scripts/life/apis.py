@@ -166,8 +166,8 @@ class Consul(Https):
 
     def await_change(self, key):
         """Returns whether a blocking query has reported a change. One that misses it runs into the timeout."""
+        self.http.timeout = 3 * TIMEOUT
         index = self.read(key)[1] or 1
-        self.http.sock.settimeout(3 * TIMEOUT)
         return self.read(key, f"&index={index}&wait=1m")[1] != index
 
     def open_session(self):

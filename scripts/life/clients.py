@@ -85,6 +85,11 @@ class Client(threading.Thread):
                 if isinstance(error, Refused) and self.api is not Kubernetes and is_resting():
                     violation(f"refused during a rest: {error}")
                 time.sleep(0.5)
+            except Exception as error:
+                # An answer of an unexpected form fails the run, but need not end it.
+                traceback.print_exc()
+                violation(f"unexpected {error!r}; see clients-c.log")
+                time.sleep(TIMEOUT)
 
     def succeed(self, began, count=1):
         self.progress.update(last=began, done=self.progress["done"] + count)
@@ -269,7 +274,6 @@ class PrimaryCheck(Client):
 
 def main():
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)
-    threading.excepthook = lambda crash: violation("".join(traceback.format_exception(crash.exc_value)))
     clients = [Writer(Kubernetes, 0.25), Watcher(Kubernetes), Watcher(Etcd), Waiter(Consul), Waiter(ZooKeeper)]
     clients.append(PrimaryCheck(Patroni, "roles"))
     for api in (Etcd, Consul, ZooKeeper):

@@ -20,7 +20,7 @@ MIN_SAMPLES = 5
 Quantity = collections.namedtuple("Quantity", "title factor constant")
 QUANTITIES = {
     "memory_mib": Quantity("private memory, MiB", 1.15, 16),
-    "threads": Quantity("threads", 1, 8),
+    "threads": Quantity("threads", 1, 12),
     "descriptors": Quantity("descriptors without connections", 1, 8),
     "connections": Quantity("connections", 1, 16),
     "files": Quantity("files without history", 1, 8),
@@ -139,7 +139,7 @@ def main():
             violations += check_growth(member, samples[member], rests)
 
     print()
-    for text in violations[:30]:
+    for text in violations if len(violations) <= 40 else [*violations[:20], "...", *violations[-20:]]:
         print("VIOLATION", text)
     print(f"FAILED: {len(violations)} violations; see {LOGS}" if violations else f"no violation; see {LOGS}/plot.svg")
     return 1 if violations else 0

@@ -15,7 +15,8 @@ Keeps three secured members under Patroni, a kube-apiserver and checking clients
 
 There is a round for each 12 minutes, and at least two. In each, a member is killed, paused, cut off and replaced, two
 try the next version, and the CA changes. The first half of the rounds also restore a backup. A rest ends each round.
-Finally all members are killed, and upgraded to a second feature level and back. A run takes at least 12 minutes.
+Finally all members are killed, and upgraded to a second feature level and back.
+If the steps need more than TIME, the run takes longer.
 
 The exit code is 1 if a step fails, a client sees a violation, or something grows from one rest to a later one.
 artifacts/campaign/life gets summary.txt, samples.csv, plot.svg and the logs, and after a failure the members' data.
