@@ -23,7 +23,7 @@ isolated() {
 }
 
 main() {
-  [ "${1:-}" != life ] || exec "$repo/scripts/life/run.sh" "${@:2}"
+  [ "${1:-}" != life ] || exec "$repo/scripts/life/life.sh" "${@:2}"
   build PaxosStore.Tools
   [ $# -gt 0 ] || set -- --help
   case " $* " in

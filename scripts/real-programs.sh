@@ -45,7 +45,7 @@ record() {
 }
 
 write_rows() {
-  local file page text start='<!-- real programs: start -->' end='<!-- real programs: end -->'
+  local file row page text start='<!-- real programs: start -->' end='<!-- real programs: end -->'
   page=$repo/docs/reference/compatibility.md
   text=$(<"$page")
   [[ $text == *"$start"*"$end"* ]] || die "$page has no part between $start and $end"
@@ -54,7 +54,8 @@ write_rows() {
     echo '| program | API | what is done | versions | last run |'
     echo '|---|---|---|---|---|'
     for file in "$scenarios"/*.sh; do
-      jq --raw-output --arg program "$(basename "$file" .sh)" --arg row "$(sed -n 's/^#: //p' "$file" | paste -sd ' ')" '
+      row=$(sed -n 's/^#: //p' "$file" | paste -sd ' ')
+      jq --raw-output --arg program "$(basename "$file" .sh)" --arg row "$row" '
         .[$program] | "| \($row) | \(.versions // "") | " +
         if . then "\(.result) on \(.date), commit \(.commit) |" else "no run is recorded |" end' "$records"
     done

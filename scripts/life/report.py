@@ -80,6 +80,13 @@ def check_growth(member, rows, rests):
             yield f"{member} has grown from {early:.1f} to {late:.1f}: {title}"
 
 
+def find_scale(points, rests):
+    """Cuts off the peaks of faults, which would flatten the rests."""
+    resting = [value for moment, value in points if any(began <= moment <= ended for began, ended in rests)]
+    highest = max((value for _, value in points), default=0)
+    return min(highest, 2 * max(resting, default=highest)) or 1
+
+
 def plot(samples, events, rests):
     width, height, left, gap = 1000, 110, 60, 45
     start = float(events[0][0])
@@ -93,14 +100,14 @@ def plot(samples, events, rests):
     for panel, (column, quantity) in enumerate(QUANTITIES.items()):
         top = gap + panel * (height + gap)
         bottom = top + height
-        points = {m: [(row["time"], float(row[column])) for row in samples[m] if row[column]] for m in COLORS}
-        highest = max((value for line in points.values() for _, value in line), default=0) or 1
+        points = {m: [(float(row["time"]), float(row[column])) for row in samples[m] if row[column]] for m in COLORS}
+        highest = find_scale([point for line in points.values() for point in line], rests)
         for began, ended in rests:
             parts.append(f'<path d="M{x(began)} {top}H{x(ended)}V{bottom}H{x(began)}" fill="#eee"/>')
         for moment, _, name in (event for event in events if event[1] == "step"):
             parts.append(f'<path d="M{x(moment)} {top}V{bottom}" stroke="#ccc"><title>{name}</title></path>')
         for member, line in points.items():
-            path = " ".join(f"{x(moment)},{bottom - value / highest * height:.1f}" for moment, value in line)
+            path = " ".join(f"{x(moment)},{bottom - min(y / highest, 1) * height:.1f}" for moment, y in line)
             parts.append(f'<polyline points="{path}" fill="none" stroke="{COLORS[member]}"/>')
         for minute in range(0, int(span / 60) + 1, max(1, round(span / 720))):
             parts.append(f'<text x="{x(start + minute * 60)}" y="{bottom + 14}" text-anchor="middle">{minute}</text>')

@@ -256,7 +256,7 @@ run_scenario() {
   export PYTHONPATH=$tools/patroni/usr/lib/python3/dist-packages VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN=
   export KUBECONFIG=$PWD/super-admin.conf
   configmaps=/api/v1/namespaces/default/configmaps
-  { etcd --version | sed -n 1p && patroni --version && kube-apiserver --version && vault_version; } |
+  { etcd --version | sed -n '1s/ Version://p' && patroni --version && kube-apiserver --version && vault_version; } |
     note_versions
   check "etcd holds 10,000 keys, and users" fill_etcd
   start_load

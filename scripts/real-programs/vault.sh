@@ -8,7 +8,7 @@ install_program() {
 }
 
 vault_version() {
-  vault version | cut -d ' ' -f 1,2
+  vault version | grep -o '^Vault v[0-9.]*'
 }
 
 start_vault() {
