@@ -25,7 +25,7 @@ QUANTITIES = {
     "connections": Quantity("connections", 1, 16),
     "files": Quantity("files without history", 1, 8),
     "disk_mib": Quantity("disk without history, MiB", 1, 64),
-    "history_bytes_per_revision": Quantity("history, bytes per revision", 1.5, 100),
+    "history_bytes_per_revision": Quantity("history, bytes per revision", 2, 100),
     "history_files": Quantity("history files", 1, 4),
     "history_mib": Quantity("history, MiB", None, None),
     "keys": Quantity("keys and znodes", 1, 20),

@@ -63,9 +63,10 @@ def sample_data(member):
     sizes = {path: path.stat().st_size for path in Path(LOGS, "data", member, "lib").rglob("*") if path.is_file()}
     history = {path: size for path, size in sizes.items() if path.suffix == ".history"}
 
-    # The name of a history file begins with its first revision.
+    # The name of a history file begins with its first revision, unless it is a copy. m1 is never replaced.
+    originals = Path(LOGS, "data", "m1", "lib").rglob("*.history")
     compacted = metrics["etcd_debugging_mvcc_compact_revision"]
-    archived = compacted - min((int(path.name[:16], 16) for path in history), default=compacted)
+    archived = compacted - min((int(path.name[:16], 16) for path in originals), default=compacted)
     return {
         "files": len(sizes) - len(history),
         "disk_mib": (sum(sizes.values()) - sum(history.values())) / MIB,
