@@ -221,7 +221,7 @@ public class GoldenBytesTests
         ("260169016E010A01640000", new QueryPutCommand(new("i", "n", IsTemplate: true, 5, "d"), IsNew: false)),
         ("270169", new QueryDeleteCommand("i")),
         ("23010161", new AclDeleteCommand(true, "a")),
-        ("2B0A0178016E06010331357308010161010162", new SessionCreateCommand(Session)),
+        ("2B0A0178016E0601033135730801016101016200", new SessionCreateCommand(Session)),
         ("2C0A", new SessionRenewCommand(5)),
         ("2D0A", new SessionDestroyCommand(5)),
         ("2E01650170016E01730174", new FireEventCommand(new CatalogEvent("e", Bytes.Of("p"), "n", "s", "t"))),

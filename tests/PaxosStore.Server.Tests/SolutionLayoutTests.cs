@@ -7,10 +7,13 @@ public class SolutionLayoutTests
 {
     /// <summary>The client ships without any assembly of the server, and must dial as the server does.</summary>
     [Fact]
-    public void No_project_compiles_files_of_another_project_but_the_dialer() =>
+    public void Only_two_files_are_compiled_by_another_project() =>
         Assert.Equal(
-            [("PaxosStore.Client", "../PaxosStore.Platform/Dialer.cs")],
-            Items("Compile").Where(item => item.Include.Contains("..", StringComparison.Ordinal))
+            [
+                ("PaxosStore.Cli", "../PaxosStore.Api/Admin/EntryWire.cs"),
+                ("PaxosStore.Client", "../PaxosStore.Platform/Dialer.cs"),
+            ],
+            Items("Compile").Where(item => item.Include.Contains("..", StringComparison.Ordinal)).Order()
         );
 
     [Fact]

@@ -69,14 +69,8 @@ public sealed record CatalogRegisterCommand(
 {
     internal const byte Tag = 30;
 
-    /// <summary>
-    /// A node-only registration may use the reserve, because a client needs a node for its first session.
-    /// </summary>
-    internal override QuotaRule QuotaRule =>
-        KeepsNode && KeepsStatus && Service is null && Checks.IsEmpty ? QuotaRule.Reserve : QuotaRule.Limited;
-
     /// <inheritdoc/>
-    public override bool AddsData() => QuotaRule == QuotaRule.Limited;
+    public override bool AddsData() => true;
 
     internal static CatalogRegisterCommand Read(ref ByteReader reader) =>
         new(
@@ -98,12 +92,9 @@ public sealed record CatalogRegisterCommand(
 
     internal override bool IsAllowed(CatalogRights rights)
     {
-        // For agent requests, the server chooses the node and creates it with its first service, check or session.
+        // For agent requests, the server chooses the node and creates it with its first service or check.
         var createsNodeImplicitly =
-            KeepsStatus
-            && KeepsNode
-            && rights.Rename(Node)
-            && (Service is not null || !Checks.IsEmpty || rights.Write(AclResource.Session, Node.Name));
+            KeepsStatus && KeepsNode && rights.Rename(Node) && (Service is not null || !Checks.IsEmpty);
         return (createsNodeImplicitly || rights.Put(Node, KeepsNode))
             && (Service is null || rights.Put(Service))
             && rights.Put(Checks);

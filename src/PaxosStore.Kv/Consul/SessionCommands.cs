@@ -5,20 +5,41 @@ namespace PaxosStore.Kv.Consul;
 
 /// <summary>Creates a session. The state machine generates its ID.</summary>
 /// <param name="Session">The requested session. Its ID is ignored.</param>
-public sealed record SessionCreateCommand(CatalogSession Session) : CatalogCommand
+/// <param name="Node">
+/// The node to register if the session's is missing, or null. An implied node ends with its last session, so an earlier
+/// command could not ensure it.
+/// </param>
+public sealed record SessionCreateCommand(CatalogSession Session, CatalogNode? Node = null) : CatalogCommand
 {
     internal const byte Tag = 43;
 
     internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
-    internal static SessionCreateCommand Read(ref ByteReader reader) => new(CatalogSession.Read(ref reader));
+    internal static SessionCreateCommand Read(ref ByteReader reader) =>
+        new(CatalogSession.Read(ref reader), reader.Flag() ? CatalogNode.Read(ref reader) : null);
 
-    internal override void Write(ByteWriter writer) => Session.Write(writer.Byte(Tag));
+    internal override void Write(ByteWriter writer)
+    {
+        Session.Write(writer.Byte(Tag));
+        writer.Flag(Node is not null);
+        Node?.Write(writer);
+    }
 
-    internal override bool IsAllowed(CatalogRights rights) => rights.Write(AclResource.Session, Session.Node);
+    internal override bool IsAllowed(CatalogRights rights) =>
+        rights.Write(AclResource.Session, Session.Node) && (Node is null || rights.Rename(Node));
 
     internal override KvResult Change(CatalogEdit edit)
     {
+        if (Node is not null && edit.Node(Session.Node) is null)
+        {
+            if (edit.IsNameReserved(Node))
+            {
+                return new RefusedResult(KvErrorCode.NodeNameReserved);
+            }
+
+            edit.Put(Node);
+        }
+
         if (edit.Node(Session.Node) is null)
         {
             return new RefusedResult(KvErrorCode.NodeNotFound);

@@ -42,7 +42,7 @@ internal static class RevisionClock
         return revision < MinRevision ? 0 : Margin + (clock % MinRevision);
     }
 
-    /// <summary>Returns how far a revision is ahead of the clock, or 0. A clock that was never set gives none.</summary>
+    /// <summary>Returns how far a revision is ahead of the clock, or 0. An unset clock gives none.</summary>
     internal static long GetLead(long revision, long unixMs) =>
         Read(unixMs) is >= MinRevision and var clock ? Math.Max(0, revision - clock) : 0;
 

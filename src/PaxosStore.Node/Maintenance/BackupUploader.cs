@@ -180,7 +180,11 @@ internal sealed partial class BackupUploader(
     [LoggerMessage(128, LogLevel.Information, "expired backup deleted address={Address}")]
     private static partial void LogDeleted(ILogger log, BucketAddress address);
 
-    [LoggerMessage(129, LogLevel.Warning, "old backups stay in the bucket until every voter has reported its retention")]
+    [LoggerMessage(
+        129,
+        LogLevel.Warning,
+        "old backups stay in the bucket until every voter has reported its retention"
+    )]
     private static partial void LogNotPruned(ILogger log);
 
     [LoggerMessage(125, LogLevel.Warning, "the upload of backups failed and will be retried: {Reason}")]

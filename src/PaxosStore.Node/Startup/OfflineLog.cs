@@ -100,7 +100,9 @@ public sealed class OfflineLog
         values.Open();
         var files = new SnapshotFiles(directory.SnapshotPath, values, NullLogger.Instance);
         var manifests = files.List().Where(manifest => manifest.Slot <= maxSnapshot);
-        var snapshots = SnapshotSurvey.Read(files, manifests, member.DirectoryId, NullLogger.Instance).ForRescue(files, journal.Summary);
+        var snapshots = SnapshotSurvey
+            .Read(files, manifests, member.DirectoryId, NullLogger.Instance)
+            .ForRescue(files, journal.Summary);
         var start = identity?.Start ?? LogBase.Initial(new Configuration([member.Self]));
         var log = new LogOutline(start, journal.Summary, snapshots.LatestSnapshot?.Base);
         if (log.LacksState)

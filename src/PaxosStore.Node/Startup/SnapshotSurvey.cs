@@ -74,7 +74,10 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     /// </summary>
     public SnapshotSurvey ForRescue(SnapshotFiles files, JournalSummary journal)
     {
-        if (WithDamagedRestore is not { } manifest || (LatestSnapshot?.Slot ?? 0) >= (journal.Base?.Through.Number ?? 0))
+        if (
+            WithDamagedRestore is not { } manifest
+            || (LatestSnapshot?.Slot ?? 0) >= (journal.Base?.Through.Number ?? 0)
+        )
         {
             return this;
         }

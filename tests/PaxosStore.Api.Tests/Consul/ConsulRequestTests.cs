@@ -120,6 +120,22 @@ public class ConsulRequestTests : ConsulTestBase
     }
 
     [Fact]
+    public async Task A_session_is_created_while_the_last_other_one_of_its_host_ends()
+    {
+        await ConfigureAsync(options => options with { UseSharedNode = true });
+
+        await Task.WhenAll(CreateAndDestroyAsync(), CreateAndDestroyAsync());
+
+        async Task CreateAndDestroyAsync()
+        {
+            for (var i = 0; i < 200; i++)
+            {
+                await Client.OkAsync($"PUT session/destroy/{(await Client.OkAsync("PUT session/create")).Json["ID"]}");
+            }
+        }
+    }
+
+    [Fact]
     public async Task A_migration_lowers_the_shortest_session_but_does_not_raise_it()
     {
         await Client.OkAsync("PUT operator/migration?session-ttl-min=2s");

@@ -26,9 +26,6 @@ internal sealed class JournalControl
     /// <summary>Makes the journal reject writes, so that nothing reaches the disk.</summary>
     public Exception? Rejection { get; set; }
 
-    /// <summary>Makes the content of the disk unreadable.</summary>
-    public Exception? Unreadable { get; set; }
-
     /// <summary>Gets the batches whose writes have started.</summary>
     public IReadOnlyList<JournalBatch> StartedWrites
     {
@@ -114,11 +111,6 @@ internal sealed class ControlledJournal : AsyncWriteJournal
         Action<IPersistentRepresentation> recoveryCallback
     )
     {
-        if (_control.Unreadable is { } unreadable)
-        {
-            throw unreadable;
-        }
-
         foreach (var stored in _control.Events)
         {
             recoveryCallback(stored);

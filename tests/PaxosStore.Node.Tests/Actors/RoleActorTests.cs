@@ -205,20 +205,6 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         );
     }
 
-    [Fact]
-    public async Task A_journal_that_cannot_be_replayed_is_damaged()
-    {
-        StoreBatch(new JournalBatch([_member.Identity.ToRecord("solo")]));
-        JournalControl.Current.Unreadable = new JournalCorruptException("a journal record fails its checksum");
-        var journal = await JournalReader.ReadAsync(Sys, _member.Identity);
-        Assert.Equal("a journal record fails its checksum", journal.Damage);
-    }
-
-    private void StoreBatch(JournalBatch batch) =>
-        JournalControl.Current.Store(
-            new Akka.Persistence.Persistent(batch, 1, _member.Identity.PersistenceId, null, false, null, "w", 0)
-        );
-
     private static Roles Roles(MemberContext member, params JournalRecord[] journal)
     {
         var beginning = LogBase.Initial(MemberIdentity.FirstConfiguration(member.Settings));

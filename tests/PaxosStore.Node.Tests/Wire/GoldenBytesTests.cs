@@ -187,7 +187,7 @@ public sealed class GoldenBytesTests : TestKit
         switch (_serializer.Manifest(Sample(name)))
         {
             case "J":
-                Assert.Throws<JournalCorruptException>(() => Read(later, name));
+                Assert.IsType<DamagedBatch>(Read(later, name));
                 break;
             default:
                 Assert.Equal(Golden[name], Hex(Read(later, name)));
@@ -252,13 +252,7 @@ public sealed class GoldenBytesTests : TestKit
         {
             Read(bytes, name);
         }
-        catch (Exception e)
-            when (e
-                    is InvalidProtocolBufferException
-                        or InvalidDataException
-                        or FormatException
-                        or JournalCorruptException
-            )
+        catch (Exception e) when (e is InvalidProtocolBufferException or InvalidDataException or FormatException)
         {
             // The error names the problem. Akka.Remote logs it and drops the message.
         }

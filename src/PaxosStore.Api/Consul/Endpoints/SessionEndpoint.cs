@@ -22,11 +22,11 @@ internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes, Cons
     private async Task CreateAsync(ConsulCall call)
     {
         var body = await call.ReadOptionalJsonAsync<SessionInfo>() ?? new SessionInfo();
-        var minTtl = new CatalogView(store.View).GetMinSessionTtl(options.MinSessionTtl);
-        var session = body.ToRecord(minTtl) with { Node = await EnsureNodeAsync(call, body.Node) };
+        var command = await CreateCommandAsync(call, body);
+        var session = command.Session;
         try
         {
-            var result = (SessionResult)await store.ExecuteAsync(call, new SessionCreateCommand(session));
+            var result = (SessionResult)await store.ExecuteAsync(call, command);
             await call.WriteJsonAsync(new CreatedId(ConsulIds.FormatSession(result.Session.Id)));
         }
         catch (KvException e) when (e.Code == KvErrorCode.NodeNotFound)
@@ -89,26 +89,20 @@ internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes, Cons
         );
     }
 
-    /// <summary>Resolves the session's node, by default the client's, and stores it if it has no record yet.</summary>
-    private async ValueTask<string> EnsureNodeAsync(ConsulCall call, string name)
+    /// <summary>Resolves the session's node, by default the client's, and adds it unless its record lasts.</summary>
+    private async ValueTask<SessionCreateCommand> CreateCommandAsync(ConsulCall call, SessionInfo body)
     {
+        var session = body.ToRecord(new CatalogView(store.View).GetMinSessionTtl(options.MinSessionTtl));
         var catalog = await store.ReadLocalCatalogAsync(call);
         var own = nodes.Find(catalog, call);
-        var node = ConsulNames.AreEqual(name.IfEmpty(own.Name), own.Name) ? own : catalog.FindAnyNode(name)?.Record;
-        if (node is not null && catalog.Records.Node(node.Name) is null)
+        var isOwn = ConsulNames.AreEqual(body.Node.IfEmpty(own.Name), own.Name);
+        if ((isOwn ? own : catalog.FindAnyNode(body.Node)?.Record) is not { } node)
         {
-            var command = new CatalogRegisterCommand(
-                node,
-                KeepsNode: true,
-                Service: null,
-                Checks: [],
-                KeepsStatus: true,
-                ReplacesChecks: false
-            );
-            await store.ExecuteAsync(call, command);
+            return new SessionCreateCommand(session);
         }
 
-        return node?.Name ?? name;
+        var isLasting = !node.IsImplied && catalog.Records.Node(node.Name) is not null;
+        return new SessionCreateCommand(session with { Node = node.Name }, isLasting ? null : node);
     }
 
     /// <summary>
