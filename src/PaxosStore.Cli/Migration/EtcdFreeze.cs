@@ -1,10 +1,11 @@
 using Etcdserverpb;
+using PaxosStore.Client.Administration;
 using PaxosStore.Client.Transport;
 
 namespace PaxosStore.Cli.Migration;
 
 /// <summary>
-/// A freeze, as the member that was asked for it sees it. The alarm does not stop changes to users and roles, and
+/// A freeze, and the member that was asked for it. The alarm does not stop changes to users and roles, and
 /// anybody can disarm it, so the migration checks both until etcd stops.
 /// </summary>
 /// <param name="Member">The member that has applied the alarm.</param>
@@ -19,15 +20,20 @@ internal sealed record EtcdFreeze(EtcdMember Member, (bool IsEnabled, ulong Revi
     }
 
     /// <exception cref="CtlException">etcd may hold changes that the copy lacks.</exception>
-    internal async Task RequireIntactAsync(CancellationToken cancellation)
+    internal async Task RequireIntactAsync(EtcdMember member, CancellationToken cancellation)
     {
-        var status = await Member.Client.Maintenance.GetStatusAsync(cancellation);
-        if (!status.Errors.Any(error => error.Contains("alarm:CORRUPT", StringComparison.Ordinal)))
+        // A member that lags may lack the alarm, so the list, which goes through the log, decides.
+        var maintenance = member.Client.Maintenance;
+        var status = await maintenance.GetStatusAsync(cancellation);
+        if (
+            !status.Errors.Any(error => error.Contains("alarm:CORRUPT", StringComparison.Ordinal))
+            && !(await maintenance.ListAlarmsAsync(cancellation)).Any(alarm => alarm.Kind == AlarmKind.Corrupt)
+        )
         {
             throw new CtlException("etcd may take writes after the copy, because its alarm was disarmed");
         }
 
-        if (Auth is not null && Auth != await ReadAuthAsync(Member, cancellation))
+        if (Auth is not null && Auth != await ReadAuthAsync(member, cancellation))
         {
             throw new CtlException("etcd's users or roles changed after the copy");
         }

@@ -196,7 +196,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
         await new EtcdComparison(image.View, context.Cancellation).RequireEqualAsync(member.Client, client);
 
         // A thaw from now on withdraws the copy through the cluster's log. An earlier one found no copy to withdraw.
-        await freeze.RequireIntactAsync(context.Cancellation);
+        await freeze.RequireIntactAsync(freeze.Member, context.Cancellation);
         Report("keys, leases, users and roles are equal");
         return image;
 

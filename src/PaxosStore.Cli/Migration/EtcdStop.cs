@@ -106,10 +106,8 @@ internal sealed class EtcdStop(CommandContext context, IReadOnlyList<EtcdMember>
                     throw new CtlException("etcd took a write after the copy, because its alarm was disarmed");
                 }
 
-                if (member == freeze.Member)
-                {
-                    await freeze.RequireIntactAsync(cancellation);
-                }
+                // The others keep a quorum after the first member has stopped.
+                await freeze.RequireIntactAsync(member, cancellation);
             }
             catch (PaxosStoreException)
             {
