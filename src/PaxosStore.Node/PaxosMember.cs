@@ -297,9 +297,9 @@ public sealed class PaxosMember : IAsyncDisposable
     /// <summary>Waits until the member is ready, then runs background maintenance until it stops.</summary>
     private async Task RunHousekeepingAsync()
     {
-        var housekeeper = new Housekeeper(_context, _store, _directory, _log);
         try
         {
+            var housekeeper = new Housekeeper(_context, _store, _directory, _log);
             await SynchronizeAsync(housekeeper);
 
             // If this member completes the majority, authentication is off by the time that it is ready.

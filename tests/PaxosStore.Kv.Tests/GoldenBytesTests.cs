@@ -243,8 +243,8 @@ public class GoldenBytesTests
             Multi(new ZnodeSetAcl("/a", [new AclEntry(ZnodeRights.Admin, new AclId("ip", "a"))], 3))
         ),
         ("180A0C0001" + "06022F61020406080A0C0E10121416" + "00", Multi(new ZnodeRestore("/a", Stat))),
-        ("190A0173D80400", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
-        ("1A0A0CD804", new ZnodeRenewCommand(Held, 300)),
+        ("190A0173D8040000", new ZnodeConnectCommand(5, Bytes.Of("s"), 300)),
+        ("1A0A0CD80401", new ZnodeRenewCommand(Held, 300) { IsUnadmitted = true }),
         ("1B0A0C", new ZnodeCloseCommand(Held)),
         ("FD040A", new LeaseRevokeCommand(5) { Caller = Caller.Member }),
         ("FE01040A", new LeaseRevokeCommand(5) { Caller = Caller.Guest(ClientApi.Consul) }),

@@ -27,7 +27,6 @@ internal sealed class Handshake(
     WatchTable watches,
     AdminCommands commands,
     ZooKeeperOptions options,
-    UnadmittedSessions unadmitted,
     TimeProvider time,
     RefusalLog refusals,
     ILogger<Handshake> logger
@@ -138,7 +137,7 @@ internal sealed class Handshake(
         using var outage = streams.Begin(requiresLeader: true, CancellationToken.None);
         await using var _ = outage.Token.Register(cancellation.Cancel);
 
-        var lease = new SessionLease(store, options, unadmitted, time, GetAddress(connection).Address, cancellation);
+        var lease = new SessionLease(store, options, time, GetAddress(connection).Address, cancellation);
         var output = new JuteWriter(account.ChargeReply);
         var password = request.SessionId == 0 ? RandomNumberGenerator.GetBytes(PasswordBytes) : request.Password;
         if (

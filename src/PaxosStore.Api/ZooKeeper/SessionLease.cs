@@ -18,7 +18,6 @@ namespace PaxosStore.Api.ZooKeeper;
 internal sealed class SessionLease(
     IKvStore store,
     ZooKeeperOptions options,
-    UnadmittedSessions unadmitted,
     TimeProvider time,
     IPAddress address,
     CancellationTokenSource cancellation
@@ -30,8 +29,10 @@ internal sealed class SessionLease(
     // The command that stores the session, or null once it is stored.
     private ZnodeConnectCommand? _unstored;
 
-    // The ID of a resumed session whose client has yet to sign in, or 0.
-    private long _unadmittedId;
+    private bool _isAdmitted;
+
+    // Whether the store may count the time that the session runs without a sign-in.
+    private bool _wasUnadmitted;
 
     public ZnodeSession Session { get; private set; }
 
@@ -52,7 +53,6 @@ internal sealed class SessionLease(
         var command = new ZnodeConnectCommand(request.SessionId, SHA256.HashData(password.Span), LifetimeMs);
         if (request.SessionId != 0)
         {
-            _unadmittedId = NeedsCredentials ? request.SessionId : 0;
             return await TryResumeAsync(command);
         }
 
@@ -62,7 +62,7 @@ internal sealed class SessionLease(
         OnRenewed(time.GetTimestamp());
         if (!NeedsCredentials)
         {
-            await AdmitAsync(address.ToString());
+            await EnsureStoredAsync(address.ToString());
         }
 
         return true;
@@ -73,16 +73,12 @@ internal sealed class SessionLease(
     /// <exception cref="KvException">The store is unavailable, or has no room for the session.</exception>
     public async ValueTask AdmitAsync(string owner)
     {
-        if (_unadmittedId != 0)
+        _isAdmitted = true;
+        await EnsureStoredAsync(owner);
+        if (_wasUnadmitted)
         {
-            unadmitted.OnAdmitted(_unadmittedId);
-            _unadmittedId = 0;
-        }
-
-        if (_unstored is { } command)
-        {
-            await AttachAsync(command with { Owner = owner });
-            _unstored = null;
+            _wasUnadmitted = false;
+            await RenewAsync();
         }
     }
 
@@ -99,7 +95,7 @@ internal sealed class SessionLease(
         // A slow renewal may take a third of the timeout, because clients disconnect after two thirds.
         for (var allowedMs = options.TickMs; AgeMs >= allowedMs; allowedMs = options.TickMs + (TimeoutMs / 3))
         {
-            await ExtendAsync(new ZnodeRenewCommand(Session, LifetimeMs));
+            await RenewAsync();
         }
     }
 
@@ -135,16 +131,30 @@ internal sealed class SessionLease(
         bool Matches(KvView view) => ZnodeSession.HasSecret(view, command.Id, command.Secret);
     }
 
+    private async ValueTask EnsureStoredAsync(string owner)
+    {
+        if (_unstored is { } command)
+        {
+            await AttachAsync(command with { Owner = owner });
+            _unstored = null;
+        }
+    }
+
+    private bool NoteUnadmitted()
+    {
+        var isUnadmitted = !_isAdmitted && NeedsCredentials;
+        _wasUnadmitted |= isUnadmitted;
+        return isUnadmitted;
+    }
+
+    private Task<KvResult> RenewAsync() =>
+        ExtendAsync(new ZnodeRenewCommand(Session, LifetimeMs) { IsUnadmitted = NoteUnadmitted() });
+
     private async Task AttachAsync(ZnodeConnectCommand command) =>
-        Session = ((ZnodeConnectResult)await ExtendAsync(command)).Session;
+        Session = ((ZnodeConnectResult)await ExtendAsync(command with { IsUnadmitted = NoteUnadmitted() })).Session;
 
     private async Task<KvResult> ExtendAsync(KvCommand command)
     {
-        if (_unadmittedId != 0 && !unadmitted.MayRenew(_unadmittedId, TimeSpan.FromMilliseconds(LifetimeMs)))
-        {
-            throw new KvException(KvErrorCode.PermissionDenied);
-        }
-
         var sent = time.GetTimestamp();
         var result = await ExecuteAsync(command with { Origin = _client });
         OnRenewed(sent);

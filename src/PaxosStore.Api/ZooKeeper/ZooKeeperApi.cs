@@ -16,7 +16,6 @@ public static class ZooKeeperApi
         services
             .AddSingleton(options)
             .AddSingleton<Clients>()
-            .AddSingleton<UnadmittedSessions>()
             .AddSingleton<WatchTable>()
             .AddSingleton<Reports>()
             .AddSingleton<AdminCommands>();

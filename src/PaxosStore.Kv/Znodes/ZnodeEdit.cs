@@ -94,7 +94,9 @@ internal sealed class ZnodeEdit
         var edit = new ZnodeEdit(state);
         foreach (var key in state.Store.Leases.Remove(id)!.Keys)
         {
-            var path = key[1] is ZnodeKeys.Sessions or ZnodeKeys.Owners ? null : ZnodeKeys.GetPath(key);
+            var path = key[1] is ZnodeKeys.Sessions or ZnodeKeys.Owners or ZnodeKeys.Unadmitted
+                ? null
+                : ZnodeKeys.GetPath(key);
             if (path is not null && edit.Find(path) is { Children.Count: 0 })
             {
                 edit.Delete(path);

@@ -29,6 +29,13 @@ internal sealed class ZnodeInvariants(MvccReader reader, IReadOnlyDictionary<lon
             return _tree.Live(ZnodeKeys.Session(record.Lease)) is not null;
         }
 
+        if (table == ZnodeKeys.Unadmitted)
+        {
+            return record.Value.Length == sizeof(long)
+                && ZnodeKeys.UnadmittedSession(record.Lease).AsSpan().SequenceEqual(record.Key)
+                && _tree.Live(ZnodeKeys.Session(record.Lease)) is not null;
+        }
+
         var path = ZnodeKeys.GetPath(record.Key);
         var isNode = table is ZnodeKeys.Nodes or ZnodeKeys.BuiltIn;
         if (!ZnodePaths.IsValid(path) || !Exists(path))

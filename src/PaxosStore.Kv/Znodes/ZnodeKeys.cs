@@ -32,6 +32,12 @@ internal static class ZnodeKeys
     /// <summary>The index that counts sessions, keyed by a hash of the owner and the session ID.</summary>
     public const byte Owners = (byte)'o';
 
+    /// <summary>
+    /// The sessions that run without a client that has signed in, keyed by session ID. The value is the log time at
+    /// which that ends.
+    /// </summary>
+    public const byte Unadmitted = (byte)'u';
+
     public static byte[] Of(byte table, string path)
     {
         var key = new byte[2 + Encoding.UTF8.GetByteCount(path)];
@@ -59,6 +65,8 @@ internal static class ZnodeKeys
     public static KeyRange BelowChildren(string path) => KeyRange.Prefix(Of(Nodes, ZnodePaths.GetStem(path) + '/'));
 
     public static byte[] Session(long id) => Append([(byte)KeySpace.Znodes, Sessions], id);
+
+    public static byte[] UnadmittedSession(long id) => Append([(byte)KeySpace.Znodes, Unadmitted], id);
 
     /// <summary>Returns the prefix of the <see cref="Owners"/> keys of one user or address.</summary>
     public static byte[] SessionsOf(string owner) =>

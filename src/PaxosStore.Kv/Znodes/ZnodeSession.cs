@@ -17,9 +17,6 @@ public readonly record struct ZnodeSession(long Id, long Epoch)
     public static bool HasSecret(KvView view, long id, ReadOnlyMemory<byte> secret) =>
         view.Find(ZnodeKeys.Session(id))?.Value.SequenceEqual(secret) == true;
 
-    /// <summary>Returns whether a view has the session.</summary>
-    public static bool Exists(KvView view, long id) => view.Find(ZnodeKeys.Session(id)) is not null;
-
     /// <summary>The IDs of all sessions of a view.</summary>
     public static IEnumerable<long> All(KvView view) =>
         view.Under(ZnodeKeys.Of(ZnodeKeys.Sessions, "")).Select(session => session.Lease);

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
@@ -26,6 +27,9 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
     /// </summary>
     public string Owner { get; init; } = "";
 
+    /// <inheritdoc cref="ZnodeRenewCommand.IsUnadmitted"/>
+    public bool IsUnadmitted { get; init; }
+
     internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
     private bool Resumes => Id != 0 && Owner.Length == 0;
@@ -34,10 +38,10 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
     public override bool IsRenewal() => Resumes;
 
     internal static ZnodeConnectCommand Read(ref ByteReader reader) =>
-        new(reader.Signed(), reader.Bytes(), reader.Int()) { Owner = reader.Text() };
+        new(reader.Signed(), reader.Bytes(), reader.Int()) { Owner = reader.Text(), IsUnadmitted = reader.Flag() };
 
     internal override void Write(ByteWriter writer) =>
-        writer.Byte(Tag).Signed(Id).Bytes(Secret.Span).Signed(LifetimeMs).Text(Owner);
+        writer.Byte(Tag).Signed(Id).Bytes(Secret.Span).Signed(LifetimeMs).Text(Owner).Flag(IsUnadmitted);
 
     internal override KvResult Apply(KvState state)
     {
@@ -56,8 +60,12 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
             return new RefusedResult(KvErrorCode.NoSpace);
         }
 
-        ZnodeRenewCommand.Renew(state, id, LifetimeMs);
         store.Begin();
+        if (!ZnodeRenewCommand.TryRenew(state, id, LifetimeMs, IsUnadmitted))
+        {
+            return new RefusedResult(KvErrorCode.PermissionDenied);
+        }
+
         store.Put(ZnodeKeys.Session(id), Secret, id, null);
         if (Owner.Length > 0)
         {
@@ -96,22 +104,54 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
 {
     internal const byte Tag = 26;
 
+    /// <summary>
+    /// Gets whether the API needs credentials, and the client has shown none yet. The protocol resumes a session before
+    /// the sign-in, so this works for one lifetime, and then fails with <see cref="KvErrorCode.PermissionDenied"/>. A
+    /// deleted user could otherwise keep its locks by reconnecting.
+    /// </summary>
+    public bool IsUnadmitted { get; init; }
+
+    internal override QuotaRule QuotaRule => QuotaRule.Reserve;
+
     internal override bool RunsWhenCorrupt => true;
 
     /// <inheritdoc/>
     public override bool IsRenewal() => true;
 
-    internal static ZnodeRenewCommand Read(ref ByteReader reader) => new(ZnodeSession.Read(ref reader), reader.Int());
+    internal static ZnodeRenewCommand Read(ref ByteReader reader) =>
+        new(ZnodeSession.Read(ref reader), reader.Int()) { IsUnadmitted = reader.Flag() };
 
-    internal static void Renew(KvState state, long id, int lifetimeMs) =>
-        state.Store.Leases.Set(
-            id,
-            state.LogTime + TimeSpan.FromMilliseconds(Math.Max(1, lifetimeMs)),
-            state.LogTime,
-            LeaseEnding.Znodes
-        );
+    /// <summary>Extends a session within a request of the store. Changes nothing if it returns false.</summary>
+    internal static bool TryRenew(KvState state, long id, int lifetimeMs, bool isUnadmitted)
+    {
+        var store = state.Store;
+        var deadline = state.LogTime + TimeSpan.FromMilliseconds(Math.Max(1, lifetimeMs));
+        var key = ZnodeKeys.UnadmittedSession(id);
+        var mark = store.Find(key);
+        var isOverdue =
+            mark is not null && BinaryPrimitives.ReadInt64BigEndian(mark.Value.Read().Span) <= state.LogTime.Ticks;
+        if (isUnadmitted && isOverdue)
+        {
+            return false;
+        }
 
-    internal override void Write(ByteWriter writer) => Session.Write(writer.Byte(Tag)).Signed(LifetimeMs);
+        store.Leases.Set(id, deadline, state.LogTime, LeaseEnding.Znodes);
+
+        // A frozen store changes no key, and ends no session either.
+        if (!state.IsFrozen && isUnadmitted && mark is null)
+        {
+            store.Put(key, ZnodeKeys.Append([], deadline.Ticks), id, null);
+        }
+        else if (!state.IsFrozen && !isUnadmitted && mark is not null)
+        {
+            store.Delete(mark);
+        }
+
+        return true;
+    }
+
+    internal override void Write(ByteWriter writer) =>
+        Session.Write(writer.Byte(Tag)).Signed(LifetimeMs).Flag(IsUnadmitted);
 
     internal override KvResult Apply(KvState state)
     {
@@ -120,8 +160,10 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
             return new RefusedResult(KvErrorCode.SessionNotFound);
         }
 
-        Renew(state, Session.Id, LifetimeMs);
-        return new DoneResult();
+        state.Store.Begin();
+        var isRenewed = TryRenew(state, Session.Id, LifetimeMs, IsUnadmitted);
+        state.Store.Commit();
+        return KvResult.Of(isRenewed ? KvErrorCode.None : KvErrorCode.PermissionDenied);
     }
 }
 

@@ -94,7 +94,7 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
         if (commands.Any(command => command is RestoreCommitCommand commit && commit.Id == DroppedRestore))
         {
             throw new MemberStartupException(
-                $"slot {batch.Slot} commits a restore of which a piece is damaged: restore that backup again. "
+                $"slot {batch.Slot} may have committed a restore with a damaged piece: restore that backup again. "
                     + $"'paxosctl offline export --slot {batch.Slot - 1}' saves the data from before it"
             );
         }

@@ -171,6 +171,22 @@ public sealed class ZooKeeperAdmissionTests : ZooKeeperTest
         });
     }
 
+    [Fact]
+    public async Task A_sign_in_at_another_member_makes_up_for_a_broken_resume()
+    {
+        var (first, second) = (await AddSaslHostAsync(), await AddSaslHostAsync());
+        using var holder = await ZkClient.ConnectAsync(first.Port);
+        await SignInAsync(holder, "kafka");
+        for (var round = 0; round < 3; round++)
+        {
+            using var broken = await ZkClient.ConnectAsync(first.Port, resume: holder.Session);
+            using var signedIn = await ZkClient.ConnectAsync(second.Port, resume: holder.Session);
+            Assert.Equal(holder.Session.Id, signedIn.Session.Id);
+            await SignInAsync(signedIn, "kafka");
+            Store.TimeJump += TimeSpan.FromSeconds(30);
+        }
+    }
+
     private static async Task<string> SignInAsync(ZkClient client, string user)
     {
         var response = DigestMd5.CreateResponse((await client.DoAsync(Sasl(""))).Data!, user, "secret");
