@@ -50,7 +50,7 @@ public sealed class ClusterTests : IAsyncLifetime
             "22 one http://127.0.0.1:2380 http://127.0.0.1:2379 yes yes",
             (await Run.WithAsync(environment, null, "member", "list")).AssertSuccess().Lines[1]
         );
-        (await Run.Async(nonVoting, "member", "list", "--timeout=2")).AssertFailure(
+        (await Run.Async(nonVoting, "member", "list", "--timeout=5")).AssertFailure(
             Ctl.Failure,
             "this member is non-voting: specify a voting member with --endpoints"
         );

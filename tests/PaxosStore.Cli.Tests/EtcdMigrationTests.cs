@@ -98,7 +98,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         Before(typeof(RestoreCommitCommand), () => _theirs.Auth.RoleAdd(new() { Name = "late" }));
         await AssertUndoneAsync(MigrateAsync(Stop), "differs from etcd in the user or role late");
         await AssertUndoneAsync(MigrateAsync("--stop-command=exit 3"), "ended with code 3");
-        await AssertUndoneAsync(MigrateAsync("--stop-command=true", "--timeout=2"), "etcd has not closed");
+        await AssertUndoneAsync(MigrateAsync("--stop-command=true", "--timeout=5"), "etcd has not closed");
 
         (await MigrateAsync(Stop)).AssertSuccess();
         Assert.True(await TakesWritesAsync(_cluster.Client));

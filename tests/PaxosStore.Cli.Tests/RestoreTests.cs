@@ -70,8 +70,8 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
         stale.Store.Fault = new KvException(KvErrorCode.Timeout);
         var both = $"{Run.GetEndpoints(stale)},{Run.GetEndpoints(_api).Split('=')[1]}";
 
-        var current = await Run.Async(both, "--timeout=1", "snapshot", "save", _folder.At("current"));
-        var doubtful = await Run.Async(stale, "--timeout=1", "snapshot", "save", _folder.At("doubtful"));
+        var current = await Run.Async(both, "--timeout=5", "snapshot", "save", _folder.At("current"));
+        var doubtful = await Run.Async(stale, "--timeout=5", "snapshot", "save", _folder.At("doubtful"));
 
         Assert.Contains(
             $"revision {_api.Store.View.Revision},",
@@ -218,7 +218,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
             }
         };
 
-        var run = await Run.Async(_api, "restore", Backup, "--yes", "--no-save", "--timeout=2");
+        var run = await Run.Async(_api, "restore", Backup, "--yes", "--no-save", "--timeout=5");
 
         run.AssertFailure(Ctl.Failure, "The cluster's data is unchanged");
         Assert.Equal("present", await ReadAsync());

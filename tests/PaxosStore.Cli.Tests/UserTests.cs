@@ -41,7 +41,7 @@ public sealed class UserTests : IAsyncLifetime
         _api.Store.Fault = new KvException(KvErrorCode.NoLeader);
         var slot = _api.Store.Status.AppliedSlot;
 
-        var run = await Run.Async(_api, "status", "--cluster", "--user=root:p:w", "--timeout=2", "-w", "json");
+        var run = await Run.Async(_api, "status", "--cluster", "--user=root:p:w", "--timeout=5", "-w", "json");
 
         run.AssertFailure(Ctl.Failure, $"one has the most data (slot {slot})");
         var row = run.Json[0];

@@ -120,7 +120,12 @@ internal sealed partial class BackupScheduler
             }
             else if (!await TryBackUpAsync(stopping))
             {
-                await Task.Delay(_settings.RetryDelay, stopping);
+                // A founder that has waited for its peers takes its first backup as soon as they are there.
+                await _context.Facts.WaitAsync(
+                    now => now.HasCaughtUp != facts.HasCaughtUp,
+                    _settings.RetryDelay,
+                    stopping
+                );
             }
         }
     }

@@ -444,6 +444,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         using var user = await ZkClient.ConnectAsync(_others.Port);
         await user.DoAsync(ZkRequest.Auth("root:secret"), ZkRequest.Exists("/"));
         await user.SendBytesAsync(UnfinishedRequest(1_000_000));
+        await Poll.UntilAsync("the request is charged", () => Memory.HeldBytes > 900_000);
 
         var flood = await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => ZkClient.ConnectAsync(_others.Port)));
         await Task.WhenAll(
@@ -451,9 +452,11 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         );
         await Task.WhenAny(flood.Select(client => Record.ExceptionAsync(client.ReceiveFrameAsync)));
 
+        // A large request may not grow while many closed connections still hold their memory.
+        Array.ForEach(flood, client => client.Dispose());
+        await Poll.UntilAsync("the flood has ended", () => Memory.HeldBytes < 4 * MiB);
         await user.SendBytesAsync(new byte[4]);
         Assert.NotNull(await user.ReceiveFrameAsync());
-        Array.ForEach(flood, client => client.Dispose());
     }
 
     [Fact]

@@ -6,6 +6,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>Real members upload their backups to a real S3 server.</summary>
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class BucketTests : IDisposable
 {
