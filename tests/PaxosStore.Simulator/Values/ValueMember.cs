@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Startup;
@@ -70,6 +71,12 @@ internal sealed class ValueMember : IDisposable
         }
 
         var survey = SnapshotSurvey.Read(_files, manifests, owner: 0, NullLogger.Instance);
+        if (Values.Damage is not null)
+        {
+            // The survey has read the pieces of a restore. The run checks that a flipped bit is the cause.
+            throw new KvException(KvErrorCode.ValueDamaged);
+        }
+
         if (survey.Usable.Count < manifests.Count)
         {
             throw new ViolationException("snapshot can't be read", $"slot {manifests[0].Slot} lacks a value file");
