@@ -34,8 +34,8 @@ internal sealed class WatchStream(
     // room. After this many attempts it displaces other clients instead, so that they can't hold it up for ever.
     private const int YieldingAttempts = 40;
 
-    // What a watcher takes in the collections below. They keep their capacity when it ends, so the stream stays charged
-    // for the most watchers that it has had at once.
+    // The memory of one watcher in the collections below. The collections never shrink, so the stream stays charged for
+    // its highest number of watchers.
     private const int SlotBytes = 128;
 
     private readonly Dictionary<long, StreamWatcher> _watchers = new(IdEquality.Instance);
