@@ -78,6 +78,38 @@ public sealed class TakeoverTests
         }
     }
 
+    [SkippableFact]
+    public async Task A_role_that_etcd_accepts_after_its_first_member_has_stopped_prevents_the_switch()
+    {
+        Programs.Require(Target.SystemEtcd.Executable);
+        await using var etcd = await TestCluster.StartAsync(new ClusterPlan("source", 3) { Target = Target.SystemEtcd });
+        await using var cluster = await TestCluster.StartAsync(
+            new ClusterPlan("target", 1) { Target = Target.PaxosStore }
+        );
+        var listed = await etcd.Clients[0].Cluster.MemberListAsync(new MemberListRequest());
+
+        // The migration freezes etcd through the first member of the list.
+        var first = etcd.Members.Single(member => member.Name == listed.Members[0].Name);
+        var other = etcd.Members.First(member => member != first);
+        var stop =
+            $"kill -KILL {first.Pid}; until {Programs.Require(Target.Etcdctl)} --endpoints {other.ClientUrl} "
+            + "role add late-$(date +%N); do :; done";
+        var result = await Programs.RunAsync(
+            Target.ControlProgram(),
+            [
+                "migrate",
+                "etcd",
+                other.ClientUrl,
+                "--yes",
+                "--clients-move",
+                $"--stop-command={stop}",
+                $"--endpoints={cluster.Members[0].ClientUrl}",
+            ]
+        );
+
+        Assert.Contains("users or roles changed after the copy", result.Error, StringComparison.Ordinal);
+    }
+
     private static async Task<bool> IsOpenAsync(int port)
     {
         using var client = new TcpClient();

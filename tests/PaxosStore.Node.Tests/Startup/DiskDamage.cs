@@ -111,20 +111,26 @@ internal static class DiskDamage
         var reasons = new HashSet<string>();
         for (var attempt = 1; attempt <= 3; attempt++)
         {
-            try
-            {
-                await using var member = start();
-                var first = await Task.WhenAny(member.Ready, member.Failed).WaitAsync(TimeSpan.FromSeconds(30));
-                Assert.True(first == member.Failed, $"start {attempt} serves");
-                reasons.Add(await member.Failed);
-            }
-            catch (MemberStartupException e)
-            {
-                reasons.Add(e.Message);
-            }
+            reasons.Add(await FailAsync(start));
         }
 
         Assert.Equal(before, Fingerprint(directory));
         return Assert.Single(reasons);
+    }
+
+    /// <summary>Asserts that a start fails, and returns the reason.</summary>
+    public static async Task<string> FailAsync(Func<PaxosMember> start)
+    {
+        try
+        {
+            await using var member = start();
+            var first = await Task.WhenAny(member.Ready, member.Failed).WaitAsync(TimeSpan.FromSeconds(30));
+            Assert.True(first == member.Failed, "the member serves");
+            return await member.Failed;
+        }
+        catch (MemberStartupException e)
+        {
+            return e.Message;
+        }
     }
 }

@@ -121,6 +121,8 @@ public sealed class RescueTests(RescueTests.Original original)
             await cluster.FillAsync("a", "filler", 10);
         }
 
+        // A replay writes this value to a file of its own.
+        await cluster.PutAsync("a", "large", new string('v', 10_000));
         KvCommand end = commits ? new RestoreCommitCommand(image.Offer.Id) : new RestoreCancelCommand(image.Offer.Id);
         await cluster["a"].Store.ExecuteAsync(end, cluster.End);
         await cluster.PutAsync("a", "k1", "after");
@@ -132,11 +134,25 @@ public sealed class RescueTests(RescueTests.Original original)
         {
             var refusal = Assert.Throws<MemberStartupException>(() => Export(log));
             Assert.Contains("restore that backup again", refusal.Message, StringComparison.Ordinal);
+            await AssertFailedRecoveryLeavesNoValueFileAsync(cluster);
         }
         else
         {
             Assert.Equal([0, 1], Export(log));
         }
+    }
+
+    /// <summary>Each attempt would otherwise leave less room for the next one.</summary>
+    private static async Task AssertFailedRecoveryLeavesNoValueFileAsync(InProcessCluster cluster)
+    {
+        var values = Path.Combine(cluster.DirectoryOf("a"), "values");
+        var before = Directory.GetFiles(values).ToHashSet();
+        await cluster.RequestRecoveryAsync("a");
+
+        var reason = await DiskDamage.FailAsync(() => cluster.Start("a", ["a"]));
+
+        Assert.Contains("restore that backup again", reason, StringComparison.Ordinal);
+        Assert.Subset(before, Directory.GetFiles(values).ToHashSet());
     }
 
     private static KvBackupReader Open(byte[] backup) =>
