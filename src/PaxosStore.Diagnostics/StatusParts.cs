@@ -151,11 +151,8 @@ public readonly record struct BucketStatus(TimeSpan Interval, TimeSpan? Age, str
 /// <summary>Relates a cluster to those whose data it took over by a recovery or an offline restore.</summary>
 /// <param name="Root">The ID of the first cluster of the line.</param>
 /// <param name="Order">Higher for a later cluster of the line.</param>
-/// <param name="AbsentMembers">
-/// The peer URLs of the predecessor that no member has now; or null. Members that return there stop only if they can
-/// connect to this cluster.
-/// </param>
-public readonly record struct LineageStatus(ulong Root, long Order, string? AbsentMembers = null);
+/// <param name="FormerUrls">The peer URLs of the cluster whose place this one has taken, or null.</param>
+public readonly record struct LineageStatus(ulong Root, long Order, IReadOnlyList<string>? FormerUrls = null);
 
 /// <summary>The purpose of a certificate.</summary>
 public enum CertificateKind

@@ -9,6 +9,9 @@ public static class DataFileNames
     /// <summary>The file that holds the directory's ID until a cluster names it.</summary>
     public const string Joining = "joining";
 
+    /// <summary>The file that keeps a member stopped after it has met another cluster. It holds the reason.</summary>
+    public const string Displaced = "displaced";
+
     /// <summary>The copy of a backup written by <c>paxosctl offline restore</c>.</summary>
     public const string Backup = "restore.snapshot";
 

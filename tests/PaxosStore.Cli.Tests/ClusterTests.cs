@@ -277,6 +277,10 @@ public sealed class ClusterTests : IAsyncLifetime
         Assert.Equal(Ctl.Inconclusive, run.Code);
         Assert.Contains("unknown flush not checked on one: no data", run.Lines);
 
+        var endpoints = $"{Run.GetEndpoints(_api)},127.0.0.1:{FreePorts.One()}";
+        run = await Run.Async("doctor", endpoints, "--skip", "access", "backup");
+        Assert.Contains("is the client URL of no member", run.Output, StringComparison.Ordinal);
+
         run = await Run.Async("doctor", $"--endpoints=127.0.0.1:{FreePorts.One()}");
         Assert.Equal(Ctl.Failure, run.Code);
         Assert.StartsWith("PROBLEM quorum no member answers: can't connect", run.Lines[0], StringComparison.Ordinal);

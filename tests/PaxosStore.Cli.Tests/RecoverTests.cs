@@ -97,5 +97,17 @@ public sealed class RecoverTests : IDisposable
         Assert.False(File.Exists(_folder.At("recover.json")));
     }
 
+    [Fact]
+    public async Task A_member_that_a_successor_has_displaced_is_no_survivor()
+    {
+        AddJournal();
+        await File.WriteAllTextAsync(_folder.At("displaced"), "cluster b has replaced this member's cluster\n");
+
+        var run = await Run.Async("offline", "recover", "--data-dir", _folder.Path, "--i-accept-data-loss");
+
+        run.AssertFailure(Ctl.Failure, "cluster b has replaced");
+        Assert.False(File.Exists(_folder.At("recover.json")));
+    }
+
     private void AddJournal() => Directory.CreateDirectory(_folder.At("journal"));
 }

@@ -168,11 +168,13 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         var dataDirectory = JsonSerializer.Serialize(_folder.At("data"));
         string[] restore = ["offline", "restore", "--allow-open-access", await SavedAsync(), "--config-file", config];
 
-        await File.WriteAllTextAsync(config, $"paxosstore {{ data-dir = {dataDirectory}, join = \"http://a:1\" }}");
-        (await Run.Async(restore)).AssertFailure(Ctl.Failure, "would restore a cluster of its own");
+        const string Members = """["a=http://a:1", "b=http://b:1"]""";
+        var settings = $"paxosstore {{ data-dir = {dataDirectory}, initial-cluster = {Members} }}";
+        await File.WriteAllTextAsync(config, $"{settings}\npaxosstore.join = \"http://c:1\"");
+        (await Run.Async(restore)).AssertFailure(Ctl.Failure, "but a restore founds a cluster");
         Assert.False(Directory.Exists(_folder.At("data")));
 
-        await File.AppendAllTextAsync(config, "\npaxosstore.initial-cluster = [\"a=http://a:1\", \"b=http://b:1\"]");
+        await File.WriteAllTextAsync(config, settings);
         var run = (await Run.Async(restore)).AssertSuccess();
         Assert.Contains("(a=http://a:1,b=http://b:1)", run.Output, StringComparison.Ordinal);
         Assert.True(File.Exists(_folder.At("data/restore.json")));

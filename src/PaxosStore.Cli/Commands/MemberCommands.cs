@@ -42,12 +42,17 @@ internal static class MemberCommands
                     + "'join' that nobody has added adds itself as with --learner."
             ),
             CtlCommand.Online("promote", "Promote a non-voting member to a voting member.", PromoteAsync, [Member]),
-            CtlCommand.Online("update", "Change the peer URL of a member.", UpdateAsync, [Member, PeerUrl]),
+            CtlCommand.Online(
+                "update",
+                "Change the peer URL of a member.",
+                UpdateAsync,
+                [Member, PeerUrl, LostHosts.AreOff]
+            ),
             CtlCommand.Online(
                 "remove",
                 "Remove a member; it then stops by itself.",
                 RemoveAsync,
-                [Member],
+                [Member, LostHosts.AreOff],
                 "Fails if too few running voting members would remain. The removed member's data directory cannot be "
                     + "reused."
             )
@@ -134,16 +139,45 @@ internal static class MemberCommands
     private static Task<int> UpdateAsync(CommandContext context) =>
         ChangeAsync(
             context,
-            (members, id) => members.UpdateAsync(id, context.Get(PeerUrl)!, context.Cancellation),
+            async (members, id) =>
+            {
+                await ProtectAddressAsync(context, id);
+                await members.UpdateAsync(id, context.Get(PeerUrl)!, context.Cancellation);
+            },
             name => $"member {name} now has the peer URL {context.Get(PeerUrl)}"
         );
 
     private static Task<int> RemoveAsync(CommandContext context) =>
         ChangeAsync(
             context,
-            (members, id) => members.RemoveAsync(id, context.Cancellation),
+            async (members, id) =>
+            {
+                await ProtectAddressAsync(context, id);
+                await members.RemoveAsync(id, context.Cancellation);
+            },
             name => $"removed member {name}; its data directory can be deleted"
         );
+
+    /// <exception cref="CtlException">Lost members need the member's address to find this cluster.</exception>
+    private static async Task ProtectAddressAsync(CommandContext context, ulong id)
+    {
+        if (context.Get(LostHosts.AreOff))
+        {
+            return;
+        }
+
+        var (seen, failure) = await HealthAnswer
+            .ReadAsync(context.Client, withNames: false, context.Cancellation)
+            .TryAsync();
+        if (seen is not null)
+        {
+            LostHosts.RequireReachable(seen, id);
+        }
+        else if (!HealthAnswer.IsMissingCall(failure))
+        {
+            throw failure!;
+        }
+    }
 
     private static async Task<int> ChangeAsync(
         CommandContext context,

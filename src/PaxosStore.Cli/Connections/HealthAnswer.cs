@@ -22,7 +22,10 @@ internal sealed record HealthAnswer(Uri Endpoint, Observation? Seen, PaxosStoreE
     internal string Reason => IsForeign ? "it is no member of PaxosStore" : Failure!.Reason;
 
     /// <summary>Gets whether the server runs but lacks the call, as etcd does.</summary>
-    internal bool IsForeign => Failure?.InnerException is RpcException { StatusCode: StatusCode.Unimplemented };
+    internal bool IsForeign => IsMissingCall(Failure);
+
+    internal static bool IsMissingCall(PaxosStoreException? failure) =>
+        failure?.InnerException is RpcException { StatusCode: StatusCode.Unimplemented };
 
     /// <exception cref="CtlException">The member's answer is malformed.</exception>
     internal static async Task<Observation> ReadAsync(

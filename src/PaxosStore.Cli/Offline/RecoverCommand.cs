@@ -47,6 +47,16 @@ internal static class RecoverCommand
         }
 
         using var directoryLock = directory.Lock();
+        var displaced = directory.PathOf(DataFileNames.Displaced);
+        if (File.Exists(displaced))
+        {
+            throw new CtlException(
+                $"another cluster has taken this member's place, and {directory.Path} lacks all its writes. Recover a "
+                    + $"member of that cluster, or restore its backup. If none is left, delete {displaced}, which says: "
+                    + (await File.ReadAllTextAsync(displaced, context.Cancellation)).Trim()
+            );
+        }
+
         context.Output.Warn(FormatWarning(directory.Path));
         if (!context.Get(AcceptDataLoss))
         {

@@ -44,11 +44,11 @@ internal static class RestoreCommand
     private static async Task<int> RunAsync(CommandContext context)
     {
         var directory = MemberDirectory.Find(context);
-        if (directory.Config is { } config && config.Get("join") is not null && config.Get("initial-cluster") is null)
+        if (directory.Config is { } config && config.Get("join") is not null)
         {
             throw new CtlException(
-                $"{config.Path} has 'join', so this member would restore a cluster of its own: replace that key with "
-                    + "'initial-cluster', and list all members in it on every host"
+                $"{config.Path} has 'join', but a restore founds a cluster: remove that key, and list all members in "
+                    + "'initial-cluster' on every host"
             );
         }
 

@@ -50,6 +50,15 @@ internal readonly struct CaRotation(PemDirectory files)
 
     internal string NewSubject => _next.ReadAll(PemDirectory.Authorities)[0].Subject;
 
+    /// <summary>Returns whether a member's port has the files of a later phase.</summary>
+    internal bool IsBehind(TlsStatus port) =>
+        Phase switch
+        {
+            RotationPhase.TrustBoth or RotationPhase.Users when port.Issuer == NewSubject => true,
+            RotationPhase.Members => port.Issuer == NewSubject && !port.Authorities.Contains(OldName),
+            _ => false,
+        };
+
     /// <summary>Opens the CA that all who check the holder's certificate trust.</summary>
     internal Signer OpenSigner(bool isMember) =>
         new(Phase >= (isMember ? RotationPhase.Members : RotationPhase.Users) ? _next : files);

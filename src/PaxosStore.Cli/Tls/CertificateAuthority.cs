@@ -105,6 +105,14 @@ internal sealed class CertificateAuthority(string directory)
                 });
     }
 
+    /// <summary>Returns whether a holder's port shows a certificate from another copy of this directory.</summary>
+    internal bool HasMissed(string name, TlsStatus port) =>
+        Files.Has($"{name}.crt")
+        && Describe(name) is var own
+        && own.Issuer == port.Issuer
+        && own.Serial != port.Serial
+        && !GetHistory(name).Has($"{port.Serial}.crt");
+
     /// <summary>Returns the subjects of the trusted CAs.</summary>
     internal List<string> ListTrusted() => Files.ReadAll(PemDirectory.Authorities).ConvertAll(ca => ca.Subject);
 
@@ -242,9 +250,15 @@ internal sealed class CertificateAuthority(string directory)
 
     private IssuedCertificate Save(string name, X509Certificate2 certificate)
     {
-        var pem = certificate.ExportCertificatePem();
-        GetHistory(name).WritePublic($"{certificate.SerialNumber}.crt", pem);
-        Files.WritePublic($"{name}.crt", pem);
+        // The history lacks a certificate that was fetched from a host.
+        if (Files.Has($"{name}.crt"))
+        {
+            using var old = Files.Load(name);
+            Record(name, old);
+        }
+
+        Record(name, certificate);
+        Files.WritePublic($"{name}.crt", certificate.ExportCertificatePem());
 
         // A renewal does not need the key, which may have moved to its owner.
         if (Describe(name).Hosts.Count == 0 && Files.Has($"{name}.key"))
@@ -258,6 +272,9 @@ internal sealed class CertificateAuthority(string directory)
 
         return Describe(name);
     }
+
+    private void Record(string name, X509Certificate2 certificate) =>
+        GetHistory(name).WritePublic($"{certificate.SerialNumber}.crt", certificate.ExportCertificatePem());
 
     /// <summary>Writes a certificate and its key as PKCS #12, which browsers import.</summary>
     private void WriteBundle(string name)

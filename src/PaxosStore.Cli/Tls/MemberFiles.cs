@@ -41,6 +41,8 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         var failures = (await Task.WhenAll(copies)).ToLookup(copy => copy.Name, copy => copy.Failure);
         for (var elapsed = Stopwatch.StartNew(); ; await Task.Delay(PollInterval, context.Cancellation))
         {
+            // A host that is down delays the end of a round, but not the answers of the others.
+            var isLastRound = elapsed.Elapsed > ReloadTime;
             members = await AskAsync();
             var problems = members
                 .Select(member => DescribeProblem(member, failures[member.Name].FirstOrDefault()))
@@ -51,7 +53,7 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
                 return Array.ConvertAll(members, member => member.Name);
             }
 
-            if (elapsed.Elapsed > ReloadTime)
+            if (isLastRound)
             {
                 throw new CtlException(
                     $"not all members use the files of {_files.Path}. Copy them, or remove a member that is lost:"
@@ -71,22 +73,16 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         return members;
     }
 
-    /// <summary>
-    /// Refuses to shut out the members of a predecessor. They stop only when they can connect to this cluster.
-    /// </summary>
-    /// <param name="members">The members.</param>
-    /// <param name="force">The option that skips the check.</param>
-    /// <exception cref="CtlException">Members of the predecessor could return.</exception>
-    internal static void RequireNoAbsentMembers(Member[] members, Option force)
+    /// <summary>Refuses to end the certificates of lost members, unless the operator has switched those off.</summary>
+    /// <param name="ends">Selects the holders whose certificates would end.</param>
+    /// <exception cref="CtlException">One of them could return as a part of a second cluster.</exception>
+    internal async Task ProtectLostMembersAsync(Func<string, bool> ends)
     {
-        var statuses = members.Select(member => member.Answer?.Seen?.Own.Lineage.AbsentMembers);
-        if (statuses.FirstOrDefault(urls => urls is not null) is { } absent)
+        var holders = authority.ListIssued().Where(issued => issued.IsMember && ends(issued.Name)).ToList();
+        if (holders.Count > 0 && !context.Get(LostHosts.AreOff))
         {
-            throw new CtlException(
-                $"nothing was changed: this cluster has replaced one that had members at {absent}. If those "
-                    + "return and their certificates are refused here, they can serve as a second cluster. Make "
-                    + $"sure that they can't start, then add {force.Name}"
-            );
+            var (cluster, _) = await DiagnoseAsync();
+            LostHosts.RequireAdmitted(cluster, holders.Select(issued => issued.Name));
         }
     }
 
@@ -106,9 +102,8 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
     /// <exception cref="CtlException">No member answers.</exception>
     private async Task<Member[]> AskAsync()
     {
-        var answers = await HealthAnswer.AskAllMembersAsync(context);
-        var reference = HealthAnswer.Diagnose(answers)?.Reference
-            ?? throw MemberProbe.CreateNoneAvailable(context, [.. answers.Select(answer => answer.Failure!)]);
+        var (cluster, answers) = await DiagnoseAsync();
+        var reference = cluster.Reference;
         var answering = answers.Where(answer => answer.Seen?.Own.ClusterId == reference.Own.ClusterId);
         return
         [
@@ -119,6 +114,14 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         ];
     }
 
+    private async Task<(Diagnosis Cluster, HealthAnswer[] Answers)> DiagnoseAsync()
+    {
+        var answers = await HealthAnswer.AskAllMembersAsync(context);
+        var cluster = HealthAnswer.Diagnose(answers)
+            ?? throw MemberProbe.CreateNoneAvailable(context, [.. answers.Select(answer => answer.Failure!)]);
+        return (cluster, answers);
+    }
+
     /// <summary>An older copy of the directory would bring revoked certificates back, or lock clients out.</summary>
     private void RequireNothingLost(Member member)
     {
@@ -127,6 +130,14 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         if (rotation.Phase != RotationPhase.None)
         {
             known.Add(rotation.OldName);
+        }
+
+        if (member.Answer?.Seen?.Own.PeerTls is { } peerPort && rotation.IsBehind(peerPort))
+        {
+            throw new CtlException(
+                $"{member.Name} is in a later phase of the CA's rotation than {_files.Path}, so nothing was changed: "
+                    + "use the newest copy of the directory"
+            );
         }
 
         var revoked = _files.ReadRevocations().Status;
@@ -142,6 +153,7 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
                     PemDirectory.Revocations,
                     "has revoked certificates"
                 ),
+                _ when authority.HasMissed(member.Name, port) => ($"{member.Name}.crt", "has a certificate"),
                 _ => ("", null),
             };
             if (loss is not null)

@@ -15,7 +15,7 @@ internal static class RotateCommand
 
     private static readonly Option<bool> Force = Symbols.Switch(
         "--force",
-        "Continue although clients, or the members of a replaced cluster, may still depend on the old CA."
+        "Continue although clients may still depend on the old CA."
     );
 
     internal static CtlCommand Create() =>
@@ -23,7 +23,7 @@ internal static class RotateCommand
             "rotate-ca",
             "Replace the CA and all certificates and keys, without interrupting a client.",
             RunAsync,
-            [TlsCommands.Folder, TlsCommands.Days, MemberFiles.NoCopy, Force],
+            [TlsCommands.Folder, TlsCommands.Days, MemberFiles.NoCopy, Force, LostHosts.AreOff],
             "Run the command twice. The first run makes the members trust a new CA too, and gives each user a new "
                 + "certificate, which you then bring to its application. The second run checks that all clients use "
                 + "theirs, gives the members new certificates, and ends the trust in the old CA. Each phase copies "
@@ -55,10 +55,13 @@ internal static class RotateCommand
                 case RotationPhase.Users when first < phase:
                     context.Output.Result(DescribeNextSteps(authority), new JsonObject { ["done"] = false });
                     return Ctl.Success;
-                case RotationPhase.Users when !context.Get(Force):
-                    var present = await members.CheckAsync();
-                    MemberFiles.RequireNoAbsentMembers(present, Force);
-                    await RequireClientsMovedAsync(context, authority, present);
+                case RotationPhase.Users or RotationPhase.Members:
+                    await members.ProtectLostMembersAsync(_ => true);
+                    if (phase == RotationPhase.Users && !context.Get(Force))
+                    {
+                        await RequireClientsMovedAsync(context, authority, await members.CheckAsync());
+                    }
+
                     break;
                 case RotationPhase.TrustNew:
                     rotation.Finish();

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Setup;
 
@@ -47,10 +48,6 @@ internal static class TlsCommands
         "Create a member's certificate, whose holder can join the cluster and read all data."
     );
 
-    private static readonly Option<bool> Force = Symbols.Switch(
-        "--force",
-        "Revoke a member although the cluster that this one has replaced could return."
-    );
     private static readonly Option<bool> Gone = Symbols.Switch(
         "--gone",
         "Delete the files of the named members instead of replacing them, so that their hosts get no keys."
@@ -92,7 +89,7 @@ internal static class TlsCommands
                 "revoke",
                 "End the certificates of users or members on all members, with their open connections.",
                 RevokeAsync,
-                [Holders, Gone, Force, Folder, Days, MemberFiles.NoCopy],
+                [Holders, Gone, LostHosts.AreOff, Folder, Days, MemberFiles.NoCopy],
                 "The command revokes every certificate that the holder has had, and continues as 'tls deploy'. The "
                     + "user root and members get new keys and certificates. For another user, run 'tls issue' again."
             ),
@@ -153,12 +150,8 @@ internal static class TlsCommands
         string[] names = [.. context.Get(Holders).Select(Subject.CheckName).Distinct()];
         var authority = Open(context);
         var files = new MemberFiles(context, authority);
-        var present = await files.CheckAsync();
-        if (!context.Get(Force) && authority.ListIssued().Any(issued => issued.IsMember && names.Contains(issued.Name)))
-        {
-            MemberFiles.RequireNoAbsentMembers(present, Force);
-        }
-
+        await files.CheckAsync();
+        await files.ProtectLostMembersAsync(names.Contains);
         foreach (var replaced in authority.Revoke(names, GetDays(context), keepsMembers: !context.Get(Gone)))
         {
             context.Output.Warn($"{replaced.Name} has a new key and certificate: {replaced.Certificate}");

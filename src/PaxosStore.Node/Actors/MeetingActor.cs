@@ -83,7 +83,7 @@ internal sealed class MeetingActor(MemberContext context, MemberServices service
         {
             parent.Tell(
                 new MemberFailure(
-                    $"the file '{DataDirectory.DisplacedName}' can't be written or deleted ({e.Message}), so check "
+                    $"the file '{DataFileNames.Displaced}' can't be written or deleted ({e.Message}), so check "
                         + $"the disk{(reason is null ? "" : $", and keep the member stopped: {reason}")}"
                 )
             );

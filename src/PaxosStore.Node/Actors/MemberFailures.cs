@@ -30,7 +30,7 @@ internal static class MemberFailures
     public static MemberFailure Displaced(MemberContext context, Displaced verdict)
     {
         var directory = context.Settings.DataDirectory;
-        var marker = Path.Combine(directory, DataDirectory.DisplacedName);
+        var marker = Path.Combine(directory, DataFileNames.Displaced);
         var url = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
         var other = $"cluster {verdict.ClusterId:x} at {verdict.PeerUrl}";
         return new(

@@ -127,13 +127,8 @@ internal sealed class StatusBuilder(
         return _describeApis?.Invoke(status, users) ?? status;
     }
 
-    private LineageStatus DescribeLineage()
-    {
-        var lineage = context.Lineage;
-        var former = lineage.Predecessor?.PeerUrls ?? [];
-        var absent = former.Except(context.Newest.Members.Select(member => member.Address)).ToList();
-        return new LineageStatus(lineage.Root, lineage.Order, absent.Count > 0 ? string.Join(", ", absent) : null);
-    }
+    private LineageStatus DescribeLineage() =>
+        new(context.Lineage.Root, context.Lineage.Order, context.Lineage.Predecessor?.PeerUrls);
 
     private StorageStatus DescribeStorage(MemberFacts facts, Sample sample) =>
         new()

@@ -223,7 +223,7 @@ internal sealed class MemberStart
         _directory.WriteIdentity(plan.Identity);
         SetAsideUnused(plan, survey.Facts, snapshots);
         _directory.DeleteMarkerFiles(
-            DataDirectory.DisplacedName,
+            DataFileNames.Displaced,
             DataFileNames.Restore,
             DataFileNames.Backup,
             DataFileNames.Recover,

@@ -41,7 +41,7 @@ internal static class Refusals
         );
 
     public static StartRefusal Displaced(StartFlags flags, string reason) =>
-        new($"the file '{DataDirectory.DisplacedName}' in {flags.Directory} keeps this member stopped: {reason}");
+        new($"the file '{DataFileNames.Displaced}' in {flags.Directory} keeps this member stopped: {reason}");
 
     public static StartRefusal OtherStorage(StartFlags flags, DirectoryIdentity identity) =>
         new(

@@ -12,9 +12,6 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>The file that identifies the member that owns the directory.</summary>
     public const string IdentityName = "identity";
 
-    /// <summary>The file that keeps a member stopped after it has met another cluster. It holds the reason.</summary>
-    public const string DisplacedName = "displaced";
-
     private const string Journal = "journal";
     private const string Snapshots = "snapshots";
     private const string History = "history";
@@ -121,10 +118,11 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>Durably records that the next start must replace the member.</summary>
     public void MarkAsLost() => WriteJoining(new JoiningDirectory(MemberIdentity.CreateRandomId(), IsOutdated: true));
 
-    /// <summary>Reads the file <see cref="DisplacedName"/>. Returns null if it is missing.</summary>
-    public string? ReadDisplacement() => Has(DisplacedName) ? File.ReadAllText(PathOf(DisplacedName)).Trim() : null;
+    /// <summary>Reads the file <see cref="DataFileNames.Displaced"/>. Returns null if it is missing.</summary>
+    public string? ReadDisplacement() =>
+        Has(DataFileNames.Displaced) ? File.ReadAllText(PathOf(DataFileNames.Displaced)).Trim() : null;
 
-    /// <summary>Durably writes the file <see cref="DisplacedName"/>, or deletes it if there is no reason.</summary>
+    /// <summary>Durably writes <see cref="DataFileNames.Displaced"/>, or deletes it if there is no reason.</summary>
     public void SetDisplacement(string? reason)
     {
         lock (_gate)
@@ -132,11 +130,11 @@ internal sealed class DataDirectory : IDisposable
             ObjectDisposedException.ThrowIf(_lock is null, this);
             if (reason is null)
             {
-                DeleteMarkerFiles(DisplacedName);
+                DeleteMarkerFiles(DataFileNames.Displaced);
             }
             else
             {
-                Durable.WriteFile(PathOf(DisplacedName), reason + "\n");
+                Durable.WriteFile(PathOf(DataFileNames.Displaced), reason + "\n");
             }
         }
     }

@@ -36,6 +36,11 @@ public partial class OperationsDocumentTests
 
         await runner.ShellAsync($"boot {N1} {N2} {N3}");
         await runner.FollowAsync("save-lost-writes", N1);
+
+        // The operator skips a step, in a shell that goes on after an error.
+        await runner.ShellAsync($"set +e\n{runner.TextOf("return-standby")}\ntrue");
+        await runner.ShellAsync("[ -e /var/lib/paxosstore/data/identity ]", N4);
+
         await runner.FollowAsync("return-voters");
         await runner.FollowAsync("return-standby");
         await AssertVotersAsync(runner, "n1", "n2", "n3");
@@ -98,6 +103,7 @@ public partial class OperationsDocumentTests
     {
         await runner.ShellAsync("cp -r tls old; rm tls/ca.key");
         await runner.FollowAsync("rotate-begin");
+        await runner.ShellAsync("cp -r tls halfway");
         await writers.CopyCertificatesAsync();
         await patroni.CopyCertificatesAsync("tls");
         await runner.FollowAsync("restart-patroni", N1);
@@ -107,6 +113,7 @@ public partial class OperationsDocumentTests
         await runner.FollowAsync("restart-patroni", N4);
         await runner.FollowAsync("rotate-end");
 
+        await AssertFailsAsync(runner, "paxosctl tls deploy --dir halfway", "n1 is in a later phase");
         await AssertLockedOutAsync(runner, "old/root");
         await runner.ShellAsync("[ $(grep -c BEGIN tls/ca.crt) = 1 ]; [ ! -e tls/rotation ]; paxosctl tls issue late");
         await runner.ShellAsync("cmp tls/n1.crt hosts/n1/tls/n1.crt");

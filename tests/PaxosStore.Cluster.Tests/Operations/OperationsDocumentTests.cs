@@ -125,7 +125,9 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
               openssl x509 -noout -serial
             """;
         var before = await runner.ShellAsync(Served);
+        await runner.ShellAsync("cp -r tls before-renewal");
         await runner.FollowAsync("renew");
+        await AssertFailsAsync(runner, "paxosctl tls deploy --dir before-renewal", "n1 has a certificate that");
         await Poll.UntilAsync("n1 serves the new certificate", async () => await runner.ShellAsync(Served) != before);
         await runner.FollowAsync("use");
 
@@ -213,6 +215,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         await runner.FollowAsync("lost-majority", N3);
         await AssertVotersAsync(runner, "n3");
         await AssertFailsAsync(runner, "paxosctl tls revoke --gone n1 n2", "they can serve as a second cluster");
+        await AssertFailsAsync(runner, $"paxosctl member update n3 https://{N4}:2380", "its last member at an address");
         await runner.FollowAsync("rejoin");
         await AssertVotersAsync(runner, "n1", "n3");
         Assert.Equal("3", await runner.ShellAsync($"paxosctl --endpoints {N1}:2379 get last", N1));
