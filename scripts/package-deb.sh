@@ -37,7 +37,7 @@ TEXT
 
 size=$(du -sk "$root" | cut -f1)
 glibc=$(objdump -p "$root"/usr/bin/* | grep -o 'GLIBC_[0-9.]*' | cut -d_ -f2 | sort -V | tail -n 1)
-install -D -t "$root/DEBIAN" "$debian"/{postinst,prerm,postrm}
+install -D -t "$root/DEBIAN" "$debian"/{preinst,postinst,prerm,postrm}
 sed "s/@VERSION@/$version/; s/@ARCHITECTURE@/$architecture/; s/@SIZE@/$size/; s/@GLIBC@/$glibc/" "$debian/control" \
   >"$root/DEBIAN/control"
 (cd "$root" && find lib usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)

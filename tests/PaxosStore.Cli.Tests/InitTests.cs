@@ -1,3 +1,5 @@
+using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;
@@ -130,6 +132,62 @@ public sealed class InitTests : IDisposable
     }
 
     [Fact]
+    public async Task A_member_keeps_the_names_in_the_certificate_of_etcd()
+    {
+        await InitBesideEtcdAsync();
+
+        using var own = X509Certificate2.CreateFromPem(await File.ReadAllTextAsync(_folder.At("hosts/n1/tls/n1.crt")));
+        Assert.True(own.MatchesHostname("etcd.example.com"));
+    }
+
+    [Fact]
+    public async Task No_option_lets_a_new_member_drop_the_certificates_that_the_others_require()
+    {
+        var etcd = await InitBesideEtcdAsync();
+        string[] join = ["--join=10.0.0.1", "--from-etcd"];
+        File.Delete(Path.Combine(etcd, "client.crt"));
+
+        (await InitAsync(["n2=10.0.0.2", .. join])).AssertFailure(Ctl.Usage, "add --from-etcd and --etcd-tls");
+        (await InitAsync(["n2=10.0.0.2", .. join, "--etcd-tls", etcd])).AssertSuccess();
+        Assert.Equal("/etc/paxosstore/tls/etcd-ca.crt", ReadConfig("n2").Get("trusted-ca-file"));
+
+        // The cluster leaves etcd's CA.
+        await EditAsync("n1", text => text.Replace("etcd-server", "n1").Replace("etcd-ca", "ca"));
+        (await InitAsync(["n3=10.0.0.3", .. join])).AssertSuccess();
+        Assert.Equal("/etc/paxosstore/tls/ca.crt", ReadConfig("n3").Get("trusted-ca-file"));
+        Assert.Equal("https://10.0.0.3:2479", ReadConfig("n3").Get("listen-client-urls"));
+
+        Directory.Delete(_folder.At("hosts"), recursive: true);
+        (await InitAsync(["n4=10.0.0.4", .. join])).AssertFailure(Ctl.Failure, "no folder shows");
+    }
+
+    [Fact]
+    public async Task A_new_member_gets_the_ports_and_the_options_of_the_member_that_it_joins()
+    {
+        (await InitAsync("n1=10.0.0.1", "n2=10.0.0.2", "--from-etcd")).AssertSuccess();
+        const string Added = """
+            paxosstore.consul = true
+            paxosstore.backup-recipients = [age1a, age1b]
+            paxosstore.listen-metrics-urls = "http://10.0.0.2:2381"
+            paxosstore.initial-cluster-token = "a \"b\" ä"
+            """;
+        await EditAsync("n2", text => text + Added);
+        await File.WriteAllTextAsync(_folder.At("hosts/n2/paxosstore.env"), "A=1");
+
+        (await InitAsync("n3=10.0.0.3", "--join=10.0.0.2,10.0.0.1")).AssertSuccess();
+
+        var config = ReadConfig("n3");
+        Assert.Equal("https://10.0.0.2:2480,https://10.0.0.1:2480", config.Get("join"));
+        Assert.Equal("http://10.0.0.3:2479", config.Get("listen-client-urls"));
+        Assert.Equal("http://10.0.0.3:2379,http://127.0.0.1:2379", config.Get("take-over-client-urls"));
+        Assert.Equal("http://10.0.0.3:2381", config.Get("listen-metrics-urls"));
+        Assert.Equal(("true", "age1a,age1b"), (config.Get("consul"), config.Get("backup-recipients")));
+        Assert.Equal("a \"b\" ä", config.Get("initial-cluster-token"));
+        Assert.Null(config.Get("initial-cluster"));
+        Assert.Equal("A=1", await File.ReadAllTextAsync(_folder.At("hosts/n3/paxosstore.env")));
+    }
+
+    [Fact]
     public async Task A_new_member_needs_the_CA_of_its_cluster()
     {
         (await InitAsync("n4=10.0.0.4", "--join=10.0.0.1")).AssertFailure(Ctl.Failure, "ca.crt is missing");
@@ -161,6 +219,25 @@ public sealed class InitTests : IDisposable
     {
         await File.WriteAllTextAsync(_folder.At("paxosctl.conf"), text);
         return new() { ["PAXOSCTL_CONFIG_FILE"] = _folder.At("paxosctl.conf") };
+    }
+
+    /// <summary>Prepares n1 beside an etcd that requires certificates, and returns the directory of those.</summary>
+    private async Task<string> InitBesideEtcdAsync()
+    {
+        var etcd = _folder.At("etcd/tls");
+        string[] members = ["n1=10.0.0.1,etcd.example.com", "n2=10.0.0.2", "client=10.0.0.9"];
+        (await Run.Async(["init", .. members, "--dir", _folder.At("etcd")])).AssertSuccess();
+        (await InitAsync("n1=10.0.0.1", "--from-etcd", "--etcd-tls", etcd)).AssertSuccess();
+        return etcd;
+    }
+
+    private ConfigFile ReadConfig(string name) =>
+        ConfigFile.Read(_folder.At($"hosts/{name}/paxosstore.conf"), "paxosstore");
+
+    private async Task EditAsync(string name, Func<string, string> edit)
+    {
+        var file = ReadConfig(name).Path;
+        await File.WriteAllTextAsync(file, edit(await File.ReadAllTextAsync(file)));
     }
 
     private Task<Run> InitAsync(params string[] arguments) => Run.Async(["init", .. arguments, "--dir", _folder.Path]);

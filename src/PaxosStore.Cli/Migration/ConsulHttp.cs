@@ -53,9 +53,11 @@ internal sealed class ConsulHttp : IDisposable
     /// <summary>The highest index of all replies so far.</summary>
     internal long HighestIndex { get; private set; }
 
-    internal string Authority => _http.BaseAddress!.Authority;
+    internal Uri Address => _http.BaseAddress!;
 
-    internal bool UsesTls => _http.BaseAddress!.Scheme == Uri.UriSchemeHttps;
+    internal string Authority => Address.Authority;
+
+    internal bool UsesTls => Address.Scheme == Uri.UriSchemeHttps;
 
     /// <summary>Gets whether the server is the one from which the data comes.</summary>
     internal bool IsSource { get; }

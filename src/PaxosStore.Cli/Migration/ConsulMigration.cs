@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Restores;
 using PaxosStore.Formats;
 using static PaxosStore.Cli.Migration.ConsulContents;
 
@@ -53,6 +54,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
                 CheckFiles.Directories,
                 NoAcls,
                 Overwrite,
+                AccessChange.Allow,
                 Confirmation.DryRun,
                 Confirmation.Yes,
                 .. CommonOptions.Connection,
@@ -114,6 +116,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
     private async Task RunAsync()
     {
         await CheckServersAsync();
+        await CertificateRequirement.RequireKeptAsync(context, [consul.Address], [cluster.Address]);
         var reading = Stopwatch.StartNew();
         var theirs = await ReadAsync(consul, _withAcls);
         var ours = await ReadAsync(cluster, _withAcls);

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Net;
 using System.Net.Sockets;
-using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Platform.Options;
@@ -22,16 +21,18 @@ internal sealed class EtcdHandover(CommandContext context, EtcdSource etcd)
     private const string Prepare = "prepare the members with 'paxosctl init --from-etcd'";
 
     /// <summary>Returns the line of the plan that says how the clients follow.</summary>
-    /// <exception cref="CtlException">A client could not follow.</exception>
+    /// <exception cref="CtlException">A client could not follow, or would need no certificate any more.</exception>
     internal async Task<string> CheckAsync(IEnumerable<EtcdMember> theirs)
     {
+        var answers = await HealthAnswer.AskAllMembersAsync(context);
+        Uri[] urls = [.. theirs.SelectMany(member => member.Urls)];
+        var ours = answers.Where(answer => answer.Seen is not null).Select(answer => answer.Endpoint);
+        await CertificateRequirement.RequireKeptAsync(context, urls, ours);
         if (context.Get(ClientsMove))
         {
             return "no client: you must lead them to the cluster's addresses, and they must accept its certificates";
         }
 
-        var answers = await HealthAnswer.AskAllMembersAsync(context);
-        Uri[] urls = [.. theirs.SelectMany(member => member.Urls)];
         foreach (var url in urls)
         {
             var successor = await FindSuccessorAsync(url, answers)
@@ -45,9 +46,6 @@ internal sealed class EtcdHandover(CommandContext context, EtcdSource etcd)
 
         return $"the clients at {string.Join(", ", urls.Select(url => url.Authority))}, where members take over";
     }
-
-    private static X509Certificate2? Keep(X509Certificate? certificate) =>
-        certificate is null ? null : X509CertificateLoader.LoadCertificate(certificate.GetRawCertData());
 
     private async Task<HealthAnswer?> FindSuccessorAsync(Uri url, HealthAnswer[] answers)
     {
@@ -98,8 +96,9 @@ internal sealed class EtcdHandover(CommandContext context, EtcdSource etcd)
 
         var own =
             successor.Endpoint.Scheme == url.Scheme ? successor.Endpoint : HealthAnswer.GetEndpoint(successor.Member)!;
-        using var theirs = await CallAsync(url, withCertificate: true);
-        using var ours = await CallAsync(own, withCertificate: true)
+        var certificate = etcd.Access.Tls.ClientCertificateContext;
+        using var theirs = await CertificateRequirement.CallAsync(context, url, certificate);
+        using var ours = await CertificateRequirement.CallAsync(context, own, certificate)
             ?? throw Refuse($"{name} refuses the client certificate that etcd accepts");
         if (ours.Issuer != theirs?.Issuer)
         {
@@ -111,43 +110,15 @@ internal sealed class EtcdHandover(CommandContext context, EtcdSource etcd)
             throw Refuse($"the certificate of {name} is not valid for {url.Host}");
         }
 
-        using var theirsWithout = await CallAsync(url, withCertificate: false);
-        using var oursWithout = await CallAsync(own, withCertificate: false);
-        if (theirsWithout is not null && oursWithout is null)
+        if (
+            await CertificateRequirement.AnswersAsync(context, url)
+            && !await CertificateRequirement.AnswersAsync(context, own)
+        )
         {
             throw Refuse($"{name} requires a client certificate, and etcd does not");
         }
 
         CtlException Refuse(string reason) =>
             new($"the clients of {url.OriginalString} could not follow, because {reason}: {Prepare}");
-    }
-
-    /// <summary>
-    /// Calls a server as a client of etcd would. Returns its certificate, or null if it refuses the call.
-    /// </summary>
-    private async Task<X509Certificate2?> CallAsync(Uri url, bool withCertificate)
-    {
-        X509Certificate2? presented = null;
-        using var handler = new SocketsHttpHandler { UseProxy = false, ConnectCallback = Dialer.OpenStreamAsync };
-
-        // The request holds no secret, and the caller judges the certificate.
-        handler.SslOptions.RemoteCertificateValidationCallback = (_, certificate, _, _) =>
-            (presented = Keep(certificate)) is not null;
-        handler.SslOptions.ClientCertificateContext = withCertificate ? etcd.Access.Tls.ClientCertificateContext : null;
-        using var http = new HttpClient(handler) { Timeout = etcd.Access.Timeout };
-        try
-        {
-            using var reply = await http.GetAsync(new Uri(url, "/version"), context.Cancellation);
-            return presented;
-        }
-        catch (HttpRequestException)
-        {
-            presented?.Dispose();
-            return null;
-        }
-        catch (TaskCanceledException) when (!context.Cancellation.IsCancellationRequested)
-        {
-            throw new CtlException($"{url.Authority} did not reply in time: increase --timeout");
-        }
     }
 }

@@ -72,6 +72,7 @@ internal static class EtcdSettings
             double.TryParse(line?[QuotaMetric.Length..], CultureInfo.InvariantCulture, out var quota)
             && ours?.State?.QuotaBytes is > 0 and var own
             && quota > own
+            && Units.Size(quota) != Units.Size(own)
         )
         {
             lines.Add(

@@ -27,6 +27,9 @@ internal sealed class ZooKeeperClient(CommandContext context, Uri server) : IDis
     /// <summary>Gets the session timeout that the server has granted.</summary>
     internal TimeSpan SessionTimeout { get; private set; }
 
+    /// <summary>Gets whether the client shows the certificate of the options to a TLS port.</summary>
+    internal bool ShowsCertificate { get; init; } = true;
+
     /// <param name="digest">The credentials as <c>user:password</c>, or null.</param>
     /// <param name="useSasl">Whether to send the credentials by SASL instead of the digest scheme.</param>
     /// <param name="timeoutMs">The session timeout to ask for.</param>
@@ -38,8 +41,12 @@ internal sealed class ZooKeeperClient(CommandContext context, Uri server) : IDis
             _stream = server.Scheme == Uri.UriSchemeHttps ? new SslStream(network) : network;
             if (_stream is SslStream tls)
             {
-                context.Cluster.Tls.TargetHost = server.DnsSafeHost;
-                await tls.AuthenticateAsClientAsync(context.Cluster.Tls, limit.Token);
+                var given = context.Cluster.Tls;
+                var options = ShowsCertificate
+                    ? given
+                    : new() { CertificateChainPolicy = given.CertificateChainPolicy };
+                options.TargetHost = server.DnsSafeHost;
+                await tls.AuthenticateAsClientAsync(options, limit.Token);
             }
 
             _output.Begin().Int(0).Long(0).Int(timeoutMs).Long(0).Buffer(new byte[16]).End();

@@ -4,6 +4,7 @@ using System.Diagnostics;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Restores;
 using PaxosStore.Formats;
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv.Znodes;
@@ -71,7 +72,16 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             "zookeeper",
             "Copy a tree of znodes from ZooKeeper.",
             RunAsync,
-            [From, To, Sasl, SourceData, Confirmation.DryRun, Confirmation.Yes, .. CommonOptions.Connection],
+            [
+                From,
+                To,
+                Sasl,
+                SourceData,
+                AccessChange.Allow,
+                Confirmation.DryRun,
+                Confirmation.Yes,
+                .. CommonOptions.Connection,
+            ],
             "FROM and TO are ZooKeeper addresses of the form [tls://]HOST:PORT[/PATH], such as zk1:2181/kafka. "
                 + "Stop all writers first. The copy preserves data, ACLs, versions, zxids, times and sequence "
                 + "numbers. It skips ephemeral znodes and /zookeeper, and never overwrites a znode. After an "
@@ -105,6 +115,8 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             await CheckAclsAsync(destination);
         }
 
+        await CertificateRequirement.RequireKeptAsync(context, [_from.Server], [_to.Server], AnswersStrangerAsync);
+
         // Writing takes up to three passes, and comparing reads both sides.
         var size = Units.Size(_nodes.Sum(node => (long)node.Stat.DataLength));
         _plan.Pause = 5 * time.Elapsed;
@@ -128,6 +140,20 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             $"copied {Units.Count(_nodes.Count, "znode")} with {size} from {_from} to {_to}; both sides are equal",
             time.Elapsed
         );
+    }
+
+    private async Task<bool> AnswersStrangerAsync(Uri server)
+    {
+        using var client = new ZooKeeperClient(context, server) { ShowsCertificate = false };
+        try
+        {
+            await client.ConnectAsync(digest: null, useSasl: false);
+            return true;
+        }
+        catch (CtlException)
+        {
+            return false;
+        }
     }
 
     /// <summary>ZooKeeper's command conf is usually disabled, so this asks both sides for extreme sessions.</summary>

@@ -16,7 +16,7 @@ internal static class AccessChange
 {
     internal static readonly Option<bool> Allow = Symbols.Switch(
         "--allow-open-access",
-        "Take the source's access settings, even if they open data that is closed now."
+        "Continue even if that opens data that is closed now."
     );
 
     internal static ApiSettings GetPresent(RestoreSummary cluster) =>

@@ -1,4 +1,6 @@
 using System.Net;
+using System.Text.Encodings.Web;
+using System.Text.Json;
 using PaxosStore.Cli.Tls;
 using PaxosStore.Formats.Age;
 using PaxosStore.Formats.S3;
@@ -21,6 +23,15 @@ internal sealed record ClusterLayout(
 {
     private const string Tls = $"{Installation.ConfigDirectory}/{HostFolder.TlsName}";
 
+    /// <summary>Gets the running member whose configuration the new ones get, or null.</summary>
+    internal ModelMember? Model { get; init; }
+
+    /// <summary>Gets whether paxosctl needs etcd's CA, because a member may serve a certificate of it.</summary>
+    internal bool KnowsEtcdAuthority { get; init; }
+
+    /// <summary>Gets the port of etcd that the members take over, or null.</summary>
+    internal int? TakeOverPort => Model is null ? Etcd?.Port : Model.TakeOverPort;
+
     /// <summary>Gets the folder to which the members upload backups, or null.</summary>
     internal BucketAddress? Bucket { get; init; }
 
@@ -31,11 +42,11 @@ internal sealed record ClusterLayout(
     internal IEnumerable<string> Hosts => Join.Concat(Members.Select(member => member.Hosts[0]));
 
     // Clients such as Patroni take the URLs in the member list for etcd's, so those have its scheme.
-    private bool ServesTls => Etcd is not { TlsDirectory: null };
+    private bool ServesTls => Model?.ServesTls ?? Etcd is not { TlsDirectory: null };
 
-    private bool RequiresCertificates => Etcd?.HasClientCertificates ?? true;
+    private bool RequiresCertificates => Model?.RequiresCertificates ?? Etcd?.HasClientCertificates ?? true;
 
-    private string Authorities => Etcd is null ? "ca.crt" : EtcdSite.Authorities;
+    private bool TrustsEtcd => Model?.TrustsEtcd ?? Etcd is not null;
 
     /// <summary>Returns the content of paxosctl.conf.</summary>
     /// <param name="isForHost">Whether it is for a member's host, which has no certificate for etcd.</param>
@@ -44,7 +55,7 @@ internal sealed record ClusterLayout(
         List<string> lines = [$"endpoints = \"{string.Join(',', Hosts.Select(host => ClientUrl(host, ClientPort)))}\""];
         if (ServesTls)
         {
-            lines.Add($"cacert = \"tls/{Authorities}\"");
+            lines.Add($"cacert = \"tls/{GetAuthorities(KnowsEtcdAuthority)}\"");
         }
 
         if (RequiresCertificates)
@@ -89,7 +100,7 @@ internal sealed record ClusterLayout(
             paxosstore {
               name = "{{member.Name}}"
               data-dir = "{{Installation.DataDirectory}}"
-            {{Indent(FormatBackupKeys())}}
+              backup-dir = "{{Installation.BackupDirectory}}"
               {{cluster}}
 
               # An empty directory founds a cluster only after "install.sh --new-cluster" or "paxosctl offline found".
@@ -107,9 +118,7 @@ internal sealed record ClusterLayout(
 
             {{Indent(FormatClientKeys(member, listen))}}
 
-              ui = true
-              consul = false
-              zookeeper = false
+            {{Indent(FormatOptions(listen))}}
             }
 
             """;
@@ -120,23 +129,42 @@ internal sealed record ClusterLayout(
 
     private static string Url(string host, int port, string scheme = "https") => $"{scheme}://{Bracket(host)}:{port}";
 
+    private static string GetAuthorities(bool withEtcd) => withEtcd ? EtcdSite.Authorities : PemDirectory.Authorities;
+
+    private static string Quote(string value) =>
+        value is "true" or "false"
+            ? value
+            : $"\"{JsonEncodedText.Encode(value, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"";
+
     private static string Indent(IEnumerable<string> lines) =>
         string.Join('\n', lines.Select(line => line.Length > 0 ? $"  {line}" : ""));
 
     private string ClientUrl(string host, int port) => Url(host, port, ServesTls ? "https" : "http");
 
-    private IEnumerable<string> FormatBackupKeys()
+    private IEnumerable<string> FormatOptions(string listen)
     {
-        yield return $"backup-dir = \"{Installation.BackupDirectory}\"";
+        var options = new OrderedDictionary<string, string>
+        {
+            ["ui"] = "true",
+            ["consul"] = "false",
+            ["zookeeper"] = "false",
+        };
+        foreach (var (key, value) in Model?.GetOptions(listen) ?? [])
+        {
+            options[key] = value;
+        }
+
         if (Recipient is not null)
         {
-            yield return $"backup-recipients = \"{Recipient}\"";
+            options["backup-recipients"] = $"{Recipient}";
         }
 
         if (Bucket is not null)
         {
-            yield return $"backup-bucket = \"{Bucket}\"";
+            options["backup-bucket"] = $"{Bucket}";
         }
+
+        return options.Select(option => $"{option.Key} = {Quote(option.Value)}");
     }
 
     private List<string> FormatClientKeys(Subject member, string listen)
@@ -146,7 +174,7 @@ internal sealed record ClusterLayout(
             $"listen-client-urls = \"{ClientUrl(listen, ClientPort)}\"",
             $"advertise-client-urls = \"{ClientUrl(member.Hosts[0], ClientPort)}\"",
         ];
-        if (Etcd is { Port: var port })
+        if (TakeOverPort is { } port)
         {
             // etcd usually serves its own host on the loopback address too, which it does not advertise.
             var coversLoopback = listen == "0.0.0.0" || IPAddress.IsLoopback(IPAddress.Parse(listen));
@@ -167,7 +195,7 @@ internal sealed record ClusterLayout(
             lines.AddRange(
                 "",
                 "# Every client needs a certificate. Without these three keys, clients sign in with passwords.",
-                $"trusted-ca-file = \"{Tls}/{Authorities}\"",
+                $"trusted-ca-file = \"{Tls}/{GetAuthorities(TrustsEtcd)}\"",
                 $"client-crl-file = \"{Tls}/{PemDirectory.Revocations}\"",
                 "client-cert-auth = true"
             );

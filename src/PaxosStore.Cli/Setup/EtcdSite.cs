@@ -45,6 +45,9 @@ internal sealed record EtcdSite(int Port, string? TlsDirectory)
             + "if it requires certificates of its clients."
     );
 
+    /// <summary>Gets the options that give a member the certificate of an etcd.</summary>
+    internal static string CertificateOptions => $"{FromEtcd.Name} and {EtcdTls.Name}";
+
     internal static Option[] Options => [FromEtcd, EtcdPort, EtcdTls];
 
     /// <summary>Gets whether etcd's clients show certificates.</summary>
@@ -88,13 +91,27 @@ internal sealed record EtcdSite(int Port, string? TlsDirectory)
     }
 
     /// <summary>Writes a member's files into its folder, so that a lost host comes back with them.</summary>
-    internal void WriteHostFiles(string tls, Subject member, string hostTls)
+    internal void WriteHostFiles(Subject member, string hostTls)
     {
         if (TlsDirectory is not null)
         {
-            Durable.WriteFile(Path.Combine(hostTls, Authorities), File.ReadAllBytes(Path.Combine(tls, Authorities)));
             Copy(member.Name, Path.Combine(hostTls, Server));
         }
+    }
+
+    /// <summary>Adds the names in etcd's certificate, which clients still use when the member serves its own.</summary>
+    internal Subject AddNames(Subject member)
+    {
+        if (TlsDirectory is null)
+        {
+            return member;
+        }
+
+        using var certificate = Load(member.Name, withKey: false);
+        var names = certificate
+            .Extensions.OfType<X509SubjectAlternativeNameExtension>()
+            .SelectMany(all => all.EnumerateDnsNames().Concat(all.EnumerateIPAddresses().Select(ip => $"{ip}")));
+        return member with { Hosts = [.. member.Hosts.Union(names)] };
     }
 
     private void CheckFiles(IEnumerable<Subject> members)

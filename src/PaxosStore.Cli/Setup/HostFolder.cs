@@ -26,8 +26,14 @@ internal static class HostFolder
     internal static void Write(string directory, ClusterLayout layout, Subject member)
     {
         var folder = GetPath(directory, member.Name);
-        CopyTls(directory, folder, [.. SharedFiles, $"{member.Name}.crt", $"{member.Name}.key"]);
-        layout.Etcd?.WriteHostFiles(Path.Combine(directory, TlsName), member, Path.Combine(folder, TlsName));
+        string[] ofEtcd = layout.KnowsEtcdAuthority ? [EtcdSite.Authorities] : [];
+        CopyTls(directory, folder, [.. SharedFiles, .. ofEtcd, $"{member.Name}.crt", $"{member.Name}.key"]);
+        layout.Etcd?.WriteHostFiles(member, Path.Combine(folder, TlsName));
+        if (layout.Model is { } model && Path.Combine(model.Folder, EnvironmentName) is var file && File.Exists(file))
+        {
+            Durable.WriteFile(Path.Combine(folder, EnvironmentName), File.ReadAllBytes(file));
+        }
+
         Durable.WriteFile(Path.Combine(folder, Installation.ServerFileName), layout.FormatServerFile(member));
         Durable.WriteFile(Path.Combine(folder, Installation.ClientFileName), layout.FormatClientFile(isForHost: true));
         WriteInstaller(folder, "paxosstore.service");

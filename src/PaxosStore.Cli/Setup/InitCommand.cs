@@ -33,7 +33,8 @@ internal static class InitCommand
     private static readonly Option<string> Join = Symbols.Text(
         "--join",
         "HOST,...",
-        "Hosts of a running cluster, to which the members add themselves. The directory must have its CA."
+        "Hosts of a running cluster, to which the members add themselves. The directory must have its CA. The members "
+            + "get the ports, the TLS settings and the options in the folder of the first host."
     );
     private static readonly Option<bool> Agent = Symbols.Switch(
         "--agent",
@@ -88,15 +89,8 @@ internal static class InitCommand
         var directory = Path.GetFullPath(context.Get(Folder) ?? ".");
         var tls = Path.Combine(directory, HostFolder.TlsName);
         var clientFile = Path.Combine(directory, Installation.ClientFileName);
-        var layout = ReadLayout(context);
+        var layout = ReadLayout(context, directory);
         var isNew = layout.Join.Count == 0;
-        if (!isNew && layout.Etcd is null && File.Exists(Path.Combine(tls, EtcdSite.Authorities)))
-        {
-            throw new UsageException(
-                "this cluster has the ports and the CA of an etcd: add --from-etcd and --etcd-tls, as for its founders"
-            );
-        }
-
         Subject[] subjects = isNew ? [.. layout.Members, new Subject(RootUser, [])] : [.. layout.Members];
         string[] folders = [.. layout.Members.Select(member => HostFolder.GetPath(directory, member.Name))];
 
@@ -104,7 +98,8 @@ internal static class InitCommand
             ? "choose another --dir for a new cluster, or add a member with --join"
             : "choose another name, or delete the files with this one";
         CertificateAuthority.RequireUnused(tls, subjects, advice);
-        var keyFile = layout is { Bucket: not null, Recipient: null } ? Path.Combine(directory, BackupKeyName) : null;
+        var needsKey = isNew && layout is { Bucket: not null, Recipient: null };
+        var keyFile = needsKey ? Path.Combine(directory, BackupKeyName) : null;
         string?[] files = isNew ? [.. folders, clientFile, keyFile] : [.. folders];
         if (Array.Find(files, Path.Exists) is { } existing)
         {
@@ -129,15 +124,15 @@ internal static class InitCommand
             context.Output.Warn(BackupKey.Advise(keyFile));
         }
 
-        layout.Etcd?.WriteOperatorFiles(tls);
+        if (isNew)
+        {
+            layout.Etcd?.WriteOperatorFiles(tls);
+            Durable.WriteFile(clientFile, layout.FormatClientFile(isForHost: false));
+        }
+
         foreach (var member in layout.Members)
         {
             HostFolder.Write(directory, layout, member);
-        }
-
-        if (isNew)
-        {
-            Durable.WriteFile(clientFile, layout.FormatClientFile(isForHost: false));
         }
 
         context.Output.Result(
@@ -152,7 +147,7 @@ internal static class InitCommand
         return Task.FromResult(Ctl.Success);
     }
 
-    private static ClusterLayout ReadLayout(CommandContext context)
+    private static ClusterLayout ReadLayout(CommandContext context, string directory)
     {
         var members = Subject.ParseAll(context.Get(Members));
         if (members.Find(member => member.Hosts.Length == 0) is { } user)
@@ -168,20 +163,33 @@ internal static class InitCommand
             throw new UsageException($"{RootUser} is the name of a user; choose another for the member");
         }
 
+        var join = context.Get(Join) is { } hosts ? Subject.ParseHosts(hosts) : [];
+        var model = join.Length > 0 ? ModelMember.Find(directory, join) : null;
         var etcd = EtcdSite.Read(context, members);
+        var hasEtcdAuthority = File.Exists(Path.Combine(directory, HostFolder.TlsName, EtcdSite.Authorities));
+        if (join.Length > 0)
+        {
+            etcd = FollowModel(model, etcd, hasEtcdAuthority);
+        }
+
         var offset = etcd is null ? 0 : PortOffsetBesideEtcd;
         var layout = new ClusterLayout(
-            members,
-            context.Get(Join) is { } hosts ? Subject.ParseHosts(hosts) : [],
-            (int)(context.Get(ClientPort) ?? DefaultClientPort + offset),
-            (int)(context.Get(PeerPort) ?? DefaultPeerPort + offset),
+            [.. members.Select(member => etcd?.AddNames(member) ?? member)],
+            join,
+            (int)(context.Get(ClientPort) ?? model?.ClientUrl?.Port ?? DefaultClientPort + offset),
+            (int)(context.Get(PeerPort) ?? model?.PeerUrl?.Port ?? DefaultPeerPort + offset),
             etcd
         )
         {
+            Model = model,
+            KnowsEtcdAuthority = join.Length > 0 ? hasEtcdAuthority : etcd?.TlsDirectory is not null,
             Bucket = context.Get(Bucket) is { } bucket ? BackupListing.ParseAddress(bucket) : null,
             Recipient = context.Get(Recipient) is { } key ? ParseRecipient(key) : null,
         };
-        if (layout is { Join.Count: > 0, Bucket: not null, Recipient: null })
+        if (
+            layout is { Join.Count: > 0, Bucket: not null, Recipient: null }
+            && model?.Config.Get("backup-recipients") is null
+        )
         {
             throw new UsageException($"a new member needs the backup-recipients of the others: add {Recipient.Name}");
         }
@@ -197,10 +205,30 @@ internal static class InitCommand
             throw new UsageException($"two members have the address {shared}; each needs its own");
         }
 
-        return layout.ClientPort != layout.PeerPort && layout.ClientPort != etcd?.Port && layout.PeerPort != etcd?.Port
+        var taken = layout.TakeOverPort;
+        return layout.ClientPort != layout.PeerPort && layout.ClientPort != taken && layout.PeerPort != taken
             ? layout
             : throw new UsageException($"{ClientPort.Name}, {PeerPort.Name} and the port of an etcd must differ");
     }
+
+    /// <summary>
+    /// Returns the etcd whose certificates the joining members need, or null. The model decides, not the options: one
+    /// member without TLS would open the whole cluster.
+    /// </summary>
+    private static EtcdSite? FollowModel(ModelMember? model, EtcdSite? etcd, bool hasEtcdAuthority) =>
+        model switch
+        {
+            null when etcd is not null || hasEtcdAuthority => throw new CtlException(
+                "no folder shows the ports and the TLS settings that this cluster has from etcd: copy a member's "
+                    + $"{Installation.ServerFile} into {HostFolder.ParentName}/NAME"
+            ),
+            not { HasEtcdCertificate: true } => null,
+            _ when etcd?.TlsDirectory is not null => etcd,
+            _ => throw new UsageException(
+                $"{model.Config.Path} serves a certificate of etcd's CA: add {EtcdSite.CertificateOptions} with one "
+                    + "for each new member"
+            ),
+        };
 
     private static AgeRecipient ParseRecipient(string text) =>
         AgeRecipient.TryParse(text)
@@ -247,8 +275,10 @@ internal static class InitCommand
             ? ""
             : $"\nUnless the hosts have a role for the bucket, write its credentials to the file "
                 + $"{HostFolder.EnvironmentName} in each folder.";
+        var origin = layout.Model is { } model ? $"\nThe options are those of {model.Config.Path}." : "";
+        var notes = origin + credentials;
         return $"""
-            Wrote a folder for each host. The directories tls and hosts hold keys, so keep them private.{credentials}
+            Wrote a folder for each host. The directories tls and hosts hold keys, so keep them private.{notes}
             Copy each folder and the release archive to its host, and install them:
 
             {string.Join('\n', copies.Concat(installs))}{once}

@@ -14,7 +14,7 @@ set -eu
 folder=$(dirname "$0")
 service=paxosstore settings="paxosstore.conf paxosctl.conf"
 [ ! -e "$folder/agent.env" ] || service=paxosstore-agent settings="agent.env agent.token default.token"
-config=/etc/$service
+config=/etc/$service packaged=/lib/systemd/system/$service.service
 
 fail() {
   echo "install.sh: $*" >&2
@@ -61,7 +61,8 @@ done
 for name in $settings $(cd "$folder" && echo tls/*); do
   [ -f "$folder/$name" ] || fail "$folder/$name is missing; run the script in a complete folder of 'paxosctl init'"
   [ ! -e "$config/$name" ] || cmp -s "$folder/$name" "$config/$name" ||
-    fail "$config/$name exists with another content, so nothing was changed; move $config away to replace it"
+    fail "$config/$name exists with another content, so nothing was changed. To keep $config, run" \
+      "'systemctl enable --now $service'. To replace it, move it away, and use a new copy of the folder"
 done
 
 if [ $founds = true ]; then
@@ -74,6 +75,9 @@ if [ $founds = true ]; then
 fi
 
 if [ -n "$archive" ]; then
+  # The archive's programs would hide those of the package, and of all its upgrades.
+  [ ! -e $packaged ] || fail "the Debian package is installed, so nothing was changed; omit the archive"
+
   # A directory of its own keeps a wrong archive from damaging an installed version.
   mkdir -p /opt
   unpacked=$(mktemp -d /opt/paxosstore.XXXXXX)
@@ -113,7 +117,7 @@ for file in "$folder"/tls/*; do
 done
 
 # The Debian package has its own unit, which its upgrades renew.
-[ -e /lib/systemd/system/$service.service ] || install -m 644 "$folder/$service.service" /etc/systemd/system
+[ -e $packaged ] || install -m 644 "$folder/$service.service" /etc/systemd/system
 systemctl daemon-reload
 systemctl enable --quiet $service
 if [ $founds = true ]; then

@@ -36,13 +36,15 @@ internal static class AgreementChecks
     public static IEnumerable<Finding> CheckOptions(Diagnosis cluster)
     {
         var problems =
-            from option in OptionKeys.Shared
-            let members = cluster.Reporting.Where(found => Uses(found.Status, option))
+            from option in OptionKeys.Shared.Concat(OptionKeys.SharedBackup)
+            let members = cluster.Reporting.Where(found =>
+                OptionKeys.SharedBackup.Contains(option) ? found.Status.Backups is not null : Uses(found.Status, option)
+            )
             let values = DescribeDifference(members, status => status.Options.GetValueOrDefault(option, "the default"))
             where values is not null
             select Problem(
                 $"the members differ in --{option}: {values}",
-                "Give all of them the same value, and restart one member at a time."
+                "Give all of them the same value, also in their folders, and restart one member at a time."
             );
         return problems.Concat(cluster.NotChecked()).DefaultIfEmpty(Ok("the options that members must share agree"));
     }

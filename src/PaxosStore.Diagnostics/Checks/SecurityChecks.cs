@@ -66,6 +66,7 @@ internal static class SecurityChecks
         return problems
             .OfType<Finding>()
             .Select(problem => problem with { IsSetup = true })
+            .Concat(FindLenientPorts(cluster))
             .Concat(
                 from member in cluster.Members
                 where member.Status?.Apis?.LacksDefaultToken == true
@@ -142,6 +143,22 @@ internal static class SecurityChecks
                     + "'paxosctl tls rotate-ca'.",
                 [.. members]
             );
+    }
+
+    /// <summary>Every member serves all data, so one that needs no certificate undoes the others' demand.</summary>
+    private static IEnumerable<Finding> FindLenientPorts(Diagnosis cluster)
+    {
+        var requires = cluster
+            .Reporting.Where(found => found.Status.Apis is not null && found.Member.Info.ClientUrls.Any())
+            .ToLookup(found => found.Status.ClientTls is { Authorities.Count: > 0 }, found => found.Member);
+        if (requires.Count > 1)
+        {
+            yield return Problem(
+                $"clients need a certificate at {Names(requires[true])}, but not at {Names(requires[false])}",
+                "Give all members the same --trusted-ca-file and --client-cert-auth, also in their folders.",
+                [.. requires[false]]
+            );
+        }
     }
 
     private static IEnumerable<Finding> CheckApis(Diagnosis cluster, StateStatus state)

@@ -23,6 +23,9 @@ public static class OptionKeys
     public static readonly OptionKey<TimeSpan> HeartbeatInterval = new("heartbeat-interval");
     public static readonly OptionKey<TimeSpan> ElectionTimeout = new("election-timeout");
 
+    /// <summary>Gets the options that all members with backups must share. A status shows only their digests.</summary>
+    public static IReadOnlyList<string> SharedBackup { get; } = ["backup-recipients", "backup-bucket"];
+
     /// <summary>Gets the options that all members must share. None of them holds a secret.</summary>
     public static IReadOnlyList<string> Shared { get; } =
     [

@@ -1,3 +1,6 @@
+using System.Security.Cryptography;
+using System.Text;
+
 namespace PaxosStore.Platform.Options;
 
 /// <summary>The configured values, keyed by option name.</summary>
@@ -57,12 +60,14 @@ public sealed class OptionValues : Dictionary<string, ConfiguredValue>
 
     /// <summary>
     /// Returns the values that differ from their defaults and cannot be secret: numbers, durations, switches, and the
-    /// <see cref="OptionKeys.Shared"/> options.
+    /// <see cref="OptionKeys.Shared"/> options. For <see cref="OptionKeys.SharedBackup"/> it returns digests.
     /// </summary>
     public IReadOnlyDictionary<string, string> DescribePublic() =>
         this.Where(given => given.Value.Value is ValueType || OptionKeys.Shared.Contains(given.Key))
             .Where(given => !given.Value.Value.Equals(Options[given.Key].Type.Read(Options[given.Key].Default)))
-            .ToDictionary(given => given.Key, given => Format(given.Value.Value));
+            .Select(given => (given.Key, Format(given.Value.Value)))
+            .Concat(DescribeBackupOptions())
+            .ToDictionary();
 
     /// <summary>Sets a value.</summary>
     public void Set<T>(OptionKey<T> option, T value)
@@ -92,6 +97,14 @@ public sealed class OptionValues : Dictionary<string, ConfiguredValue>
             bool isOn => isOn ? "true" : "false",
             TimeSpan { Milliseconds: not 0 } time => FormattableString.Invariant($"{time.TotalMilliseconds}ms"),
             TimeSpan time => FormattableString.Invariant($"{time.TotalSeconds}s"),
+            string[] items => string.Join(',', items.Order(StringComparer.Ordinal)),
             _ => FormattableString.Invariant($"{value}"),
         };
+
+    /// <summary>The query of a bucket's address does not count, because each site may have its own endpoint.</summary>
+    private IEnumerable<(string Name, string Text)> DescribeBackupOptions() =>
+        from name in OptionKeys.SharedBackup.Where(ContainsKey)
+        let text = Format(this[name].Value).Split('?')[0].TrimEnd('/')
+        where text.Length > 0
+        select (name, $"the digest {Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)))[..8]}");
 }

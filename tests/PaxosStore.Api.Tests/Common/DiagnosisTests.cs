@@ -2,6 +2,7 @@ using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Platform.Options;
 using static System.StringComparison;
 
 namespace PaxosStore.Api.Tests.Common;
@@ -114,6 +115,43 @@ public sealed class DiagnosisTests
         }
 
         Assert.Equal("only the client port of n3 trusts the CA old", Assert.Single(Problems("certificates")).Message);
+    }
+
+    [Fact]
+    public void A_member_that_alone_requires_no_certificate_is_named()
+    {
+        Start(3);
+        foreach (var id in (ulong[])[1, 2, 3])
+        {
+            _members[id] = _members[id] with { ClientUrls = [$"https://n{id}:2379"] };
+        }
+
+        Assert.Empty(Problems("access"));
+        Change(1, status => status with { ClientTls = new("1", "ca", ["ca"]) });
+        Change(2, status => status with { ClientTls = new("2", "ca", []) });
+
+        Assert.Equal("clients need a certificate at n1, but not at n2, n3", Assert.Single(Problems("access")).Message);
+    }
+
+    [Theory]
+    [InlineData("backup-recipients", "age1hidden,age1b", "age1b,age1hidden")]
+    [InlineData("backup-bucket", "s3://hidden/a", "s3://hidden/a/?endpoint=https://near")]
+    public void A_member_that_backs_up_otherwise_is_named_without_the_value(string option, string first, string second)
+    {
+        Start(4);
+        foreach (var (id, text) in ((ulong, string)[])[(1, first), (2, second)])
+        {
+            var values = new OptionValues();
+            values.Read(option, text);
+            Change(id, status => status with { Options = values.DescribePublic() });
+        }
+
+        Change(4, status => status with { Backups = null });
+
+        Assert.Matches(
+            $"^the members differ in --{option}: the digest [0-9a-f]{{8}} on n1, n2; the default on n3$",
+            Assert.Single(Problems("options")).Message
+        );
     }
 
     [Fact]
