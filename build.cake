@@ -113,7 +113,8 @@ void RunAllChecks()
     // Akka.NET and Blazor do not promise to work natively, so the tests run the executables that ship.
     testEnvironment["PAXOSTEST_SERVER"] = MakeAbsolute(published + File("paxosstore")).FullPath;
     testEnvironment["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
-    var exclusive = FindExclusiveClasses();
+    var exclusive = FindClasses("[Collection(ExclusiveCollection.Name)]");
+    var light = FindClasses("""[Trait("Load", "Light")]""");
     Parallel.Invoke(
         () => RunTests(programTests),
         () => RunProject(clusterTests, string.Join('&', exclusive.Select(name => $"FullyQualifiedName!~.{name}."))));
@@ -125,21 +126,31 @@ void RunAllChecks()
             RunDotNet("csharpier check .");
             BuildDocs();
         },
-        () => RunProject(clusterTests, string.Join('|', exclusive.Select(name => $"FullyQualifiedName~.{name}.")), ".Exclusive"));
+        () =>
+        {
+            InParallel(light, atATime: 2, name => RunClasses([name], $".{name}"));
+            RunClasses(exclusive.Except(light), ".Exclusive");
+        });
+
+    void RunClasses(IEnumerable<string> names, string part) =>
+        RunProject(clusterTests, string.Join('|', names.Select(name => $"FullyQualifiedName~.{name}.")), part);
 }
 
 // A test filter can't select a collection, so it names the classes.
-string[] FindExclusiveClasses() =>
+string[] FindClasses(string attribute) =>
 [
     .. GetFiles($"{clusterTests.GetDirectory()}/**/*Tests.cs")
-        .Where(file => System.IO.File.ReadAllText(file.FullPath).Contains("[Collection(ExclusiveCollection.Name)]"))
+        .Where(file => System.IO.File.ReadAllText(file.FullPath).Contains(attribute))
         .Select(file => file.GetFilenameWithoutExtension().ToString()),
 ];
 
-void RunTests(FilePath[] projects, int atATime = 1, int niceness = 0) => Parallel.ForEach(
-    Partitioner.Create(projects.AsEnumerable(), EnumerablePartitionerOptions.NoBuffering),
+void RunTests(FilePath[] projects, int atATime = 1, int niceness = 0) =>
+    InParallel(projects, atATime, project => RunProject(project, "Suite=Long|Suite!=Long", niceness: niceness));
+
+void InParallel<T>(IEnumerable<T> items, int atATime, Action<T> run) => Parallel.ForEach(
+    Partitioner.Create(items, EnumerablePartitionerOptions.NoBuffering),
     new ParallelOptions { MaxDegreeOfParallelism = atATime },
-    project => RunProject(project, "Suite=Long|Suite!=Long", niceness: niceness));
+    run);
 
 void RunProject(FilePath project, string filter, string part = "", int niceness = 0)
 {

@@ -11,6 +11,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>Two hosts with agents on three members. One run covers all faults, so that their waits overlap.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Light")]
 [Trait("Suite", "Long")]
 public sealed class ConsulAgentTests(ITestOutputHelper output)
 {

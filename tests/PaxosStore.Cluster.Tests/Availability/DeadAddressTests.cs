@@ -12,6 +12,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 /// <c>/etc/hosts</c>, in a mount namespace.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Light")]
 [Trait("Suite", "Long")]
 public sealed class DeadAddressTests : IDisposable
 {

@@ -11,6 +11,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 /// serves serializable reads.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Light")]
 [Trait("Suite", "Long")]
 public class MinorityTests
 {

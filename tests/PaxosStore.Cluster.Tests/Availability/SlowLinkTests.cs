@@ -11,6 +11,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>Runs three members with default timeouts. A proxy limits what each receives from its peers.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Light")]
 [Trait("Suite", "Long")]
 public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
 {

@@ -11,6 +11,7 @@ namespace PaxosStore.Cluster.Tests.Operations;
 /// Evaluates the alert rules on the metrics of live members: each state fires exactly the right alerts.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Light")]
 [Trait("Suite", "Long")]
 public class AlertTests
 {

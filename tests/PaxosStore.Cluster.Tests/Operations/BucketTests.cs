@@ -7,6 +7,7 @@ namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>Real members upload their backups to a real S3 server.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Light")]
 [Trait("Suite", "Long")]
 public sealed class BucketTests : IDisposable
 {

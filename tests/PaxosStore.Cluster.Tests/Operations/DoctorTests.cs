@@ -12,6 +12,7 @@ namespace PaxosStore.Cluster.Tests.Operations;
 
 /// <summary>Plants problems in real processes, and checks that <c>paxosctl doctor</c> reports exactly those.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Light")]
 [Trait("Suite", "Long")]
 public sealed class DoctorTests : IDisposable
 {

@@ -17,6 +17,7 @@ namespace PaxosStore.Cluster.Tests.Operations;
 /// agree with every member's <c>/readyz</c> and with the report that the dashboard shows.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Light")]
 [Trait("Suite", "Long")]
 public sealed class FaultDiagnosisTests(ITestOutputHelper output)
 {
