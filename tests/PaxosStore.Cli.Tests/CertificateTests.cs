@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Cli.Tls;
 using PaxosStore.Node.Tls;
 using PaxosStore.Testing;
 
@@ -134,6 +135,26 @@ public sealed class CertificateTests : IDisposable
         Assert.Empty(Directory.GetFiles(At(""), "n1.*"));
         (await TlsAsync("revoke", "other", "n2", Run.GetEndpoints(stranger))).AssertFailure(Ctl.Failure, "for n2");
         Assert.True(File.Exists(At("other.crt")));
+    }
+
+    [Fact]
+    public async Task A_rotation_also_ends_the_CA_of_an_earlier_one_whose_state_is_lost()
+    {
+        await InitAsync("n1=10.0.0.1");
+        var authority = new CertificateAuthority(At(""));
+        authority.Rotation.Advance();
+        authority.Rotation.WriteTrust();
+        Directory.Delete(At("rotation"), recursive: true);
+        var stolen = authority.ListTrusted();
+
+        while (authority.Rotation.Phase < RotationPhase.TrustNew)
+        {
+            authority.Rotation.Advance();
+            authority.Rotation.WriteTrust();
+        }
+
+        Assert.Equal(2, stolen.Count);
+        Assert.DoesNotContain(Assert.Single(authority.ListTrusted()), stolen);
     }
 
     [Theory]

@@ -28,14 +28,19 @@ public sealed class LostHostsTests
     }
 
     [Theory]
-    [InlineData("n3 n4 n5", "n3", true)]
-    [InlineData("n3 n4 n5", "n4", false)]
-    [InlineData("n1 n3 n4", "n3", false)]
-    public void The_last_member_at_a_former_address_stays(string members, string leaving, bool refuses)
+    [InlineData("n3 n4 n5", "n3 n4 n5", "n3", true)]
+    [InlineData("n3 n4 n5", "n3 n4 n5", "n4", false)]
+    [InlineData("n1 n3 n4", "n1 n3 n4", "n3", false)]
+    [InlineData("n1 n3 n4", "n3 n4", "n3", true)]
+    public void A_vacant_former_address_needs_a_way_in(string members, string running, string leaving, bool refuses)
     {
-        var seen = Observe("n4", members, new(Root: 1, Order: 1, [UrlOf("n1"), UrlOf("n2"), UrlOf("n3")]));
+        var lineage = new LineageStatus(Root: 1, Order: 1, [UrlOf("n1"), UrlOf("n2"), UrlOf("n3")]);
+        var cluster = new Diagnosis([.. running.Split().Select(name => Observe(name, members, lineage))], [], default);
 
-        AssertRefusal(refuses, () => LostHosts.RequireReachable(seen, IdOf(leaving)));
+        AssertRefusal(refuses, () => LostHosts.RequireReachable(cluster, IdOf(leaving)));
+
+        // The CA's directory knows only members that run.
+        AssertRefusal(refuses: true, () => LostHosts.RequireAdmitted(cluster, ["n4"]));
     }
 
     [Fact]
@@ -45,7 +50,7 @@ public sealed class LostHostsTests
         var added = new MemberInfo(IdOf("n1"), "", [UrlOf("n1")], [], IsNonVoting: true);
         seen = seen with { Members = [.. seen.Members, added] };
 
-        AssertRefusal(refuses: true, () => LostHosts.RequireReachable(seen, IdOf("n3")));
+        AssertRefusal(refuses: true, () => LostHosts.RequireReachable(new([seen], [], default), IdOf("n3")));
         AssertRefusal(refuses: true, () => LostHosts.RequireAdmitted(new([seen], [], default), ["n1"]));
     }
 

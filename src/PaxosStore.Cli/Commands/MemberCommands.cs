@@ -166,16 +166,18 @@ internal static class MemberCommands
             return;
         }
 
+        // Only a successor needs the answers of all members. etcd has no such call.
         var (seen, failure) = await HealthAnswer
             .ReadAsync(context.Client, withNames: false, context.Cancellation)
             .TryAsync();
-        if (seen is not null)
+        if (seen is { Own.Lineage.FormerUrls: not null })
         {
-            LostHosts.RequireReachable(seen, id);
+            var answers = await HealthAnswer.AskAllMembersAsync(context);
+            LostHosts.RequireReachable(HealthAnswer.Diagnose(answers) ?? new([seen], ports: [], default), id);
         }
-        else if (!HealthAnswer.IsMissingCall(failure))
+        else if (failure is not null && !HealthAnswer.IsMissingCall(failure))
         {
-            throw failure!;
+            throw failure;
         }
     }
 

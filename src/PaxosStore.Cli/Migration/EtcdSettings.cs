@@ -30,14 +30,32 @@ internal static class EtcdSettings
         "auth-token",
         "cipher-suites",
         "tls-min-version",
-        "client-crl-file",
-        "client-cert-allowed-hostname",
         "cors",
         "host-whitelist",
     ];
 
     /// <summary>Returns one line for each setting that differs, or may differ.</summary>
     internal static async Task<List<string>> CompareAsync(CommandContext context, EtcdSource etcd, EtcdMember member)
+    {
+        var lines = await CompareVisibleAsync(context, etcd, member);
+
+        // No call reveals which certificates etcd refuses.
+        if (etcd.Access.Tls.ClientCertificateContext is not null)
+        {
+            lines.Add(
+                "the members may admit certificates that etcd refuses: if etcd has client-crl-file, append that list "
+                    + "to tls/ca.crl and run 'paxosctl tls deploy'; also compare client-cert-allowed-hostname"
+            );
+        }
+
+        return lines;
+    }
+
+    private static async Task<List<string>> CompareVisibleAsync(
+        CommandContext context,
+        EtcdSource etcd,
+        EtcdMember member
+    )
     {
         var answers = await HealthAnswer.AskAsync(context, context.Cluster.Endpoints);
         var ours = answers.Select(answer => answer.Seen?.Own).FirstOrDefault(status => status?.State is not null);

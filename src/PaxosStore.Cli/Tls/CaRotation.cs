@@ -44,9 +44,9 @@ internal readonly struct CaRotation(PemDirectory files)
         }
     }
 
-    internal string OldSubject => _next.ReadAll(OldAuthority)[0].Subject;
+    internal List<string> OldSubjects => _next.ReadAll(OldAuthority).ConvertAll(ca => ca.Subject);
 
-    internal string OldName => _next.ReadAll(OldAuthority)[0].Name;
+    internal List<string> OldNames => _next.ReadAll(OldAuthority).ConvertAll(ca => ca.Name);
 
     internal string NewSubject => _next.ReadAll(PemDirectory.Authorities)[0].Subject;
 
@@ -55,7 +55,7 @@ internal readonly struct CaRotation(PemDirectory files)
         Phase switch
         {
             RotationPhase.TrustBoth or RotationPhase.Users when port.Issuer == NewSubject => true,
-            RotationPhase.Members => port.Issuer == NewSubject && !port.Authorities.Contains(OldName),
+            RotationPhase.Members => port.Issuer == NewSubject && !OldNames.Exists(port.Authorities.Contains),
             _ => false,
         };
 
@@ -78,8 +78,11 @@ internal readonly struct CaRotation(PemDirectory files)
     {
         if (Phase == RotationPhase.None)
         {
-            using var old = files.Load(PemDirectory.Authority);
-            _next.WritePublic(OldAuthority, old.ExportCertificatePem());
+            // A directory that was lost during a rotation has left a second CA. One added by hand stays.
+            var old = files
+                .ReadAll(PemDirectory.Authorities)
+                .Where((ca, i) => i == 0 || ca.Subject.StartsWith($"CN={Signer.NamePrefix}", StringComparison.Ordinal));
+            _next.WritePublic(OldAuthority, string.Join('\n', old.Select(ca => ca.Pem)));
             Signer.Create(_next);
         }
 
@@ -89,12 +92,12 @@ internal readonly struct CaRotation(PemDirectory files)
     /// <summary>Adds the new CA to the files of trusted CAs. In the last phase it takes the old one's place.</summary>
     internal void WriteTrust()
     {
-        var (old, next) = (OldSubject, _next.ReadAll(PemDirectory.Authorities)[0]);
+        var (old, next) = (OldSubjects, _next.ReadAll(PemDirectory.Authorities)[0]);
         var isLast = Phase == RotationPhase.TrustNew;
         foreach (var file in ((string[])[PemDirectory.Authorities, EtcdSite.Authorities]).Where(files.Has))
         {
             var others = files.ReadAll(file).Where(ca => ca.Subject != next.Subject);
-            var trusted = isLast ? others.Where(ca => ca.Subject != old).Prepend(next) : others.Append(next);
+            var trusted = isLast ? others.Where(ca => !old.Contains(ca.Subject)).Prepend(next) : others.Append(next);
             files.WritePublic(file, string.Join('\n', trusted.Select(ca => ca.Pem)));
         }
 

@@ -105,6 +105,16 @@ internal sealed class CertificateAuthority(string directory)
                 });
     }
 
+    /// <summary>Returns whether a holder has, or has had, a member's certificate.</summary>
+    /// <exception cref="CtlException">The name is unknown.</exception>
+    internal bool HasBeenMember(string name)
+    {
+        var certificates = LoadHistory(name);
+        var isMember = certificates.Exists(certificate => ListHosts(certificate).Contains(MemberHost));
+        certificates.ForEach(certificate => certificate.Dispose());
+        return isMember;
+    }
+
     /// <summary>Returns whether a holder's port shows a certificate from another copy of this directory.</summary>
     internal bool HasMissed(string name, TlsStatus port) =>
         Files.Has($"{name}.crt")
@@ -120,17 +130,12 @@ internal sealed class CertificateAuthority(string directory)
     internal IssuedCertificate Describe(string name)
     {
         using var certificate = Files.Load(name);
-        var hosts = certificate
-            .Extensions.OfType<X509SubjectAlternativeNameExtension>()
-            .SelectMany(names =>
-                names.EnumerateIPAddresses().Select(address => $"{address}").Concat(names.EnumerateDnsNames())
-            );
         return new(
             name,
             Files.PathOf($"{name}.crt"),
             Files.PathOf($"{name}.key"),
             certificate.NotAfter.ToUniversalTime(),
-            [.. hosts],
+            [.. ListHosts(certificate)],
             Files.Has($"{name}.p12") ? Files.PathOf($"{name}.p12") : null
         )
         {
@@ -222,6 +227,13 @@ internal sealed class CertificateAuthority(string directory)
 
         return names.Build();
     }
+
+    private static IEnumerable<string> ListHosts(X509Certificate2 certificate) =>
+        certificate
+            .Extensions.OfType<X509SubjectAlternativeNameExtension>()
+            .SelectMany(names =>
+                names.EnumerateIPAddresses().Select(address => $"{address}").Concat(names.EnumerateDnsNames())
+            );
 
     private PemDirectory GetHistory(string name) => new(Path.Combine(HistoryRoot, name));
 

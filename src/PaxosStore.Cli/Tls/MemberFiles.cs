@@ -31,6 +31,7 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
     internal async Task<string[]> DeployAsync()
     {
         var members = await CheckAsync();
+        RequireMatchingKeys([.. members.Select(member => member.Name), CertificateAuthority.RootUser]);
         HostFolder.UpdateAll(_files.Path);
 
         // A member on this machine reads its folder. No status shows root's files, so every other host gets a copy.
@@ -74,15 +75,15 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
     }
 
     /// <summary>Refuses to end the certificates of lost members, unless the operator has switched those off.</summary>
-    /// <param name="ends">Selects the holders whose certificates would end.</param>
+    /// <param name="names">The holders whose certificates would end.</param>
     /// <exception cref="CtlException">One of them could return as a part of a second cluster.</exception>
-    internal async Task ProtectLostMembersAsync(Func<string, bool> ends)
+    internal async Task ProtectLostMembersAsync(IEnumerable<string> names)
     {
-        var holders = authority.ListIssued().Where(issued => issued.IsMember && ends(issued.Name)).ToList();
+        var holders = names.Where(authority.HasBeenMember).ToList();
         if (holders.Count > 0 && !context.Get(LostHosts.AreOff))
         {
             var (cluster, _) = await DiagnoseAsync();
-            LostHosts.RequireAdmitted(cluster, holders.Select(issued => issued.Name));
+            LostHosts.RequireAdmitted(cluster, holders);
         }
     }
 
@@ -129,7 +130,7 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         var known = ListTrustFiles().SelectMany(names => names).ToHashSet();
         if (rotation.Phase != RotationPhase.None)
         {
-            known.Add(rotation.OldName);
+            known.UnionWith(rotation.OldNames);
         }
 
         if (member.Answer?.Seen?.Own.PeerTls is { } peerPort && rotation.IsBehind(peerPort))
@@ -153,7 +154,7 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
                     PemDirectory.Revocations,
                     "has revoked certificates"
                 ),
-                _ when authority.HasMissed(member.Name, port) => ($"{member.Name}.crt", "has a certificate"),
+                _ when authority.HasMissed(member.Name, port) => ($"{member.Name}.*", "has a certificate"),
                 _ => ("", null),
             };
             if (loss is not null)
@@ -161,6 +162,25 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
                 throw new CtlException(
                     $"{member.Name} {loss} that {_files.PathOf(file)} lacks, so nothing was changed: use the newest "
                         + $"copy of the directory, or fetch {Target}/{file} from that member"
+                );
+            }
+        }
+    }
+
+    /// <summary>A member would keep its last good files, and fail only at its next start.</summary>
+    private void RequireMatchingKeys(string[] names)
+    {
+        foreach (var name in names.Where(name => _files.Has($"{name}.crt") && _files.Has($"{name}.key")))
+        {
+            try
+            {
+                _files.Load(name, withKey: true).Dispose();
+            }
+            catch (CtlException)
+            {
+                throw new CtlException(
+                    $"{_files.PathOf($"{name}.key")} is not the key of {name}.crt, so no file was copied: fetch both "
+                        + $"from {Target} on a host that has them"
                 );
             }
         }

@@ -56,7 +56,7 @@ internal static class RotateCommand
                     context.Output.Result(DescribeNextSteps(authority), new JsonObject { ["done"] = false });
                     return Ctl.Success;
                 case RotationPhase.Users or RotationPhase.Members:
-                    await members.ProtectLostMembersAsync(_ => true);
+                    await members.ProtectLostMembersAsync(authority.ListIssued().Select(issued => issued.Name));
                     if (phase == RotationPhase.Users && !context.Get(Force))
                     {
                         await RequireClientsMovedAsync(context, authority, await members.CheckAsync());
@@ -80,7 +80,7 @@ internal static class RotateCommand
         var rotation = authority.Rotation;
         var outdated = authority
             .ListIssued()
-            .Where(issued => issued.Issuer == rotation.OldSubject)
+            .Where(issued => rotation.OldSubjects.Contains(issued.Issuer))
             .Where(issued => rotation.Phase >= (issued.IsMember ? RotationPhase.Members : RotationPhase.Users));
         foreach (var issued in outdated)
         {
@@ -141,7 +141,7 @@ internal static class RotateCommand
             );
         }
 
-        var (old, next) = (authority.Rotation.OldSubject, authority.Rotation.NewSubject);
+        var (old, next) = (authority.Rotation.OldSubjects, authority.Rotation.NewSubject);
         var moved = callers.Where(caller => caller.Issuer == next).ToLookup(caller => caller.Subject);
         var issued = authority.ListIssued().Where(issued => issued.IsMember).ToList();
         var hosts = issued.SelectMany(member => member.Hosts).ToHashSet();
@@ -151,7 +151,7 @@ internal static class RotateCommand
         string[] problems =
         [
             .. callers
-                .Where(caller => caller.Issuer == old && (caller.Idle is null || !IsReplaced(caller)))
+                .Where(caller => old.Contains(caller.Issuer) && (caller.Idle is null || !IsReplaced(caller)))
                 .Select(caller => $"{caller.Subject} at {caller.Address} has a certificate of the old CA")
                 .Distinct(),
             .. callers
@@ -160,7 +160,7 @@ internal static class RotateCommand
                 .Distinct(),
             .. ListApplications(authority)
                 .Where(name =>
-                    !callers.Exists(c => c.Subject == ToSubject(name) && (c.Issuer == old || c.Issuer == next))
+                    !callers.Exists(c => c.Subject == ToSubject(name) && (old.Contains(c.Issuer) || c.Issuer == next))
                 )
                 .Select(name => $"no member has seen {name} in the last day; if it is unused, delete its files"),
         ];

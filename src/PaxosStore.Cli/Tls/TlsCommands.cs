@@ -151,7 +151,7 @@ internal static class TlsCommands
         var authority = Open(context);
         var files = new MemberFiles(context, authority);
         await files.CheckAsync();
-        await files.ProtectLostMembersAsync(names.Contains);
+        await files.ProtectLostMembersAsync(names);
         foreach (var replaced in authority.Revoke(names, GetDays(context), keepsMembers: !context.Get(Gone)))
         {
             context.Output.Warn($"{replaced.Name} has a new key and certificate: {replaced.Certificate}");

@@ -128,6 +128,8 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         await runner.ShellAsync("cp -r tls before-renewal");
         await runner.FollowAsync("renew");
         await AssertFailsAsync(runner, "paxosctl tls deploy --dir before-renewal", "n1 has a certificate that");
+        await runner.ShellAsync("cp -r tls mixed; cp tls/n2.key mixed/n1.key");
+        await AssertFailsAsync(runner, "paxosctl tls deploy --dir mixed", "is not the key of n1.crt");
         await Poll.UntilAsync("n1 serves the new certificate", async () => await runner.ShellAsync(Served) != before);
         await runner.FollowAsync("use");
 

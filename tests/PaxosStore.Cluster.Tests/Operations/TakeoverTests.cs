@@ -82,7 +82,9 @@ public sealed class TakeoverTests
     public async Task A_role_that_etcd_accepts_after_its_first_member_has_stopped_prevents_the_switch()
     {
         Programs.Require(Target.SystemEtcd.Executable);
-        await using var etcd = await TestCluster.StartAsync(new ClusterPlan("source", 3) { Target = Target.SystemEtcd });
+        await using var etcd = await TestCluster.StartAsync(
+            new ClusterPlan("source", 3) { Target = Target.SystemEtcd }
+        );
         await using var cluster = await TestCluster.StartAsync(
             new ClusterPlan("target", 1) { Target = Target.PaxosStore }
         );
