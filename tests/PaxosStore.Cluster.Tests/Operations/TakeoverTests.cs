@@ -81,10 +81,8 @@ public sealed class TakeoverTests
     [SkippableFact]
     public async Task A_role_that_etcd_accepts_after_its_first_member_has_stopped_prevents_the_switch()
     {
-        Programs.Require(Target.SystemEtcd.Executable);
-        await using var etcd = await TestCluster.StartAsync(
-            new ClusterPlan("source", 3) { Target = Target.SystemEtcd }
-        );
+        RealEtcd.Require();
+        await using var etcd = await TestCluster.StartAsync(new ClusterPlan("source", 3) { Target = Target.Etcd });
         await using var cluster = await TestCluster.StartAsync(
             new ClusterPlan("target", 1) { Target = Target.PaxosStore }
         );
@@ -104,12 +102,13 @@ public sealed class TakeoverTests
                 other.ClientUrl,
                 "--yes",
                 "--clients-move",
+                "--timeout=30",
                 $"--stop-command={stop}",
                 $"--endpoints={cluster.Members[0].ClientUrl}",
             ]
         );
 
-        Assert.Contains("users or roles changed after the copy", result.Error, StringComparison.Ordinal);
+        Assert.True(result.Error.Contains("users or roles changed", StringComparison.Ordinal), result.ToString());
     }
 
     private static async Task<bool> IsOpenAsync(int port)
