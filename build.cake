@@ -23,6 +23,7 @@ var simulator = File("./tests/PaxosStore.Simulator/PaxosStore.Simulator.csproj")
 var published = artifacts + Directory("publish");
 var testEnvironment = new Dictionary<string, string> { ["PAXOSTEST_PROFILE"] = EnvironmentVariable("PAXOSTEST_PROFILE", "ci") };
 var tally = new Tally();
+var durations = new ConcurrentBag<(string Name, TimeSpan Time)>();
 
 // These tests compute and never wait, so they can run at a low priority. The longest come first.
 var computingTests = TestProjects("Kv", "Simulator", "Consensus");
@@ -94,6 +95,7 @@ Task("Ci")
     {
         CleanDirectory(testResults);
         RunAllChecks();
+        PrintSlowest();
         System.IO.File.WriteAllText(tallyFile, tally.Report() + "\n");
         Information(tally.ToString());
         tally.RequireGreen();
@@ -156,6 +158,7 @@ void RunProject(FilePath project, string filter, string part = "", int niceness 
 {
     var name = project.GetFilenameWithoutExtension() + part;
     var exit = StartDotNet(
+        name,
         $"test \"{project}\" -c {configuration} --no-build --nologo --filter \"{filter}\" --logger \"trx;LogFileName={name}.trx\" "
             + $"--logger \"console;verbosity=minimal\" --results-directory \"{MakeAbsolute(testResults)}\" --blame-hang-timeout 15m --blame-hang-dump-type none",
         niceness,
@@ -169,13 +172,29 @@ Counts ReadReport(string name, int exit)
     if (!FileExists(report))
         return new Counts(0, 1, 0) { Failures = [$"{name} left no report: exit code {exit}"] };
     var run = XDocument.Load(report.FullPath);
+    var results = run.Descendants().Where(e => e.Name.LocalName == "UnitTestResult").ToArray();
+    foreach (var result in results.Where(e => e.Attribute("duration") is not null))
+    {
+        var method = ((string)result.Attribute("testName")).Split('(')[0];
+        durations.Add((System.IO.Path.GetFileNameWithoutExtension(method), TimeSpan.Parse((string)result.Attribute("duration"))));
+    }
+
     var counters = run.Descendants().Single(e => e.Name.LocalName == "Counters");
     int Count(string attribute) => (int)counters.Attribute(attribute);
     var counts = new Counts(Count("passed"), Count("failed") + Count("error") + Count("timeout") + Count("aborted"), Count("total") - Count("executed"))
     {
-        Failures = run.Descendants().Where(e => e.Name.LocalName == "UnitTestResult" && (string)e.Attribute("outcome") == "Failed").Select(Describe).ToArray(),
+        Failures = results.Where(e => (string)e.Attribute("outcome") == "Failed").Select(Describe).ToArray(),
     };
     return exit == 0 || counts.Failed > 0 ? counts : counts with { Failed = 1, Failures = [$"{name} ended with exit code {exit}"] };
+}
+
+// Shows where to shorten CI. The times overlap: commands run in parallel, and they include their test classes.
+void PrintSlowest()
+{
+    var sums = durations.GroupBy(d => d.Name, (name, parts) => (Name: name, Seconds: parts.Sum(d => d.Time.TotalSeconds)));
+    Information("The slowest commands and test classes:");
+    foreach (var (name, seconds) in sums.OrderByDescending(sum => sum.Seconds).Take(60))
+        Information("{0}", $"{seconds,6:F0} s  {name}");
 }
 
 // Formats a failed test as its name and its truncated error message.
@@ -239,13 +258,19 @@ void RunSimulator()
 // Runs a dotnet command, and counts it as one test.
 void RunDotNet(string arguments, int niceness = 19)
 {
-    var exit = StartDotNet(arguments, niceness);
+    var exit = StartDotNet($"dotnet {arguments}", arguments, niceness);
     tally.Add(exit == 0 ? new Counts(1, 0, 0) : new Counts(0, 1, 0) { Failures = [$"dotnet {arguments} ended with exit code {exit}"] });
 }
 
-int StartDotNet(string arguments, int niceness, Dictionary<string, string> environment = null) => IsRunningOnUnix()
-    ? StartProcess("nice", new ProcessSettings { Arguments = $"-n {niceness} dotnet {arguments}", EnvironmentVariables = environment })
-    : StartProcess("dotnet", new ProcessSettings { Arguments = arguments, EnvironmentVariables = environment });
+int StartDotNet(string name, string arguments, int niceness, Dictionary<string, string> environment = null)
+{
+    var clock = System.Diagnostics.Stopwatch.StartNew();
+    var exit = IsRunningOnUnix()
+        ? StartProcess("nice", new ProcessSettings { Arguments = $"-n {niceness} dotnet {arguments}", EnvironmentVariables = environment })
+        : StartProcess("dotnet", new ProcessSettings { Arguments = arguments, EnvironmentVariables = environment });
+    durations.Add((name, clock.Elapsed));
+    return exit;
+}
 
 void Script(string path, string arguments = "")
 {
