@@ -33,7 +33,10 @@ internal sealed record InjectedBug(
             Find: "PersistAsync(batch,",
             Replace: "PersistAsync(new JournalBatch([.. batch.Records.Select(r => r is AcceptRecord a ? new "
                 + "PromiseRecord(a.Ballot) : r)]),"
-        ),
+        )
+        {
+            BreaksLiveness = true,
+        },
         new(
             "barrier-without-quorum",
             "A leader answers reads without asking a quorum whether it still leads.",
@@ -107,6 +110,9 @@ internal sealed record InjectedBug(
             Replace: "($0) + (_start <= revision ? 1 : 0)"
         ),
     ];
+
+    /// <summary>Gets a value indicating whether the bug can stop the cluster.</summary>
+    public bool BreaksLiveness { get; private init; }
 
     /// <summary>Returns the file that holds the expression, and its text with the bug.</summary>
     /// <exception cref="InvalidOperationException">The expression does not occur exactly once.</exception>

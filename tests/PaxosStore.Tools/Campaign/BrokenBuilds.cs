@@ -77,12 +77,13 @@ internal sealed class BrokenBuilds(Options options)
                 $"{name}, run {run}, seed {plan.Seed}: {outcome.Verdict} "
                     + $"{(outcome.Findings.Count > 0 ? outcome.Findings[0].Split('\n')[0] : "")}"
             );
-            if (outcome.Verdict != RunVerdict.Failed)
+            var checkers = FindCheckers(outcome, bug);
+            if (outcome.Verdict != RunVerdict.Failed || checkers.Count == 0)
             {
                 continue;
             }
 
-            result = result with { CaughtBy = CheckerNames(outcome), Runs = run };
+            result = result with { CaughtBy = string.Join(", ", checkers), Runs = run };
             break;
         }
 
@@ -93,8 +94,14 @@ internal sealed class BrokenBuilds(Options options)
         wanted == "any"
         || wanted.Split(", ").Any(w => plan.Faults.Any(f => f.Kind == w || $"{f.Kind} {f.Target}" == w));
 
-    private static string CheckerNames(RunOutcome outcome) =>
-        string.Join(", ", outcome.Findings.Select(f => f[..f.IndexOf(':', StringComparison.Ordinal)]).Distinct());
+    // An overloaded machine also causes timeouts, so they count only for a bug that can cause them.
+    private static List<string> FindCheckers(RunOutcome outcome, InjectedBug bug) =>
+        [
+            .. outcome
+                .Findings.Select(finding => finding.Split(':')[0])
+                .Distinct()
+                .Where(checker => checker != "liveness" || bug.BreaksLiveness),
+        ];
 
     /// <summary>Copies the sources that git tracks.</summary>
     private static Task CopySourcesAsync(string folder) =>
