@@ -108,7 +108,7 @@ public sealed class TakeoverTests
             ]
         );
 
-        Assert.True(result.Error.Contains("users or roles changed", StringComparison.Ordinal), result.ToString());
+        Assert.Contains("users or roles changed after the copy", result.Error, StringComparison.Ordinal);
     }
 
     private static async Task<bool> IsOpenAsync(int port)
