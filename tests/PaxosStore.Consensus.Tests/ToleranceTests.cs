@@ -1,4 +1,5 @@
 using PaxosStore.Diagnostics;
+using PaxosStore.Testing;
 
 namespace PaxosStore.Consensus.Tests;
 
@@ -6,17 +7,40 @@ namespace PaxosStore.Consensus.Tests;
 public class ToleranceTests
 {
     [Fact]
-    public void The_stated_tolerance_is_true_for_each_pattern_of_cut_links_among_three_members() => CheckAll(3);
+    public void The_stated_tolerance_is_true_for_each_pattern_of_cut_links_among_three_members() =>
+        Check(size: 3, Patterns(size: 3));
 
     [Fact]
     [Trait("Suite", "Long")]
-    public void The_stated_tolerance_is_true_for_each_pattern_of_cut_links_among_five_members() => CheckAll(5);
+    public void The_stated_tolerance_is_true_for_each_pattern_of_cut_links_among_five_members()
+    {
+        var patterns = Patterns(size: 5);
 
-    private static void CheckAll(int size)
+        // There are 34 graphs of five vertices (OEIS A000088). The other patterns only renumber the members.
+        var shapes = patterns.GroupBy(Shape).ToArray();
+        Assert.Equal(34, shapes.Length);
+
+        Check(size: 5, Profile.IsFull ? patterns : shapes.SelectMany(shape => new[] { shape.First(), shape.Last() }));
+    }
+
+    private static (int X, int Y)[][] Patterns(int size)
+    {
+        var pairs = Subsets([.. Enumerable.Range(1, size)]).Where(pair => pair.Length == 2);
+        return [.. Subsets([.. pairs.Select(pair => (pair[0], pair[1]))])];
+    }
+
+    /// <summary>Describes a pattern without the members' numbers: by the degrees at both ends of each cut.</summary>
+    private static string Shape((int X, int Y)[] cut)
+    {
+        var degrees = cut.SelectMany(link => new[] { link.X, link.Y }).CountBy(member => member).ToDictionary();
+        var ends = cut.Select(link => (X: degrees[link.X], Y: degrees[link.Y]));
+        return string.Join(' ', ends.Select(end => (Math.Min(end.X, end.Y), Math.Max(end.X, end.Y))).Order());
+    }
+
+    private static void Check(int size, IEnumerable<(int X, int Y)[]> patterns)
     {
         int[] members = [.. Enumerable.Range(1, size)];
-        var links = Subsets(members).Where(pair => pair.Length == 2).Select(pair => (pair[0], pair[1])).ToArray();
-        Parallel.ForEach(Subsets(links), cut =>
+        Parallel.ForEach(patterns, cut =>
         {
             var stated = FaultTolerance.Compute(members, (size / 2) + 1, (x, y) => !IsCut(x, y));
             var losses = Subsets(members).ToLookup(stopped => stopped.Length);

@@ -47,14 +47,16 @@ public sealed class StalledBackupTests
         private const int ChunkBytes = 1 << 20;
         private const int ChunkCount = 1 << 10;
 
+        // The allocation meter would count a chunk that is created during the request.
+        private readonly ReadOnlyMemory<byte> _chunk = RandomNumberGenerator.GetBytes(ChunkBytes);
+
         public TaskCompletionSource Released { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public long Length => (long)ChunkCount * ChunkBytes;
 
         public CancellationToken Cancelled => cancelled;
 
-        public IEnumerable<ReadOnlyMemory<byte>> Chunks() =>
-            Enumerable.Repeat<ReadOnlyMemory<byte>>(RandomNumberGenerator.GetBytes(ChunkBytes), ChunkCount);
+        public IEnumerable<ReadOnlyMemory<byte>> Chunks() => Enumerable.Repeat(_chunk, ChunkCount);
 
         public void Dispose() => Released.TrySetResult();
     }

@@ -88,7 +88,8 @@ internal sealed record InjectedBug(
         new(
             "repeat-applied",
             "The state machine applies a repeated request again.",
-            Faults: "kill leader, pause leader, isolate, partition, reset",
+            // A member sends a write again only if the leader changes, or has not received the write.
+            Faults: "kill leader, pause leader, isolate leader",
             Project: "PaxosStore.Kv",
             Find: "|| session.Find(number) is not null",
             Replace: ""

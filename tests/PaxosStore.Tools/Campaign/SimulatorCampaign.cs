@@ -8,6 +8,8 @@ namespace PaxosStore.Tools.Campaign;
 /// <summary>Runs the simulator on seeds that no campaign has run, and records each chunk at once.</summary>
 internal static partial class SimulatorCampaign
 {
+    private const int MaxChunkSeconds = 3_600;
+
     private static readonly string Simulator = Path.Combine(
         Repository.Root,
         "tests/PaxosStore.Simulator/bin/Release/net10.0/PaxosStore.Simulator.dll"
@@ -24,14 +26,16 @@ internal static partial class SimulatorCampaign
             throw new FileNotFoundException($"{Simulator} is not built; use scripts/campaign.sh");
         }
 
-        // The chunks are large, because each starts a process that spends its first seconds on JIT compilation.
-        var hasPassed = await RunAsync("whole-stack", 10_000, time / 2, ["--whole", "--jobs", $"{jobs}"]);
-        hasPassed &= await RunAsync("protocol", 200_000, time / 2, ["--jobs", $"{jobs}"]);
+        var hasPassed = await RunAsync("whole-stack", seedsPerSecond: 2, time / 2, ["--whole", "--jobs", $"{jobs}"]);
+        hasPassed &= await RunAsync("protocol", seedsPerSecond: 40, time / 2, ["--jobs", $"{jobs}"]);
         return hasPassed;
     }
 
-    private static async Task<bool> RunAsync(string kind, long chunk, TimeSpan time, string[] flags)
+    private static async Task<bool> RunAsync(string kind, int seedsPerSecond, TimeSpan time, string[] flags)
     {
+        // Each chunk starts a process that spends its first seconds on JIT compilation, so a chunk is as large as a
+        // slow core can finish in time.
+        var chunk = seedsPerSecond * (long)Math.Clamp(time.TotalSeconds, 1, MaxChunkSeconds);
         var first = Results.NextSeed(kind);
         var clock = Stopwatch.StartNew();
         for (var from = first; clock.Elapsed < time; from += chunk)
