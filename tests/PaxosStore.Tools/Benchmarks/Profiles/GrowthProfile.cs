@@ -77,9 +77,9 @@ internal sealed class GrowthProfile : IProfile
 
         var data = new EtcdApi(_sizes[^1], ValueBytes).DataBytes;
         return new Report(
-            $"One node grows to {_sizes[0]:N0} and then to {_sizes[^1]:N0} keys of 1 KB ({data / 1e6:N0} MB of live "
+            $"One member grows to {_sizes[0]:N0} and then to {_sizes[^1]:N0} keys of 1 KB ({data / 1e6:N0} MB of live "
                 + "data), in transactions of 100 puts. At each size, the clients overwrite random keys for "
-                + $"{_duration.TotalSeconds} s, and the node restarts. The restart ends with the first linearizable "
+                + $"{_duration.TotalSeconds} s, and the member restarts. The restart ends with the first linearizable "
                 + "read. Private memory is resident memory without mapped files. Ratios are PaxosStore's figure "
                 + $"divided by {reference.Name}'s.",
             table.ToString(),

@@ -123,11 +123,11 @@ internal sealed class KubernetesProfile : IProfile
         string Worst(Figure figure) =>
             $"\"{rows.MaxBy(row => Ratio(ours, row, figure))}\" ({rows.Max(row => Ratio(ours, row, figure)):F2})";
         return new Report(
-            $"Three nodes each, with {_objects:N0} objects of 4 KB. {Writers} clients write, spread over all nodes. "
-                + $"During the updates, {KeyWatchers(_objects):N0} watchers follow one object each, and one on each "
-                + $"node follows all. Each lease is renewed {Renewals} times. The restart follows `kill -9`, and ends "
-                + "with the follower's first linearizable read. CPU time, bytes written to disk and the peak of "
-                + "private memory are the sums of the three servers, until they are quiet again. Ratios are "
+            $"Three members each, with {_objects:N0} objects of 4 KB. {Writers} clients write, spread over all "
+                + $"members. During the updates, {KeyWatchers(_objects):N0} watchers follow one object each, and one "
+                + $"on each member follows all. Each lease is renewed {Renewals} times. The restart follows `kill -9`, "
+                + "and ends with the follower's first linearizable read. CPU time, bytes written to disk and the peak "
+                + "of private memory are the sums of the three servers, until they are quiet again. Ratios are "
                 + $"PaxosStore's figure divided by {reference.Name}'s; less is better.",
             $"{CreateTable(Seconds, Cpu)}\n\n{CreateTable(Written, Memory)}",
             $"The worst step is {Worst(Seconds)} for time, and {Worst(Cpu)} for CPU.",

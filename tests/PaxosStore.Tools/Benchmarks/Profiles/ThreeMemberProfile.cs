@@ -130,10 +130,10 @@ internal sealed class ThreeMemberProfile : IProfile
             + $"({candidates.Min(Throughput):F2}), and \"{candidates.MaxBy(P99)}\" for p99 ({candidates.Max(P99):F2}).";
         var distance = RoundTrip is { } time ? $", round trip between members {time.TotalMilliseconds:F2} ms" : "";
         return new Report(
-            $"Three nodes each{distance}. Each row runs for {_duration.TotalSeconds} s: the cold rows are the first "
+            $"Three members each{distance}. Each row runs for {_duration.TotalSeconds} s: the cold rows are the first "
                 + $"at full speed, the others after {_warmUp.TotalSeconds} s of warm-up. Several clients are spread over "
-                + $"all nodes. Ratios are PaxosStore's figure divided by {reference.Name}'s. Resident memory, CPU time "
-                + "per request and allocated bytes per request are the sums of the three servers.",
+                + $"all members. Ratios are PaxosStore's figure divided by {reference.Name}'s. Resident memory, CPU "
+                + "time per request and allocated bytes per request are the sums of the three servers.",
             $"{EverydayRows.CreateTable(systems, results)}\n\n{table}",
             $"{Worst("warm", warm)} {Worst("cold", cold)}",
             new Chart($"Throughput relative to {reference.Title}{distance}", [.. rows.Select(r => (r, Throughput(r)))])

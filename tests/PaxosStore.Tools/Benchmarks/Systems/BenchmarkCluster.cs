@@ -88,7 +88,7 @@ internal sealed class BenchmarkCluster : IDisposable
                     .OrderByDescending(member => leads[member.Id - 1])
                     .Select(member => member.ClientPort)
                     .ToArray()
-                : throw new InvalidOperationException("the nodes do not agree on a leader");
+                : throw new InvalidOperationException("the members do not agree on a leader");
         });
 
     /// <summary>Returns the resources that all members together use. Throws if a member has exited.</summary>
