@@ -25,10 +25,10 @@ var testEnvironment = new Dictionary<string, string> { ["PAXOSTEST_PROFILE"] = E
 var tally = new Tally();
 var durations = new ConcurrentBag<(string Name, TimeSpan Time)>();
 
-// These tests compute and never wait, so they can run at a low priority. The longest come first.
-var computingTests = TestProjects("Kv", "Simulator", "Consensus");
+// These tests compute and never wait, so they can run at a low priority.
+var computingTests = TestProjects("Kv", "Simulator");
 // These tests start neither paxosstore nor paxosctl.
-var inProcessTests = TestProjects("Node", "Api");
+var inProcessTests = TestProjects("Node", "Api", "Consensus");
 var clusterTests = TestProjects("Cluster").Single();
 var programTests = GetFiles("./tests/**/*.Tests.csproj")
     .Except<FilePath>([.. computingTests, .. inProcessTests, clusterTests], PathComparer.Default)
@@ -121,9 +121,9 @@ void RunAllChecks()
         () => RunTests(programTests),
         () => RunProject(clusterTests, string.Join('&', exclusive.Select(name => $"FullyQualifiedName!~.{name}."))));
     Parallel.Invoke(
+        () => RunTests(computingTests, atATime: 2, niceness: 15),
         () =>
         {
-            RunTests(computingTests, atATime: 2, niceness: 15);
             RunSimulator();
             RunDotNet("csharpier check .");
             BuildDocs();

@@ -30,6 +30,7 @@ internal static class GrowthSearch
         // The first run pays for static initialization.
         Try(start, goal);
         var best = start;
+        var costs = new Dictionary<string, long>();
         for (var pass = 0; pass < MaxPasses; pass++)
         {
             var before = best;
@@ -41,7 +42,7 @@ internal static class GrowthSearch
                 foreach (var form in Enumerable.Range(0, GrowthPlan.IsOwn(path) || goal != GrowthGoal.Size ? forms : 0))
                 {
                     var candidate = best.With(path, form);
-                    var cost = form == best.Choices.GetValueOrDefault(path) ? bestCost : Try(candidate, goal).Cost;
+                    var cost = form == best.Choices.GetValueOrDefault(path) ? bestCost : GetCost(candidate);
                     if (cost > bestCost + GetMinGain(goal, path, bestCost))
                     {
                         (best, bestCost) = (candidate, cost);
@@ -56,6 +57,13 @@ internal static class GrowthSearch
         }
 
         return best;
+
+        // A pass repeats the candidates that followed the last gain of the pass before it.
+        long GetCost(GrowthPlan plan)
+        {
+            var key = plan.ToString();
+            return costs.TryGetValue(key, out var cost) ? cost : costs[key] = Try(plan, goal).Cost;
+        }
     }
 
     /// <summary>A small gain can take the room that a large one needs, and allocations vary a little.</summary>

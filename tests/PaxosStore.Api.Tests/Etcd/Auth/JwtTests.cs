@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
@@ -21,6 +22,9 @@ namespace PaxosStore.Api.Tests.Etcd.Auth;
 public sealed class JwtTests : IDisposable
 {
     private const string InvalidToken = "Unauthenticated etcdserver: invalid auth token";
+
+    // RSA keys are slow to generate, so the tests share them by name.
+    private static readonly ConcurrentDictionary<string, (string Private, string Public)> KeyPairs = new();
 
     private readonly string _folder = Directory.CreateTempSubdirectory("paxosstore-jwt-").FullName;
 
@@ -315,6 +319,13 @@ public sealed class JwtTests : IDisposable
         );
     }
 
+    private static (string Private, string Public) CreateKeyPair(string method)
+    {
+        using AsymmetricAlgorithm pair =
+            method[0] == 'E' ? ECDsa.Create(ECCurve.NamedCurves.nistP256) : RSA.Create(2048);
+        return (pair.ExportPkcs8PrivateKeyPem(), pair.ExportSubjectPublicKeyInfoPem());
+    }
+
     private static string Base64(string text) =>
         Convert.ToBase64String(Encoding.UTF8.GetBytes(text)).TrimEnd('=').Replace('+', '-').Replace('/', '_');
 
@@ -328,10 +339,9 @@ public sealed class JwtTests : IDisposable
             return $"jwt,sign-method={method},priv-key={key}";
         }
 
-        using AsymmetricAlgorithm pair =
-            method[0] == 'E' ? ECDsa.Create(ECCurve.NamedCurves.nistP256) : RSA.Create(2048);
-        File.WriteAllText(key, pair.ExportPkcs8PrivateKeyPem());
-        File.WriteAllText(pub, pair.ExportSubjectPublicKeyInfoPem());
+        var pair = KeyPairs.GetOrAdd(name ?? method, _ => CreateKeyPair(method));
+        File.WriteAllText(key, pair.Private);
+        File.WriteAllText(pub, pair.Public);
         return $"jwt,sign-method={method},pub-key={pub},priv-key={key}";
     }
 
