@@ -12,13 +12,14 @@ public class ToleranceTests
 
     [Fact]
     [Trait("Suite", "Long")]
-    public void The_stated_tolerance_is_true_for_each_pattern_of_cut_links_among_five_members()
+    public void The_stated_tolerance_is_true_for_each_shape_of_cut_links_among_five_members()
     {
         var patterns = Patterns(size: 5);
 
         // There are 34 graphs of five vertices (OEIS A000088). The other patterns only renumber the members.
         var shapes = patterns.GroupBy(Shape).ToArray();
         Assert.Equal(34, shapes.Length);
+        Assert.All(shapes, shape => Assert.Single(shape.DistinctBy(cut => StatedTolerance([1, 2, 3, 4, 5], cut))));
 
         Check(size: 5, Profile.IsFull ? patterns : shapes.SelectMany(shape => new[] { shape.First(), shape.Last() }));
     }
@@ -42,7 +43,7 @@ public class ToleranceTests
         int[] members = [.. Enumerable.Range(1, size)];
         Parallel.ForEach(patterns, cut =>
         {
-            var stated = FaultTolerance.Compute(members, (size / 2) + 1, (x, y) => !IsCut(x, y));
+            var stated = StatedTolerance(members, cut);
             var losses = Subsets(members).ToLookup(stopped => stopped.Length);
             var pattern = $"{stated} failures with the cuts {string.Join(", ", cut)}";
 
@@ -50,11 +51,9 @@ public class ToleranceTests
             Assert.True(stated == 0 || losses[stated].All(Survives), $"it does not survive {pattern}");
             Assert.False(losses[stated + 1].All(Survives), $"it survives more than {pattern}");
 
-            bool IsCut(int x, int y) => cut.Contains((x, y)) || cut.Contains((y, x));
-
             bool Survives(int[] stopped)
             {
-                var cluster = new PureCluster(size) { IsCut = IsCut };
+                var cluster = new PureCluster(size) { IsCut = (x, y) => IsCut(cut, x, y) };
 
                 // The members that miss this write have the shorter logs in the next election.
                 cluster.TryWrite("after the cut");
@@ -63,6 +62,11 @@ public class ToleranceTests
             }
         });
     }
+
+    private static int StatedTolerance(int[] members, (int X, int Y)[] cut) =>
+        FaultTolerance.Compute(members, (members.Length / 2) + 1, (x, y) => !IsCut(cut, x, y));
+
+    private static bool IsCut((int X, int Y)[] cut, int x, int y) => cut.Contains((x, y)) || cut.Contains((y, x));
 
     private static IEnumerable<T[]> Subsets<T>(T[] items) =>
         Enumerable.Range(0, 1 << items.Length).Select(bits => items.Where((_, i) => (bits & (1 << i)) != 0).ToArray());

@@ -88,7 +88,7 @@ internal sealed record InjectedBug(
         new(
             "repeat-applied",
             "The state machine applies a repeated request again.",
-            // A member sends a write again only if the leader changes, or has not received the write.
+            // Repeats are rare without a change of leader, because members do not resend by timer.
             Faults: "kill leader, pause leader, isolate leader",
             Project: "PaxosStore.Kv",
             Find: "|| session.Find(number) is not null",
