@@ -19,7 +19,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
 {
     private static readonly Ballot Ballot = new(5, TestMember.Context().Self);
 
-    private readonly JournalControl _journal = new();
+    private readonly JournalControl _journal;
     private readonly MemberContext _member = TestMember.Context();
     private readonly TestProbe _parent;
     private readonly TestProbe _proposer;
@@ -31,7 +31,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     public AcceptorActorTests()
         : base(JournalControl.Config)
     {
-        JournalControl.Current = _journal;
+        _journal = JournalControl.Of(Sys);
         _parent = CreateTestProbe();
         _proposer = CreateTestProbe();
         _learner = CreateTestProbe();

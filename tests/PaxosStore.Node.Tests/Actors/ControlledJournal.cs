@@ -8,14 +8,11 @@ using PaxosStore.Node.Journal;
 namespace PaxosStore.Node.Tests.Actors;
 
 /// <summary>Controls the journal of a test and records its writes.</summary>
-internal sealed class JournalControl
+internal sealed class JournalControl : IExtension
 {
     private readonly Lock _gate = new();
     private readonly List<IPersistentRepresentation> _events = [];
     private readonly List<JournalBatch> _startedWrites = [];
-
-    /// <summary>Gets or sets the instance for the running test. Tests in this assembly run sequentially.</summary>
-    public static JournalControl Current { get; set; } = new();
 
     /// <summary>Writes wait for this task.</summary>
     public Task Gate { get; set; } = Task.CompletedTask;
@@ -63,6 +60,9 @@ internal sealed class JournalControl
             """
         );
 
+    /// <summary>Returns the control of one actor system. Tests run in parallel, so each has its own.</summary>
+    public static JournalControl Of(ActorSystem system) => system.WithExtension<JournalControl, Provider>();
+
     public void Begin(JournalBatch batch)
     {
         lock (_gate)
@@ -95,12 +95,17 @@ internal sealed class JournalControl
             _events.RemoveAll(e => e.SequenceNr <= through);
         }
     }
+
+    private sealed class Provider : ExtensionIdProvider<JournalControl>
+    {
+        public override JournalControl CreateExtension(ExtendedActorSystem system) => new();
+    }
 }
 
 /// <summary>An in-memory journal into which <see cref="JournalControl"/> injects delays and failures.</summary>
 internal sealed class ControlledJournal : AsyncWriteJournal
 {
-    private readonly JournalControl _control = JournalControl.Current;
+    private readonly JournalControl _control = JournalControl.Of(Context.System);
 
     public override Task ReplayMessagesAsync(
         IActorContext context,

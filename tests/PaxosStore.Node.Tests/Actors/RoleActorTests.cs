@@ -24,10 +24,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     private readonly KvStateMachine _state = new();
 
     public RoleActorTests()
-        : base(JournalControl.Config)
-    {
-        JournalControl.Current = new JournalControl();
-    }
+        : base(JournalControl.Config) { }
 
     [Fact]
     public void The_learner_applies_chosen_values_and_notifies_the_facade_and_acceptor()
@@ -195,7 +192,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     [Fact]
     public async Task A_journal_that_fails_stops_the_member()
     {
-        JournalControl.Current.Failure = new InvalidOperationException("no space left");
+        JournalControl.Of(Sys).Failure = new InvalidOperationException("no space left");
         var reason = new TaskCompletionSource<string>();
         StartSupervisor(reason);
         Assert.Contains(
