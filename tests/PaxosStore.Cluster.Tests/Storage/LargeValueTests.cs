@@ -11,6 +11,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>Follows values near the highest request limit through everything that stores or carries them.</summary>
+[Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]
 public sealed class LargeValueTests
 {

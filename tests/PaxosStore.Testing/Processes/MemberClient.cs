@@ -64,6 +64,9 @@ internal sealed class MemberClient : IDisposable
 
     public string Name { get; }
 
+    /// <summary>Gets a value indicating whether calls may still fail because an earlier connection failed.</summary>
+    public bool IsReconnecting => _channel.State is ConnectivityState.TransientFailure or ConnectivityState.Connecting;
+
     public KV.KVClient Kv { get; }
 
     public Watch.WatchClient Watch { get; }

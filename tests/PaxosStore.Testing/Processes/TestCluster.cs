@@ -157,6 +157,10 @@ internal sealed class TestCluster : IAsyncDisposable
                 $"{member} has exited or does not serve within {limit.TotalSeconds} s: {e.Status}\n{LogTails()}"
             );
         }
+
+        // A client that was refused while the member was down fails its calls until its next attempt to connect.
+        var earlier = Clients.Where(other => other.Name == member.Name);
+        await Poll.UntilAsync($"{member} is connected again", () => !earlier.Any(c => c.IsReconnecting), limit);
     }
 
     /// <summary>Returns whether the member answers and passes <c>/readyz</c>.</summary>
