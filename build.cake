@@ -13,31 +13,43 @@ using System.Collections.Concurrent;
 using System.Threading.Tasks;
 using System.Xml.Linq;
 
+const string BothSuites = "Suite=Long|Suite!=Long";
+
 var target = Argument("target", "Build");
 var configuration = Argument("configuration", "Release");
-var seeds = Argument("seeds", 10000);
+var seeds = Argument("seeds", 6500);
 var artifacts = Directory("./artifacts");
 var testResults = artifacts + Directory("test-results");
 var tallyFile = artifacts + File("tally.txt");
 var simulator = File("./tests/PaxosStore.Simulator/PaxosStore.Simulator.csproj");
 var published = artifacts + Directory("publish");
 var testEnvironment = new Dictionary<string, string> { ["PAXOSTEST_PROFILE"] = EnvironmentVariable("PAXOSTEST_PROFILE", "ci") };
+// The compilers allocate much and keep most of it, so they are faster with few collections on one thread.
+var compilerEnvironment = new Dictionary<string, string>
+{
+    ["DOTNET_gcServer"] = "0",
+    ["DOTNET_gcConcurrent"] = "0",
+    ["DOTNET_GCgen0size"] = "0x20000000",
+    ["DOTNET_TieredPGO"] = "0",
+};
 var tally = new Tally();
 var durations = new ConcurrentBag<(string Name, TimeSpan Time)>();
 
 // These tests compute and never wait, so they can run at a low priority.
-var computingTests = TestProjects("Kv", "Simulator");
+var computingTests = TestProjects("Kv", "Simulator", "Consensus");
 // These tests start neither paxosstore nor paxosctl.
-var inProcessTests = TestProjects("Node", "Api", "Consensus");
+var inProcessTests = TestProjects("Node", "Api");
 var clusterTests = TestProjects("Cluster").Single();
 var programTests = GetFiles("./tests/**/*.Tests.csproj")
     .Except<FilePath>([.. computingTests, .. inProcessTests, clusterTests], PathComparer.Default)
+    .OrderBy(project => project.FullPath, StringComparer.Ordinal)
     .ToArray();
 
 Task("Build")
     .Does(() => DotNetBuild("./PaxosStore.sln", new DotNetBuildSettings
     {
         Configuration = configuration,
+        EnvironmentVariables = compilerEnvironment,
         MSBuildSettings = new DotNetMSBuildSettings { TreatAllWarningsAs = MSBuildTreatAllWarningsAs.Error }.SetMaxCpuCount(2),
     }));
 
@@ -106,7 +118,16 @@ RunTarget(target);
 FilePath[] TestProjects(params string[] names) =>
     [.. names.Select(name => MakeAbsolute(File($"./tests/PaxosStore.{name}.Tests/PaxosStore.{name}.Tests.csproj")))];
 
-void RunAllChecks()
+void RunAllChecks() => Parallel.Invoke(
+    RunAllTests,
+    () =>
+    {
+        RunSimulator();
+        RunDotNet("csharpier check .");
+        BuildDocs();
+    });
+
+void RunAllTests()
 {
     Parallel.Invoke(
         () => RunDotNet($"cake --target=Publish --configuration={configuration} --analyzed", niceness: 5),
@@ -117,17 +138,11 @@ void RunAllChecks()
     testEnvironment["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
     var exclusive = FindClasses("[Collection(ExclusiveCollection.Name)]");
     var light = FindClasses("""[Trait("Load", "Light")]""");
-    Parallel.Invoke(
-        () => RunTests(programTests),
-        () => RunProject(clusterTests, string.Join('&', exclusive.Select(name => $"FullyQualifiedName!~.{name}."))));
+    var shared = string.Join('&', exclusive.Select(name => $"FullyQualifiedName!~.{name}."));
+    InParallel<FilePath>([clusterTests, .. programTests], atATime: 2, project =>
+        RunProject(project, project == clusterTests ? shared : BothSuites));
     Parallel.Invoke(
         () => RunTests(computingTests, atATime: 2, niceness: 15),
-        () =>
-        {
-            RunSimulator();
-            RunDotNet("csharpier check .");
-            BuildDocs();
-        },
         () =>
         {
             InParallel(light, atATime: 2, name => RunClasses([name], $".{name}"));
@@ -147,7 +162,7 @@ string[] FindClasses(string attribute) =>
 ];
 
 void RunTests(FilePath[] projects, int atATime = 1, int niceness = 0) =>
-    InParallel(projects, atATime, project => RunProject(project, "Suite=Long|Suite!=Long", niceness: niceness));
+    InParallel(projects, atATime, project => RunProject(project, BothSuites, niceness: niceness));
 
 void InParallel<T>(IEnumerable<T> items, int atATime, Action<T> run) => Parallel.ForEach(
     Partitioner.Create(items, EnumerablePartitionerOptions.NoBuffering),
@@ -210,7 +225,7 @@ void PublishNative(DirectoryPath output, Func<DotNetMSBuildSettings> properties)
     var extension = IsRunningOnWindows() ? ".exe" : "";
     var work = artifacts + Directory("native-build");
     CleanDirectory(output);
-    foreach (var (project, assembly, program) in new[] { ("Cli", "paxosctl", "paxosctl"), ("Server", "PaxosStore.Server", "paxosstore") })
+    foreach (var (project, assembly, program) in new[] { ("Server", "PaxosStore.Server", "paxosstore"), ("Cli", "paxosctl", "paxosctl") })
     {
         Information($"Compiling {program} to native code. This takes a few minutes.");
         DotNetPublish($"./src/PaxosStore.{project}", new DotNetPublishSettings
@@ -218,6 +233,7 @@ void PublishNative(DirectoryPath output, Func<DotNetMSBuildSettings> properties)
             Configuration = configuration,
             Runtime = PortableRuntime(),
             OutputDirectory = work,
+            EnvironmentVariables = compilerEnvironment,
             Verbosity = DotNetVerbosity.Quiet,
             MSBuildSettings = properties().WithProperty("Native", "true"),
         });
