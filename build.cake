@@ -118,21 +118,23 @@ RunTarget(target);
 FilePath[] TestProjects(params string[] names) =>
     [.. names.Select(name => MakeAbsolute(File($"./tests/PaxosStore.{name}.Tests/PaxosStore.{name}.Tests.csproj")))];
 
-void RunAllChecks() => Parallel.Invoke(
-    RunAllTests,
-    () =>
-    {
-        RunSimulator();
-        RunDotNet("csharpier check .");
-        BuildDocs();
-    });
-
-void RunAllTests()
+void RunAllChecks()
 {
     Parallel.Invoke(
         () => RunDotNet($"cake --target=Publish --configuration={configuration} --analyzed", niceness: 5),
         () => RunTests(inProcessTests));
+    Parallel.Invoke(
+        RunNativeTests,
+        () =>
+        {
+            RunSimulator();
+            RunDotNet("csharpier check .");
+            BuildDocs();
+        });
+}
 
+void RunNativeTests()
+{
     // Akka.NET and Blazor do not promise to work natively, so the tests run the executables that ship.
     testEnvironment["PAXOSTEST_SERVER"] = MakeAbsolute(published + File("paxosstore")).FullPath;
     testEnvironment["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
@@ -219,26 +221,46 @@ string Describe(XElement result)
     return $"{(string)result.Attribute("testName")}\n{(message.Length > 1500 ? message[..1500] + " ..." : message)}";
 }
 
-// The compiler's output directory also receives the SQLite library, which the server does not use.
 void PublishNative(DirectoryPath output, Func<DotNetMSBuildSettings> properties)
 {
+    (string Project, string Assembly, string Name)[] programs =
+    [
+        ("./src/PaxosStore.Server", "PaxosStore.Server", "paxosstore"),
+        ("./src/PaxosStore.Cli", "paxosctl", "paxosctl"),
+    ];
     var extension = IsRunningOnWindows() ? ".exe" : "";
-    var work = artifacts + Directory("native-build");
     CleanDirectory(output);
-    foreach (var (project, assembly, program) in new[] { ("Server", "PaxosStore.Server", "paxosstore"), ("Cli", "paxosctl", "paxosctl") })
+
+    // The programs share projects, so they are built in turn.
+    foreach (var program in programs)
     {
-        Information($"Compiling {program} to native code. This takes a few minutes.");
-        DotNetPublish($"./src/PaxosStore.{project}", new DotNetPublishSettings
+        DotNetBuild(program.Project, new DotNetBuildSettings
         {
             Configuration = configuration,
             Runtime = PortableRuntime(),
+            Verbosity = DotNetVerbosity.Quiet,
+            MSBuildSettings = properties().WithProperty("Native", "true"),
+        });
+    }
+
+    // The native compiler uses one core for half of its work, so both run at once.
+    Information("Compiling paxosstore and paxosctl to native code. This takes a few minutes.");
+    Parallel.ForEach(programs, program =>
+    {
+        // This directory also receives the SQLite library, which the server does not use.
+        var work = artifacts + Directory("native-build") + Directory(program.Name);
+        DotNetPublish(program.Project, new DotNetPublishSettings
+        {
+            Configuration = configuration,
+            Runtime = PortableRuntime(),
+            NoBuild = true,
             OutputDirectory = work,
             EnvironmentVariables = compilerEnvironment,
             Verbosity = DotNetVerbosity.Quiet,
             MSBuildSettings = properties().WithProperty("Native", "true"),
         });
-        CopyFile(work + File(assembly + extension), output.CombineWithFilePath(program + extension));
-    }
+        CopyFile(work + File(program.Assembly + extension), output.CombineWithFilePath(program.Name + extension));
+    });
 }
 
 // A distribution's .NET build reports a distribution-specific runtime identifier, which has no NuGet packages.
