@@ -107,12 +107,21 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
 
     private Task<ProgramResult> ExecuteAsync(string commands, string? host)
     {
-        // The operator's shell keeps its variables from one procedure to the next.
+        // The operator's shell keeps its variables from one procedure to the next. Shells run concurrently, so only one
+        // that has changed a variable writes the file, and it replaces the file atomically.
         var script = host is null
-            ? $"""
-                . ../variables
-                trap "export -p | grep -E ' (PATH|(PAXOSCTL|AWS)_[A-Z_]+|[A-Z]+_TOKEN)=' >../variables" EXIT
-                {commands}
+            ? $$"""
+                saved_variables='{{_root}}/variables'
+                . "$saved_variables"
+                list_variables() { export -p | grep -E ' (PATH|(PAXOSCTL|AWS)_[A-Z_]+|[A-Z]+_TOKEN)='; }
+                first_variables=$(list_variables)
+                save_variables() {
+                  [ "$(list_variables)" != "$first_variables" ] || return 0
+                  list_variables >"$saved_variables.$$"
+                  mv "$saved_variables.$$" "$saved_variables"
+                }
+                trap save_variables EXIT
+                {{commands}}
                 """
             : """on "$1" bash -euo pipefail -c "$2" """;
         string[] enter = [$"--target={_world.Id}", "--net", "--mount", $"--pid=/proc/{_world.Id}/ns/pid_for_children"];
