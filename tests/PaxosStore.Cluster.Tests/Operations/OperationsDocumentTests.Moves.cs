@@ -1,3 +1,4 @@
+using PaxosStore.Cluster.Tests.ZooKeeper;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
@@ -130,7 +131,8 @@ public partial class OperationsDocumentTests
         await runner.FollowAsync("enable-zookeeper");
         await runner.FollowAsync("migrate-zookeeper");
         await AssertBackedUpAsync(runner, "kafka");
-        Assert.Contains("[kafka, zookeeper]", await runner.FollowAsync("zookeeper-cli"), StringComparison.Ordinal);
+        var children = ZkCliOutput.RemoveEvents(await runner.FollowAsync("zookeeper-cli"));
+        Assert.Contains("[kafka, zookeeper]", children, StringComparison.Ordinal);
 
         var again = await runner.ShellAsync($"{runner.TextOf("migrate-zookeeper")} 2>&1");
         Assert.Contains("maxSessionTimeout is 1m0s in ZooKeeper and 40s here", again, StringComparison.Ordinal);

@@ -68,16 +68,9 @@ public sealed partial class ZooKeeperTests(Ensemble ensemble, ITestOutputHelper 
             input,
             timeout: Ensemble.MaxWait
         );
-        var events = AsynchronousOutputRegex()
-            .Matches(result.Output)
-            .Select(line => line.Value)
-            .Where(line => line.Contains("path:/", StringComparison.Ordinal));
-        return $"{VaryingOutputRegex().Replace(AsynchronousOutputRegex().Replace(result.Output, ""), "…")}exit "
-            + $"{result.ExitCode}{string.Concat(events)}";
+        var output = VaryingOutputRegex().Replace(ZkCliOutput.RemoveEvents(result.Output), "…");
+        return $"{output}exit {result.ExitCode}{string.Concat(ZkCliOutput.FindWatchEvents(result.Output))}";
     }
-
-    [GeneratedRegex(@"(\nWATCHER::|\nWatchedEvent .*|SLF4J: .*)\n")]
-    private static partial Regex AsynchronousOutputRegex();
 
     /// <summary>Matches ports, timestamps, and nonzero zxids and session IDs.</summary>
     [GeneratedRegex(@"(?<=127\.0\.0\.1:)\d+|(?<=time = ).*|0x[1-9a-f][0-9a-f]*")]
