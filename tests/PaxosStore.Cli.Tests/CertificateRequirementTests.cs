@@ -51,6 +51,7 @@ public sealed class CertificateRequirementTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_move_from_ZooKeeper_does_not_drop_client_certificates()
     {
         using var source = new InMemoryKvStore();

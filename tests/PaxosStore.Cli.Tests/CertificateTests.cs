@@ -107,6 +107,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_revocation_covers_earlier_certificates_and_fails_until_the_members_have_it()
     {
         await InitAsync("n1=10.0.0.1");

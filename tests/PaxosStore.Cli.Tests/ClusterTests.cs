@@ -40,6 +40,7 @@ public sealed class ClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Unreachable_and_non_voting_endpoints_are_skipped()
     {
         await using var nonVoting = await ApiHost.StartAsync();
@@ -261,6 +262,7 @@ public sealed class ClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Doctor_reports_cleartext_and_passes_no_check_that_it_could_not_make()
     {
         _api.Store.Members =

@@ -64,6 +64,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_backup_comes_from_a_member_that_is_current_or_with_a_warning()
     {
         await using var stale = await ApiHost.StartAsync();
@@ -205,6 +206,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(typeof(RestorePieceCommand))]
     [InlineData(typeof(RestoreCommitCommand))]
     public async Task A_failure_changes_nothing(Type failing)

@@ -49,6 +49,7 @@ public class AdministrationTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Missing_or_wrong_credentials_are_rejected()
     {
         await using var server = await StartStoreAsync(options => options.User = "");
@@ -74,6 +75,7 @@ public class AdministrationTests
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_watch_ends_when_its_permission_is_revoked(bool inMemory)

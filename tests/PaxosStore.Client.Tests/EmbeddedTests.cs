@@ -204,6 +204,7 @@ public sealed class EmbeddedTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task With_the_sql_package_the_journal_is_in_a_database()
     {
         var file = Path.Combine(_directory.FullName, "journal.db");

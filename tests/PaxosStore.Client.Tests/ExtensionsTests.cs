@@ -44,6 +44,7 @@ public class ExtensionsTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Configuration_recovers_from_an_outage_and_from_compaction()
     {
         await using var server = await StartStoreAsync();

@@ -10,6 +10,7 @@ public class NewStoreTests
 {
     /// <summary>The new store is ahead of the old one, so only its incarnation reveals it.</summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Configuration_reloads_from_a_store_that_was_created_anew()
     {
         await using var created = await StartStoreAsync();

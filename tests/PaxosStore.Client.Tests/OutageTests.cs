@@ -12,6 +12,7 @@ public class OutageTests
     private static readonly LeaseOptions LongLease = new() { TimeToLive = Limit };
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_try_fails_in_time_and_does_not_report_contention()
     {
         using var faulty = new FaultyClient(FreeUrl());
@@ -37,6 +38,7 @@ public class OutageTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Waiters_tell_an_outage_from_a_timeout_and_leave_the_queue_afterwards()
     {
         await using var server = await StartStoreAsync();

@@ -136,6 +136,7 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_small_request_decodes_a_bounded_number_of_strings()
     {
         var services = Many(8, i => Registration($"s{i}").Service! with { Tags = Many(120_000, _ => "t") });

@@ -10,6 +10,7 @@ public class ZnodeModelTests
     /// Simulated clients run for only seconds. This test keeps sending requests while containers expire.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public void Store_and_model_agree_over_hours_of_log_time_and_every_error_occurs()
     {
         var r = new SplitMix(1);

@@ -206,6 +206,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_slow_watcher_is_disconnected_without_blocking_writers()
     {
         Store.Memory.LimitBytes = 384 << 20;

@@ -37,6 +37,7 @@ public class PastTests
     private ChangeReader Reader => ChangeReader.Unrestricted(_machine.View);
 
     [Theory]
+    [Trait("Suite", "Long")]
     [MemberData(nameof(Seeds))]
     public void Every_answer_stays_the_same_through_any_compactions(int seed)
     {

@@ -29,6 +29,7 @@ public class ForgedRestoreTests
     ];
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void No_forged_record_that_passes_the_check_stops_the_state_machine()
     {
         var (refused, accepted) = (0, 0);

@@ -29,6 +29,7 @@ public sealed class HistoryFilesTests
     private static RevisionRange All => new(0, Truth.Runs[^1].Revisions.Through);
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_failure_at_any_write_costs_only_its_own_compaction()
     {
         for (var failsAfter = 0; ; failsAfter++)
@@ -50,6 +51,7 @@ public sealed class HistoryFilesTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_power_failure_keeps_what_was_flushed_and_a_replay_writes_the_rest() =>
         Assert.All(Enumerable.Range(0, 40), seed => Assert.True(SurvivesPowerFailure(seed, new FaultyHistoryDisk())));
 
@@ -58,6 +60,7 @@ public sealed class HistoryFilesTests
         Assert.Contains(Enumerable.Range(0, 40), seed => !SurvivesPowerFailure(seed, new() { IgnoresFlushes = true }));
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Damage_is_never_served_and_a_peer_replaces_it()
     {
         using var peer = WriteAll(new FaultyHistoryDisk());

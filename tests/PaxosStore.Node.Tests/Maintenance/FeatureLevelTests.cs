@@ -45,6 +45,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_below_the_cluster_feature_level_cannot_join()
     {
         await using var cluster = new InProcessCluster();

@@ -55,6 +55,7 @@ public sealed class CatchUpScenarios
     /// Akka's usual check: it serializes each local message that is not marked, and fails if it can't.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Members_found_catch_up_and_heal_with_serialize_messages_on()
     {
         await using var cluster = new InProcessCluster("snapshot-count = 40");

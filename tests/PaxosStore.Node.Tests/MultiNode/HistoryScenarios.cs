@@ -16,6 +16,7 @@ public class HistoryScenarios
     private static readonly EntryFilter Key = new(KeySpace.User, "key"u8.ToArray(), IsPrefix: false);
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_history_survives_a_restart_and_the_replacement_of_every_member()
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
@@ -92,6 +93,7 @@ public class HistoryScenarios
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_that_cannot_write_its_history_serves_on_and_copies_it_later()
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
@@ -131,6 +133,7 @@ public class HistoryScenarios
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_history_expires()
     {
         await using var cluster = await InProcessCluster.FormAsync("history-retention = 1s", "a");

@@ -103,6 +103,7 @@ public sealed class RescueTests(RescueTests.Original original)
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_damaged_piece_in_all_snapshots_stops_a_rescue_only_at_the_commit(bool commits)

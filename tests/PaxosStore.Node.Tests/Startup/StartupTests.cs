@@ -80,6 +80,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(false, false)]
     [InlineData(true, false)]
     [InlineData(true, true)]
@@ -156,6 +157,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData("{}")]
     [InlineData("[]")]
     [InlineData("""{"revisionBump":"x"}""")]
@@ -272,6 +274,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData("restore")]
     [InlineData("recover")]
     public async Task The_term_keeps_increasing_after_a_restore_or_recovery(string command)

@@ -10,6 +10,7 @@ public sealed class DiskBudgetTests
     private const long MB = 1 << 20;
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(10, 1)]
     [InlineData(64, 1)]
     [InlineData(100, 1)]

@@ -238,6 +238,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Any_file_content_yields_an_error_message_or_a_certificate()
     {
         var good = _authority.Issue("server");

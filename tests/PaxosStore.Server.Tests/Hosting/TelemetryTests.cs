@@ -81,6 +81,7 @@ public sealed class TelemetryTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_exporter_speaks_grpc_with_the_certificates_of_its_variables()
     {
         using var authority = new TestAuthority("collectors");

@@ -51,6 +51,7 @@ public sealed class ScriptCheckTests : AgentTestBase
     }
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task Only_the_files_of_the_agent_can_name_a_program()
     {
         var planted = Path.Combine(Files, "planted");

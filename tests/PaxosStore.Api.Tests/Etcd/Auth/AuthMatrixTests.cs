@@ -104,6 +104,7 @@ public sealed class AuthMatrixTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task All_calls_are_allowed_while_auth_is_disabled()
     {
         foreach (var row in AuthMatrix.Rows)

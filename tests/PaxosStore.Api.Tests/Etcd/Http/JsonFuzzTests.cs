@@ -38,6 +38,7 @@ public sealed class JsonFuzzTests
     ];
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(11)]
     [InlineData(12)]
     public async Task Malformed_bodies_get_a_response(int seed)
