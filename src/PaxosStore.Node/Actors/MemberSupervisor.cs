@@ -213,6 +213,9 @@ internal sealed class MemberSupervisor : UntypedActor
         _context.Routes.Register(Role.Acceptor, _acceptor);
         Context.Watch(_acceptor);
         Register(Role.Proposer, Props.Create(() => new ProposerActor(_context, roles, _facade, log)));
+
+        // A lone voter probes itself on its first tick, so the tick must follow the registration.
+        _context.Routes.Forward(Tick.Instance, Role.Proposer);
         var snapshots = Context.ActorOf(
             Props.Create(() =>
                 new SnapshotActor(

@@ -43,8 +43,6 @@ internal sealed class ProposerActor : UntypedActor
 
     private Proposer Proposer => _roles.Proposer;
 
-    protected override void PreStart() => Self.Tell(Tick.Instance);
-
     protected override void PostStop() => _deadlineTimer.Dispose();
 
     protected override void OnReceive(object message)

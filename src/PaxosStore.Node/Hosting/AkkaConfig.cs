@@ -19,7 +19,7 @@ internal static class AkkaConfig
     /// <param name="settings">The member's settings.</param>
     /// <param name="log">Receives the log of Akka and of the transport.</param>
     /// <param name="tls">TLS between peers; null = none.</param>
-    /// <param name="throttler">Adds Akka's adapter with which tests cut and slow down links.</param>
+    /// <param name="throttler">Adds Akka's adapter with which tests cut links.</param>
     /// <param name="directory">Holds the journal of files.</param>
     /// <param name="metrics">Counts the bytes between members.</param>
     /// <param name="links">Carries the data that Akka.Remote does not.</param>

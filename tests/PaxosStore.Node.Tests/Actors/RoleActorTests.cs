@@ -143,7 +143,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         );
         member.Routes.Register(Role.Proposer, proposer);
         var interval = member.Settings.HeartbeatInterval;
-        Sys.Scheduler.ScheduleTellRepeatedly(interval, interval, proposer, Tick.Instance, ActorRefs.NoSender);
+        Sys.Scheduler.ScheduleTellRepeatedly(TimeSpan.Zero, interval, proposer, Tick.Instance, ActorRefs.NoSender);
         var prepare = (Prepare)acceptor.ExpectMsg<PeerMessage>().Message;
         proposer.Tell(
             TestMember.MessageToSelf(

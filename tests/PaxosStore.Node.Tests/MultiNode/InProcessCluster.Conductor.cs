@@ -12,9 +12,7 @@ internal sealed partial class InProcessCluster
     private readonly ConcurrentDictionary<string, Barrier> _barriers = new();
     private string[] _roles = [];
 
-    /// <summary>
-    /// Forms a cluster with one member for each role. Akka's throttler can cut and slow down its links.
-    /// </summary>
+    /// <summary>Forms a cluster with one member for each role. Akka's throttler can cut its links.</summary>
     public static Task<InProcessCluster> ConductAsync(string common, params string[] roles) =>
         new InProcessCluster(common) { _roles = roles }.FoundAsync(roles);
 
@@ -71,10 +69,6 @@ internal sealed partial class InProcessCluster
     /// <summary>Restores a link.</summary>
     public Task PassThroughAsync(string role, string target, Direction direction) =>
         SetLinkAsync(role, target, direction, Unthrottled.Instance);
-
-    /// <summary>Limits the throughput of a link.</summary>
-    public Task ThrottleAsync(string role, string target, Direction direction, int bytesPerSecond) =>
-        SetLinkAsync(role, target, direction, new TokenBucket(bytesPerSecond, bytesPerSecond, 0, 0));
 
     private RemoteActorRefProvider RemotingOf(string name) =>
         (RemoteActorRefProvider)((ExtendedActorSystem)this[name].System).Provider;
