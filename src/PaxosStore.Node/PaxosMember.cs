@@ -120,7 +120,7 @@ public sealed class PaxosMember : IAsyncDisposable
     public bool IsOutdated => _context.Facts.Value.IsOutdated;
 
     /// <summary>Completes when a disposed member has released its directory and its peer port.</summary>
-    public Task Released => Task.WhenAll(_released.Task, _system.WhenTerminated);
+    public Task Released => Task.WhenAll(_released.Task, WaitForActorsAsync());
 
     /// <summary>
     /// Reads the data directory and starts a member. The member accepts requests when a quorum is running; see
@@ -255,11 +255,19 @@ public sealed class PaxosMember : IAsyncDisposable
     private async Task TerminateAsync()
     {
         _isTerminating = true;
-        await Task.WhenAny(_system.Terminate(), Task.Delay(StopTimeout)).ConfigureAwait(false);
+        _ = _system.Terminate();
+        await Task.WhenAny(WaitForActorsAsync(), Task.Delay(StopTimeout)).ConfigureAwait(false);
         if (!_system.WhenTerminated.IsCompleted)
         {
             _log.StopTimedOut(StopTimeout.TotalSeconds);
         }
+    }
+
+    /// <summary>The end of a snapshot can't be cancelled, and must not reach the directory's next member.</summary>
+    private async Task WaitForActorsAsync()
+    {
+        await _system.WhenTerminated.ConfigureAwait(false);
+        await _context.SnapshotWork.ConfigureAwait(false);
     }
 
     /// <summary>

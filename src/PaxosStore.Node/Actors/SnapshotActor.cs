@@ -70,6 +70,8 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
 
     // Newest first.
     private readonly List<SnapshotManifest> _manifests;
+    private Task _writing = Task.CompletedTask;
+    private Task _receiving = Task.CompletedTask;
     private Task _deleting = Task.CompletedTask;
     private long _writingBytes;
     private SnapshotReceiver? _receiver;
@@ -98,7 +100,11 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     /// <inheritdoc/>
     public void Dispose() => _receiver?.Dispose();
 
-    protected override void PostStop() => Dispose();
+    protected override void PostStop()
+    {
+        _context.SnapshotWork = Task.WhenAll(_writing, _receiving, _deleting);
+        Dispose();
+    }
 
     protected override void OnReceive(object message)
     {
@@ -152,7 +158,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         MakeRoom(view.SnapshotBytes);
         _writingBytes = view.SnapshotBytes;
         var after = Task.WhenAll(_deleting, _history?.FlushAsync() ?? Task.CompletedTask);
-        WriteAsync(m, existing, GetKeptValueFiles(), after)
+        _writing = WriteAsync(m, existing, GetKeptValueFiles(), after)
             .PipeTo(
                 Self,
                 ActorRefs.NoSender,
@@ -182,7 +188,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
     {
         using (m.Pin)
         {
-            await after.ConfigureAwait(false);
+            await after.WaitAsync(_stopping).ConfigureAwait(false);
             return await OwnThread.RunAsync(Write, _stopping).ConfigureAwait(false);
         }
 
@@ -414,7 +420,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         }
 
         _isReceiverBusy = true;
-        receiver
+        _receiving = receiver
             .AddAsync(piece)
             .PipeTo(
                 Self,
@@ -472,7 +478,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
             }
 
             _isReceiverBusy = true;
-            Task.Run(receiver.Complete)
+            _receiving = Task.Run(receiver.Complete)
                 .PipeTo(
                     Self,
                     ActorRefs.NoSender,

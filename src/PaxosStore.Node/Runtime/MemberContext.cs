@@ -61,6 +61,9 @@ internal sealed class MemberContext
     /// <summary>Relates the cluster to its predecessors. Startup sets it before any role runs.</summary>
     public Lineage Lineage { get; set; }
 
+    /// <summary>The changes of snapshot files that were in progress when their actor stopped.</summary>
+    public Task SnapshotWork { get; set; } = Task.CompletedTask;
+
     /// <summary>The configurations that govern the slots after the applied ones.</summary>
     public ImmutableArray<EffectiveConfiguration> ActiveConfigurations =>
         ImmutableCollectionsMarshal.AsImmutableArray(_configurations);

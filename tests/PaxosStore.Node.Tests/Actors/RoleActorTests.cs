@@ -17,6 +17,9 @@ namespace PaxosStore.Node.Tests.Actors;
 /// <summary>Tests the learner and proposer actors, and that a failure in any role stops the member.</summary>
 public sealed class RoleActorTests : LongTimeoutTestKit
 {
+    // A probe answers no heartbeats, so a leader that sent them would step down.
+    private const string NoHeartbeats = "heartbeat-interval = 10m, election-timeout = 50m";
+
     private readonly DataDirectory _directory = DataDirectory.Open(
         Directory.CreateTempSubdirectory("paxosstore-roles-").FullName
     );
@@ -94,6 +97,46 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         folder.Delete(recursive: true);
     }
 
+    /// <summary>The member keeps its directory locked until then.</summary>
+    [Fact]
+    public async Task A_stopped_snapshot_actor_reports_the_end_of_its_last_write()
+    {
+        var disk = new TaskCompletionSource();
+        var measurements = 0;
+        var space = new DiskSpace(TimeProvider.System, Measure, () => 0);
+        var files = new SnapshotFiles(
+            Path.Combine(_directory.Path, "snapshots"),
+            _directory.Values,
+            NullLogger.Instance
+        );
+        SnapshotManifest[] found = [];
+        var snapshots = Sys.ActorOf(
+            Props.Create(() =>
+                new SnapshotActor(_member, files, found, space, null, NullLogger.Instance, CancellationToken.None)
+            )
+        );
+        var piece = new SnapshotPiece(new LogBase(new Slot(7), default, []), 3, 0, default, new byte[1]);
+        snapshots.Tell(new ReceiveSnapshotPiece(piece), TestActor);
+
+        await snapshots.GracefulStop(RemainingOrDefault);
+
+        var hasEndedEarly = _member.SnapshotWork.IsCompleted;
+        disk.SetResult();
+        Assert.False(hasEndedEarly);
+        await _member.SnapshotWork.WaitAsync(RemainingOrDefault);
+
+        // The actor measures first, and then the thread that creates the file.
+        (long, long) Measure()
+        {
+            if (Interlocked.Increment(ref measurements) > 1)
+            {
+                disk.Task.Wait();
+            }
+
+            return (0, 1L << 40);
+        }
+    }
+
     [Fact]
     public void The_learner_replays_the_journal_at_startup()
     {
@@ -105,18 +148,18 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     [Fact]
     public void A_single_proposer_becomes_leader_and_notifies_the_facade()
     {
-        var acceptor = CreateTestProbe();
+        var member = TestMember.Context(NoHeartbeats);
         var facade = CreateTestProbe();
-        Lead(_member, acceptor, facade);
-        Assert.Equal(_member.Self, facade.ExpectMsg<LeaderChange>().Leader);
-        Assert.Equal(_member.Self.Value, _member.Facts.Value.Leader);
+        Lead(member, CreateTestProbe(), facade);
+        Assert.Equal(member.Self, facade.ExpectMsg<LeaderChange>().Leader);
+        Assert.Equal(member.Self.Value, member.Facts.Value.Leader);
     }
 
     /// <summary>The heartbeat interval is ten minutes, so no regular tick can flush the batch.</summary>
     [Fact]
     public void The_proposer_flushes_a_partial_batch_without_waiting_for_a_tick()
     {
-        var member = TestMember.Context("heartbeat-interval = 10m, election-timeout = 50m");
+        var member = TestMember.Context(NoHeartbeats);
         var acceptor = CreateTestProbe();
         var (proposer, ballot) = Lead(member, acceptor, CreateTestProbe());
         ReadOnlyMemory<byte> command = new byte[] { 1 };
@@ -142,8 +185,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             Props.Create(() => new ProposerActor(member, roles, facade.Ref, NullLogger.Instance))
         );
         member.Routes.Register(Role.Proposer, proposer);
-        var interval = member.Settings.HeartbeatInterval;
-        Sys.Scheduler.ScheduleTellRepeatedly(TimeSpan.Zero, interval, proposer, Tick.Instance, ActorRefs.NoSender);
+        proposer.Tell(Tick.Instance);
         var prepare = (Prepare)acceptor.ExpectMsg<PeerMessage>().Message;
         proposer.Tell(
             TestMember.MessageToSelf(
