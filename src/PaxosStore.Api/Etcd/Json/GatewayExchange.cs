@@ -90,6 +90,7 @@ internal sealed class GatewayExchange(
     /// <summary>Sends an error response.</summary>
     internal Task RefuseAsync(Status status)
     {
+        _account.EndRead();
         var body = new ReplyBuffer(account: null);
         GatewayErrors.WriteCall(body, status);
         return SendAsync(GatewayErrors.ToHttpCode(status.StatusCode), body);
