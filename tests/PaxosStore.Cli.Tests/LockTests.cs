@@ -38,7 +38,7 @@ public sealed class LockTests : IAsyncLifetime, IDisposable
         var holder = Run.Async(_api, "lock", "job", "--", "sh", "-c", script);
         await Poll.UntilAsync("the command runs", () => File.Exists(file));
         var child = (await File.ReadAllTextAsync(file)).Trim();
-        Assert.True(await IsRunningAsync(child));
+        await Poll.UntilAsync("the child runs", () => IsRunningAsync(child));
         (await Run.Async(_api, "lock", "job", "--no-wait", "--", "true")).AssertFailure(Ctl.Failure, "is taken");
 
         (await Run.Async(_api, "del", "job/", "--prefix")).AssertSuccess();

@@ -32,6 +32,10 @@ public class OutageTests
         hanging.Store.Stall = new TaskCompletionSource();
         using var client = new PaxosStoreClient(hanging.Endpoint, healthy.Endpoint);
 
+        // The first lock compiles the code, which can take longer than a try may.
+        using var direct = new PaxosStoreClient(healthy.Endpoint);
+        await using var first = await direct.TryLockAsync("first");
+
         await using var held = await client.TryLockAsync("lock", TimeSpan.Zero);
 
         Assert.NotNull(held);

@@ -26,9 +26,11 @@ public class ConsulCatalogTests
 
         // A compaction takes the history that the client has seen. It must not make the query answer at once.
         await host.Store.ExecuteAsync(new CompactCommand(host.Store.View.Revision), default);
-        var since = Stopwatch.StartNew();
+
+        // Timers count on this clock, which is coarser than a Stopwatch.
+        var start = Environment.TickCount64;
         var (same, unchanged) = await GetAsync(client, $"health/service/web?index={index}&wait=100ms");
-        Assert.True(since.Elapsed >= TimeSpan.FromMilliseconds(100), $"answered after {since.Elapsed}");
+        Assert.InRange(Environment.TickCount64 - start, 100, long.MaxValue);
         Assert.Equal(index, unchanged);
         Assert.Single(same.AsArray());
 

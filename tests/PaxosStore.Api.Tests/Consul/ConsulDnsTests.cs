@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Consul.Dns;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Consul;
 
@@ -42,6 +43,7 @@ public class ConsulDnsTests : ConsulTestBase
             await DnsProbe.AskAsync(Host.DnsEndPoint, "n1.node.consul", RecordType.A, DnsProbe.ClassicUdp);
         }
 
+        await Poll.UntilAsync("a query is logged", () => Host.Warnings.Count > 0);
         Assert.Single(Host.Warnings);
     }
 

@@ -33,7 +33,7 @@ public sealed class LeaseContractTests : IAsyncLifetime
         await AssertRpcErrorAsync(
             StatusCode.FailedPrecondition,
             "etcdserver: lease already exists",
-            Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 9 })
+            Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 2, TTL = 9 })
         );
         await AssertRpcErrorAsync(
             StatusCode.NotFound,
@@ -45,7 +45,7 @@ public sealed class LeaseContractTests : IAsyncLifetime
     [Fact]
     public async Task A_lease_expires_with_its_keys_in_one_revision()
     {
-        await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 2 });
+        await Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 1, TTL = 600 });
         await _api.Client.PutAsync("a", lease: 1);
         await _api.Client.PutAsync("b", lease: 1);
         using var watch = _api.Client.Watch.Watch();
@@ -57,6 +57,7 @@ public sealed class LeaseContractTests : IAsyncLifetime
         };
         await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
         Assert.True(await watch.ResponseStream.MoveNext(default));
+        _api.Store.TimeJump = TimeSpan.FromSeconds(600);
         Assert.True(await watch.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(10)));
         var events = watch.ResponseStream.Current.Events;
         Assert.Equal([4L, 4L], events.Select(e => e.Kv.ModRevision));

@@ -77,6 +77,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeMembers members) : IClassFixtu
         {
             var seen = Channel.CreateBounded<string>(100);
             var first = (await etcd.PutAsync("w/1", "before")).Header.Revision;
+            await WaitUntilAllHaveAppliedAsync();
             var watch = await etcd.WatchRangeAsync("w/", (WatchResponse response) =>
             {
                 foreach (var change in response.Events)
@@ -124,6 +125,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeMembers members) : IClassFixtu
             );
             var live = await etcd.LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = lease, Keys = true });
             Assert.Equal("mortal", Assert.Single(live.Keys).ToStringUtf8());
+            await WaitUntilAllHaveAppliedAsync();
             Assert.Contains((await etcd.LeaseLeasesAsync()).Leases, l => l.ID == lease);
 
             using (var kept = new CancellationTokenSource())
@@ -259,6 +261,10 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeMembers members) : IClassFixtu
             await scenario(etcd);
         });
     }
+
+    /// <summary>The client changes members with each call. As in etcd, some calls see only the local state.</summary>
+    private async Task WaitUntilAllHaveAppliedAsync() =>
+        await Task.WhenAll((await members.Cluster.Value).Clients.Select(client => client.ReadRevisionAsync(Timeout)));
 
     private static EtcdClient Connect(TestCluster cluster) =>
         new(Endpoints(cluster), configureChannelOptions: options => options.Credentials = ChannelCredentials.Insecure);

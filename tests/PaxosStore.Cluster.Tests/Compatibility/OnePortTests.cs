@@ -81,11 +81,15 @@ public class OnePortTests
             for (var i = 0; i < 10; i++)
             {
                 await RunEtcdctlAsync(cluster.Members[0].ClientUrl, "put", $"k{i}", "v");
+
+                // A follower that lags would write several puts at once.
+                await Poll.UntilAsync("all members have written the put", async () =>
+                    (await ScrapeAsync()).All(page => page["etcd_disk_wal_fsync_duration_seconds_count"] > i)
+                );
             }
 
-            var pages = await Task.WhenAll(
-                cluster.Members.Select(async member => ParseSamples(await RunCurlAsync(member.ClientUrl + "/metrics")))
-            );
+            await Task.WhenAll(cluster.Clients.Select(client => client.ReadRevisionAsync(TimeSpan.FromSeconds(30))));
+            var pages = await ScrapeAsync();
 
             Assert.Equal(1, pages.Sum(page => page["etcd_server_is_leader"]));
             foreach (var page in pages)
@@ -120,6 +124,11 @@ public class OnePortTests
                 ]
             );
         });
+
+        Task<Dictionary<string, double>[]> ScrapeAsync() =>
+            Task.WhenAll(
+                cluster.Members.Select(async member => ParseSamples(await RunCurlAsync(member.ClientUrl + "/metrics")))
+            );
     }
 
     private static Dictionary<string, double> ParseSamples(string page) =>

@@ -91,7 +91,7 @@ def watch(clients):
     cancel()
     timer = threading.Timer(0.5, lambda: first.put('once', 'now'))
     timer.start()
-    expect(second.watch_once('once', timeout=20).value, b'now')
+    expect(second.watch_once('once', timeout=20, start_revision=begun + 3).value, b'now')
     first.compact(begun + 2)
     second.get('w/1')  # only now the second member is sure to know
     try:

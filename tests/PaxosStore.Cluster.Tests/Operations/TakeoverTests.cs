@@ -119,7 +119,8 @@ public sealed class TakeoverTests
             await client.ConnectAsync(IPAddress.Loopback, port);
             return true;
         }
-        catch (SocketException e) when (e.SocketErrorCode == SocketError.ConnectionRefused)
+        catch (SocketException e)
+            when (e.SocketErrorCode is SocketError.ConnectionRefused or SocketError.ConnectionReset)
         {
             return false;
         }

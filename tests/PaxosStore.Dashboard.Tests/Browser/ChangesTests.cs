@@ -82,7 +82,9 @@ public class ChangesTests(Chromium chromium)
         var revision = await cluster.Grpc.ReadRevisionAsync(AllApisCluster.Timeout);
         await cluster.Grpc.Kv.CompactAsync(new() { Revision = revision });
 
+        // The former page has the same button.
         await page.Link("Keys").ClickAsync();
+        await Expect(page.Button("New key")).ToBeVisibleAsync();
         await page.GetByRole(AriaRole.Button, new() { Name = "Search older changes" }).ClickAsync();
         await page.CaptureAsync("dashboard-older-changes");
         await RevertOf(page, "300 keys").ClickAsync();

@@ -191,7 +191,8 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     {
         var acceptor = Start();
         _member.Routes.Register(Role.Acceptor, acceptor);
-        using var ticks = _member.StartTicks();
+        using var ticks = _member.CreateTickTimer(acceptor);
+        ticks.Change(TimeSpan.Zero, _member.Settings.HeartbeatInterval);
         Volatile.Write(ref _hasDiskSpace, false);
         AwaitCondition(() => _member.Facts.Value.DiskLevel == DiskLevel.Full);
         var large = new byte[1 << 20];

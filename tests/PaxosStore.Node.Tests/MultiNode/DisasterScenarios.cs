@@ -176,6 +176,7 @@ public sealed class DisasterScenarios
         await cluster.StopAsync("c");
         cluster.Start("c", five);
         await cluster.PutAsync("c", "after", "1");
+        await cluster.ReadyAsync("c");
         Assert.Equal("20", cluster.Local("c", "k20"));
     }
 

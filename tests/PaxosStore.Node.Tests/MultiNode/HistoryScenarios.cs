@@ -84,7 +84,8 @@ public class HistoryScenarios
                     .Where(file => Path.GetFileName(file) is not ("LOCK" or "identity" or "identity.part"))
                     .Any(file => File.ReadAllBytes(file).AsSpan().IndexOf(Encoding.UTF8.GetBytes(Secret)) >= 0);
             }
-            catch (IOException e) when (e is FileNotFoundException or DirectoryNotFoundException)
+            catch (IOException e)
+                when (e is FileNotFoundException or DirectoryNotFoundException or EndOfStreamException)
             {
                 // The member is changing its files, so the answer would be incomplete.
                 return !directory.EndsWith("history", StringComparison.Ordinal);

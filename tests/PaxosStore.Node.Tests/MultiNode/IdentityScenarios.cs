@@ -17,6 +17,7 @@ public sealed class IdentityScenarios
         cluster.Wipe("a");
 
         cluster.Start("a", ["a"]);
+        await cluster.ReadyAsync("a");
         await cluster.PutAsync("a", "k", "v");
 
         Assert.NotEqual(id, cluster["a"].Store.Status.ClusterId);

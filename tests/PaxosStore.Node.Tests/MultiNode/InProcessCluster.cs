@@ -157,6 +157,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
         if (_members.TryRemove(name, out var member))
         {
             await member.DisposeAsync();
+            await member.Released.WaitAsync(MaxWait);
         }
     }
 
@@ -323,7 +324,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _end.CancelAsync();
-        await Task.WhenAll(_members.Values.Select(n => n.DisposeAsync().AsTask()));
+        await Task.WhenAll(_members.Keys.Select(StopAsync));
         _end.Dispose();
         Directory.Delete(_root, recursive: true);
     }

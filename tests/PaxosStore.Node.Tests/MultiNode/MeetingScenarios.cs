@@ -238,6 +238,7 @@ public sealed class MeetingScenarios
         cluster.Start("a", ["a"]);
         await cluster.VotesAsync("a", voters: 3);
         Assert.Equal("first", await cluster.GetAsync("a", "owner"));
+        await cluster.ReadyAsync("b");
         Assert.False(cluster["b"].Store.View.HasAlarm(AlarmKind.Corrupt));
     }
 

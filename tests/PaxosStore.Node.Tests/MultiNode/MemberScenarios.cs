@@ -138,6 +138,7 @@ public sealed class MemberScenarios
         cluster.Start("c", Three);
 
         await cluster.PutAsync("c", "after", "1");
+        await cluster.ReadyAsync("c");
         Assert.Equal("v", cluster.Local("c", "k"));
     }
 
@@ -371,7 +372,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task Two_concurrent_membership_changes_both_succeed()
     {
-        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await using var cluster = await InProcessCluster.FormAsync("request-timeout = 7s", Three);
         var added = cluster["a"].Admin.AddMemberAsync(cluster.PeerUrl("d"), true, cluster.End).AsTask();
         var removed = cluster["b"].Admin.RemoveMemberAsync(Id(cluster, "c"), cluster.End).AsTask();
         await Task.WhenAll(added, removed);
@@ -388,7 +389,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task Concurrent_additions_through_different_members_all_succeed()
     {
-        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        await using var cluster = await InProcessCluster.FormAsync("request-timeout = 7s", Three);
         var adding = Enumerable
             .Range(0, 6)
             .Select(i =>

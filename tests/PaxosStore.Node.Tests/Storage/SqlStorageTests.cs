@@ -63,6 +63,7 @@ public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<Postg
                 await member.Store.ExecuteAsync(Commands.Put("late", $"{i}"), CancellationToken.None);
             }
 
+            await UntilAsync(() => Directory.Exists(Path.Combine(_path, "snapshots")));
             await UntilAsync(() => Startup.DiskDamage.Snapshots(_path).Length > 0);
             await member.Store.ExecuteAsync(Commands.Put("late", "last"), CancellationToken.None);
         }

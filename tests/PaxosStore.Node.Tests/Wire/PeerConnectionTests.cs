@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 using Akka.Actor;
@@ -13,9 +14,7 @@ public sealed class PeerConnectionTests : IDisposable
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
     private readonly PeerConnection _sender;
     private readonly PeerConnection _receiver;
-    private readonly TaskCompletionSource<PeerConnection> _closed = new(
-        TaskCreationOptions.RunContinuationsAsynchronously
-    );
+    private readonly ConcurrentQueue<PeerConnection> _closed = new();
 
     public PeerConnectionTests()
     {
@@ -144,7 +143,8 @@ public sealed class PeerConnectionTests : IDisposable
 
         // A member whose certificate was refused would otherwise wait five seconds before it dials again.
         Assert.True(_sender.Write(ByteString.Empty));
-        Assert.Same(_sender, await _closed.Task.WaitAsync(Limit));
+        Assert.Single(_closed, connection => connection == _sender);
+        Assert.Single(_closed, connection => connection == _receiver);
     }
 
     [Theory]
@@ -166,8 +166,12 @@ public sealed class PeerConnectionTests : IDisposable
     private PeerConnection Open(Socket socket)
     {
         var address = new Address("tcp", "test");
-        return new PeerConnection(socket, new NetworkStream(socket, ownsSocket: true), address, address, c =>
-            _closed.TrySetResult(c)
+        return new PeerConnection(
+            socket,
+            new NetworkStream(socket, ownsSocket: true),
+            address,
+            address,
+            _closed.Enqueue
         );
     }
 
