@@ -27,11 +27,11 @@ public class MinorityTests
         await using var cluster = await TestCluster.StartAsync("minority");
         await cluster.RunAsync(async () =>
         {
-            var leader = await cluster.LeaderAsync(RequestTimeout);
+            var leader = await cluster.LeaderAsync(Slack);
             var remaining = leaderRemains ? leader : (leader + 1) % 3;
             var member = cluster.Clients[remaining];
             await member.Kv.PutAsync(new PutRequest { Key = Key, Value = ByteString.CopyFromUtf8("before") });
-            await member.ReadRevisionAsync(RequestTimeout);
+            await member.ReadRevisionAsync(Slack);
             foreach (var other in cluster.Members.Where((_, i) => i != remaining))
             {
                 await other.StopAsync(TimeSpan.FromSeconds(10));
@@ -87,7 +87,7 @@ public class MinorityTests
     {
         var reply = await member.Kv.RangeAsync(
             new RangeRequest { Key = Key, Serializable = true },
-            deadline: MemberClient.Within(RequestTimeout)
+            deadline: MemberClient.Within(Slack)
         );
         return reply.Kvs[0].Value.ToStringUtf8();
     }

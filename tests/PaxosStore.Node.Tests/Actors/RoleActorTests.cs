@@ -97,7 +97,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         folder.Delete(recursive: true);
     }
 
-    /// <summary>The member keeps its directory locked until then.</summary>
+    /// <summary>The member waits for that before it releases its directory.</summary>
     [Fact]
     public async Task A_stopped_snapshot_actor_reports_the_end_of_its_last_write()
     {
