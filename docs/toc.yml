@@ -6,6 +6,7 @@
 - name: Use
   items:
     - { name: The shell, href: use/shell.md }
+    - { name: Plain HTTP, href: use/http.md }
     - { name: etcd's clients, href: use/etcd.md }
     - { name: Consul's clients, href: use/consul.md }
     - { name: The Consul agent, href: use/consul-agent.md }

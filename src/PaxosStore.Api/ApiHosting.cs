@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Etcd;
+using PaxosStore.Api.Http;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Kv;
 
@@ -36,6 +37,7 @@ public static class ApiHosting
         services.AddRouting();
         services.AddCommon(options.Common);
         services.AddEtcdApi(options.Etcd);
+        services.AddHttpApi(options.Etcd.MaxRequestBytes);
         if (options.Consul is { } consul)
         {
             services.AddConsulApi(consul);
@@ -67,6 +69,7 @@ public static class ApiHosting
             app.MapZooKeeperCommands();
         }
 
+        app.MapHttpApi();
         app.MapEtcdApi();
     }
 }

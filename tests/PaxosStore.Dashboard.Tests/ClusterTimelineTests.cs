@@ -38,6 +38,16 @@ public class ClusterTimelineTests
         );
     }
 
+    [Fact]
+    public void A_new_cluster_shows_names_and_no_IDs()
+    {
+        Observe(leader: 0, []);
+        Observe(leader: 2, [A with { Name = "" }, B with { Name = "" }]);
+        Observe(leader: 2, [A, B]);
+
+        Assert.Equal(["b became the leader", "a started"], _timeline.Events.Select(happened => happened.Text));
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]

@@ -52,9 +52,16 @@ internal sealed class ClusterTimeline
             member.Name is "" ? member with { Name = names[member.Id].FirstOrDefault("") } : member
         );
         var next = new Roster(seen.Own.LeaderId, [.. named]);
+
+        // The first leader is known a moment before its name. An event keeps its text, so it waits for the name.
+        if (next.Members.Any(member => member.Id == next.LeaderId && member.Name is ""))
+        {
+            next = next with { LeaderId = _last?.LeaderId ?? 0 };
+        }
+
         if (_last is null)
         {
-            Add(new TimelineEntry(now, Good, $"{next.NameOf(seen.Own.Id)} started"));
+            Add(new TimelineEntry(now, Good, $"{seen.Own.Name} started"));
         }
 
         var healthy = seen.Members.Select(member => member with { IsUnreachable = false, IsDiskFull = false });

@@ -28,6 +28,9 @@ public enum ChangeSource : byte
 
     /// <summary>The timer of a check, a lock delay, a container or a TTL node ran out.</summary>
     TimerExpiry = 7,
+
+    /// <summary>A client of the HTTP facade.</summary>
+    Http = 8,
 }
 
 /// <summary>Who made a revision. It informs people; no permission and no result depends on it.</summary>
@@ -67,6 +70,7 @@ public sealed record Author
             ChangeSource.Etcd => "etcd",
             ChangeSource.Consul => "consul",
             ChangeSource.ZooKeeper => "zookeeper",
+            ChangeSource.Http => "http",
             ChangeSource.Dashboard => "dashboard",
             ChangeSource.Member => "member",
             ChangeSource.LeaseExpiry => "lease expired",

@@ -46,7 +46,7 @@ internal sealed class HttpAccessControl(ServerOptions options)
 
     private static string HostRejectedMessage(string host) =>
         $"Host \"{host}\" is not in --host-whitelist. The request was rejected to prevent DNS rebinding "
-        + "(CVE-2018-5702). Add the host name if it belongs to this member, or use https.\n";
+        + "(CVE-2018-5702). Add the host name if it belongs to this member, or use https.";
 
     private Task CheckPortAndHostAsync(HttpContext http, RequestDelegate next)
     {
@@ -60,9 +60,8 @@ internal sealed class HttpAccessControl(ServerOptions options)
         // A Consul client chooses a check's request and reads its reply, so a check must not reach the other APIs.
         if (request.Headers.ContainsKey(BrowserPolicy.ProbeHeader) && request.Method is not ("GET" or "HEAD"))
         {
-            return Results
-                .Text("A health check may only send GET to a member.\n", statusCode: StatusCodes.Status403Forbidden)
-                .ExecuteAsync(http);
+            const string Text = "A health check may only send GET to a member.";
+            return RefusalFormat.RefuseAsync(http, StatusCodes.Status403Forbidden, Text);
         }
 
         if (request.IsHttps || _whitelist.Contains(All) || IsGrpc(http) || _whitelist.Contains(request.Host.Host))
@@ -70,8 +69,8 @@ internal sealed class HttpAccessControl(ServerOptions options)
             return next(http);
         }
 
-        http.Response.StatusCode = StatusCodes.Status421MisdirectedRequest;
-        return http.Response.WriteAsync(HostRejectedMessage(request.Host.Host));
+        var message = HostRejectedMessage(request.Host.Host);
+        return RefusalFormat.RefuseAsync(http, StatusCodes.Status421MisdirectedRequest, message);
     }
 
     private Task AnswerCorsAsync(HttpContext http, RequestDelegate next)
@@ -86,7 +85,9 @@ internal sealed class HttpAccessControl(ServerOptions options)
             var headers = http.Response.Headers;
             headers.AccessControlAllowMethods = "POST, GET, OPTIONS, PUT, DELETE";
             headers.AccessControlAllowOrigin = origin;
-            headers.AccessControlAllowHeaders = "accept, content-type, authorization";
+            headers.AccessControlAllowHeaders =
+                "accept, content-type, authorization, if-match, if-none-match, last-event-id";
+            headers.AccessControlExposeHeaders = "etag, paxosstore-revision";
         }
 
         // etcd answers every OPTIONS request with an empty 200.

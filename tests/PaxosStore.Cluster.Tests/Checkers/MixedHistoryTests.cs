@@ -48,8 +48,9 @@ public class MixedHistoryTests
     public void A_run_is_valid_only_if_every_kind_of_client_got_a_reply()
     {
         var last = Put(ClientKind.DotNet, 40, "k", "c", revision: 5);
+        var read = Get(ClientKind.Http, 25, "k", "a", revision: 2);
         bool IsValid(Operation more, int before = RunOptions.MinOperations) =>
-            RunOptions.IsValid(before, ClientCounts.Of([.. Writes, more], []));
+            RunOptions.IsValid(before, ClientCounts.Of([.. Writes, read, more], []));
 
         Assert.True(IsValid(last));
         Assert.False(IsValid(last, before: RunOptions.MinOperations - 1));

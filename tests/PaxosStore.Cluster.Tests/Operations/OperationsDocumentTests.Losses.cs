@@ -18,7 +18,7 @@ public partial class OperationsDocumentTests
         await runner.ShellAsync("unset PAXOSCTL_NEW_PASSWORD");
         await UseCertificatesAsync(runner);
         var patroni = new PatroniHosts(runner, N1, N4) { Endpoints = BothSites };
-        await patroni.StartAsync("tls", "secret");
+        await patroni.StartAsync("tls");
         var writers = new Writers(runner, BothSites, [N1, N4]);
         await writers.StartAsync(N1);
 

@@ -110,11 +110,10 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
 
     private static async Task<PatroniHosts> StartPatroniAsync(DocumentRunner runner)
     {
-        await runner.ShellAsync("export PAXOSCTL_NEW_PASSWORD=patroni-secret");
         await runner.FollowAsync("patroni-user");
-        await runner.ShellAsync("unset PAXOSCTL_NEW_PASSWORD; paxosctl tls renew patroni --days 5");
+        await runner.ShellAsync("paxosctl tls renew patroni --days 5");
         var patroni = new PatroniHosts(runner, N1, N3);
-        await patroni.StartAsync("tls", "patroni-secret");
+        await patroni.StartAsync("tls");
         return patroni;
     }
 

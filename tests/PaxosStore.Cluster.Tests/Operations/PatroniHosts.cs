@@ -17,15 +17,14 @@ internal sealed class PatroniHosts(DocumentRunner runner, string first, string s
 
     public string Replica => _isSecondPrimary ? first : second;
 
-    /// <summary>Starts both. The section for the store is that of docs/use/patroni.md.</summary>
+    /// <summary>Starts both. As in docs/use/patroni.md, they sign in by certificate and have no password.</summary>
     /// <param name="tls">The operator's directory with ca.crt, patroni.crt and patroni.key.</param>
-    /// <param name="password">The password of the user patroni; null if the store has no users.</param>
-    public async Task StartAsync(string tls, string? password)
+    public async Task StartAsync(string tls)
     {
         await CopyCertificatesAsync(tls);
-        await runner.ShellAsync(FormatInstallation(first, password), first);
+        await runner.ShellAsync(FormatInstallation(first), first);
         await Poll.UntilAsync("the first is the primary", () => HoldsLockAsync(first), Timeout);
-        await runner.ShellAsync(FormatInstallation(second, password), second);
+        await runner.ShellAsync(FormatInstallation(second), second);
         await WaitForOnePrimaryAsync();
     }
 
@@ -73,7 +72,7 @@ internal sealed class PatroniHosts(DocumentRunner runner, string first, string s
         Assert.Equal(successor, Primary);
     }
 
-    private string FormatInstallation(string host, string? password) =>
+    private string FormatInstallation(string host) =>
         $$"""
             cat >/etc/patroni/config.yml <<'EOF'
             scope: demo
@@ -85,7 +84,6 @@ internal sealed class PatroniHosts(DocumentRunner runner, string first, string s
               cacert: /etc/patroni/ca.crt
               cert: /etc/patroni/patroni.crt
               key: /etc/patroni/patroni.key
-              {{(password is null ? "" : $"username: patroni\n  password: {password}")}}
             bootstrap:
               dcs: { ttl: 30, loop_wait: 1, retry_timeout: 10 }
               initdb: [no-sync]

@@ -21,7 +21,7 @@ public sealed partial class PressureTests(ITestOutputHelper output)
     private const int Connections = 50;
     private const string Slice =
         "^(grpc KV/Range|json KV/Range|grpc KV/Txn logged reads|grpc Watch/Watch many|consul GET /v1/health/service/"
-        + "|grpc History/Versions|zookeeper SetAcl|transport unfinished znode request)$";
+        + "|http list|grpc History/Versions|zookeeper SetAcl|transport unfinished znode request)$";
 
     private static readonly TimeSpan RoundTime = TimeSpan.FromSeconds(3);
 
@@ -36,6 +36,7 @@ public sealed partial class PressureTests(ITestOutputHelper output)
         Attack[] all =
         [
             .. EtcdAttacks.All,
+            .. HttpAttacks.All,
             .. await ConsulAttacks.ListAsync(),
             .. ZooKeeperAttacks.All,
             .. TransportAttacks.All,

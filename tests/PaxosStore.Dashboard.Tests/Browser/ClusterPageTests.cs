@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Etcdserverpb;
+using Grpc.Core;
 using Microsoft.Playwright;
 using PaxosStore.Testing;
 
@@ -32,12 +33,18 @@ public class ClusterPageTests(Chromium chromium)
         await Expect(page.Locator(".timeline")).ToContainTextAsync("became the leader");
         await Expect(page.Locator(".timeline")).ToContainTextAsync("n1 took a backup");
 
+        // The README's picture shows this secured cluster.
+        await cluster.EnableAuthAsync();
+        var root = await cluster.RootTokenAsync();
+        await page.ReloadAsync();
+        await page.SignInAsync("root", "secret");
         using (var stop = new CancellationTokenSource())
         {
-            var traffic = SendRequestsAsync(cluster, stop.Token);
+            var traffic = SendRequestsAsync(cluster, root, stop.Token);
             await Expect(page.Locator(".chart").First.Locator(".legend b"))
                 .ToHaveTextAsync([Positive, Positive, Positive]);
-            await Expect(page.Having(".clients tr", "consul/load/")).ToContainTextAsync("127.0.0.1 · consul");
+            await Expect(page.Having(".clients tr", "consul/load/")).ToContainTextAsync("consul");
+            await Expect(page.Having(".clients tr", "app/")).ToContainTextAsync("root · 127.0.0.1 · http");
             await Expect(page.Having(".clients tr", "etcd")).ToContainTextAsync("load/");
             await Expect(page.Locator(".members .requests")).ToHaveTextAsync([Percentiles, Percentiles, Percentiles]);
             await Expect(page.Locator(".members .flushes")).ToHaveTextAsync([Percentiles, Percentiles, Percentiles]);
@@ -46,10 +53,17 @@ public class ClusterPageTests(Chromium chromium)
 
             // A screenshot needs charts that are full.
             await Task.Delay(TimeSpan.FromMinutes(Pages.ScreenshotDirectory is null ? 0 : 1.7));
+            await Expect(verdict).ToContainTextAsync("The cluster is healthy");
+            await Expect(page.Locator(".problem")).ToHaveCountAsync(0);
+            await Expect(page.Locator(".timeline")).Not.ToContainTextAsync(new Regex("[0-9a-f]{12}"));
             await page.CaptureAsync("dashboard");
             await stop.CancelAsync();
             await traffic;
         }
+
+        // A member forgets its sign-ins when it restarts, and without a quorum nobody can sign in again.
+        await cluster.Grpc.Auth.AuthDisableAsync(new AuthDisableRequest(), root);
+        await page.ReloadAsync();
 
         cluster.Cluster.Members[2].Kill();
         await Expect(third).ToHaveTextAsync("Unreachable");
@@ -93,10 +107,12 @@ public class ClusterPageTests(Chromium chromium)
 
     private static Regex Positive => new("[1-9]");
 
-    private static async Task SendRequestsAsync(AllApisCluster cluster, CancellationToken stop)
+    private static async Task SendRequestsAsync(AllApisCluster cluster, Metadata root, CancellationToken stop)
     {
+        cluster.Consul.DefaultRequestHeaders.Add("X-Consul-Token", root[0].Value);
+        cluster.Etcd.DefaultRequestHeaders.Add("Authorization", $"Bearer {root[0].Value}");
         using var zooKeeper = await ZkClient.ConnectAsync(cluster.ZooKeeperPort);
-        await zooKeeper.DoAsync(ZkRequest.Create("/load"));
+        await zooKeeper.DoAsync(ZkRequest.Auth("root:secret"), ZkRequest.Create("/load"));
         var random = new Random(1);
         var writes = 8.0;
         for (var round = 0; !stop.IsCancellationRequested; round++)
@@ -108,10 +124,11 @@ public class ClusterPageTests(Chromium chromium)
                     .Select(i =>
                         cluster
                             .Cluster.Clients[1 + (i / 4 % 2)]
-                            .Kv.PutAsync(new() { Key = StoreSetup.Bytes($"load/{i}") }, cancellationToken: default)
+                            .Kv.PutAsync(new() { Key = StoreSetup.Bytes($"load/{i}") }, root, cancellationToken: default)
                             .ResponseAsync
                     ),
                 .. Enumerable.Range(0, random.Next(1, 6)).Select(i => cluster.PutAsync($"kv/load/{i}", $"{round}")),
+                cluster.Etcd.PutAsync("kv/app/color", new StringContent($"{round}"), CancellationToken.None),
                 zooKeeper.DoAsync(ZkRequest.SetData("/load", $"{round}")),
                 Task.Delay(100, CancellationToken.None),
             ]);

@@ -115,7 +115,7 @@ public sealed class BlackboxRun
                 context.MonitorMembersAsync(stop.Token),
                 CompactAsync(cluster, stop.Token)
             );
-            await using var watchers = new Watchers(cluster, _logRecorder, _plan.Seed);
+            await using var watchers = new Watchers(cluster, _logRecorder, _credentials, _plan.Seed);
             try
             {
                 if (await LoadAsync(context))
@@ -191,6 +191,7 @@ public sealed class BlackboxRun
             load.Add(random => new ConsulClient(access, random));
             load.Add(random => new ZooKeeperClient(access, random));
             load.Add(random => new DotNetClient(access, random));
+            load.Add(random => new HttpFacadeClient(access, random));
         }
 
         await using var locks = new LockWorkload(access, _recorder, _plan);

@@ -166,4 +166,7 @@ internal sealed class Credentials
         get => Volatile.Read(ref _token);
         set => Volatile.Write(ref _token, value);
     }
+
+    /// <summary>Gets the headers that send the token to the HTTP facade.</summary>
+    public (string, string)[] Headers => Token is { } token ? [("Authorization", $"Bearer {token}")] : [];
 }

@@ -1,6 +1,7 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using PaxosStore.Testing.Blackbox.Clients;
 using PaxosStore.Testing.History;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
@@ -36,6 +37,9 @@ internal sealed record WatchClientOptions(string Prefix)
 
     /// <summary>Gets a value indicating whether the client passes its events to the log recorder.</summary>
     public bool RecordsLog { get; init; }
+
+    /// <summary>Gets the credentials of a client that uses the HTTP facade, or null for a client of etcd's API.</summary>
+    public Credentials? HttpCredentials { get; init; }
 }
 
 /// <summary>A watch client that reconnects after faults and records every reply.</summary>
@@ -152,6 +156,18 @@ internal sealed class WatchClient
             limit.CancelAfter(_random.Next(50, _options.MaxStreamMilliseconds));
         }
 
+        if (_options.HttpCredentials is { } credentials)
+        {
+            var member = _cluster.Created.Last(created => created.Name == client.Name);
+            var url = $"{member.ClientUrl}/watch?prefix={_options.Prefix}";
+            await foreach (var reply in HttpWatch.ReadAsync(url, stream.Start, credentials, limit.Token))
+            {
+                RecordReply(reply, stream);
+            }
+
+            return;
+        }
+
         using var call = client.Watch.Watch(cancellationToken: limit.Token);
         var create = new WatchCreateRequest
         {
@@ -183,7 +199,7 @@ internal sealed class WatchClient
                     .WaitAsync(_options.RequestsProgress ? IdleTimeout : Timeout.InfiniteTimeSpan, limit.Token)
             )
             {
-                if (!RecordReply(call.ResponseStream.Current, stream))
+                if (!RecordReply(Translate(call.ResponseStream.Current), stream))
                 {
                     return;
                 }
@@ -235,9 +251,8 @@ internal sealed class WatchClient
     }
 
     /// <summary>Records a reply. Returns false if the watch was canceled.</summary>
-    private bool RecordReply(WatchResponse response, WatchStream stream)
+    private bool RecordReply(WatchReply reply, WatchStream stream)
     {
-        var reply = Translate(response);
         stream.Replies.Add(reply);
         if (_options.RecordsLog)
         {
@@ -260,6 +275,8 @@ internal sealed class WatchClient
                 Cover(_nextRevision - 1);
                 break;
             case WatchReplyKind.Progress:
+                // An EventSource resumes after the ID of any event.
+                _nextRevision = _options.HttpCredentials is null ? _nextRevision : reply.Revision + 1;
                 Cover(reply.Revision);
                 break;
             case WatchReplyKind.Canceled:

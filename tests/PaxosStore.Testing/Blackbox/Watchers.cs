@@ -3,7 +3,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
 
-/// <summary>Runs eight watch clients with different options, plus one client per member that records the log.</summary>
+/// <summary>Runs nine watch clients with different options, plus one client per member that records the log.</summary>
 internal sealed class Watchers : IAsyncDisposable
 {
     private static readonly WatchClientOptions[] ClientOptions =
@@ -32,7 +32,7 @@ internal sealed class Watchers : IAsyncDisposable
     private readonly WatchClient[] _clients;
 
     /// <summary>Starts all watch clients.</summary>
-    public Watchers(TestCluster cluster, LogRecorder logRecorder, int seed)
+    public Watchers(TestCluster cluster, LogRecorder logRecorder, Credentials credentials, int seed)
     {
         var recorders = cluster.Members.Select(_ => new WatchClientOptions("")
         {
@@ -42,6 +42,7 @@ internal sealed class Watchers : IAsyncDisposable
         _clients =
         [
             .. ClientOptions
+                .Append(new WatchClientOptions("load/") { HttpCredentials = credentials, MaxStreamMilliseconds = 800 })
                 .Concat(recorders)
                 .Select((h, i) => new WatchClient(cluster, logRecorder, h, i, unchecked(seed * 17 + i), _stop.Token)),
         ];

@@ -195,7 +195,8 @@ public sealed partial class WatchChecker(Func<KeyChange, bool> wants, bool wants
             );
         }
 
-        if (e.CreateRevision != expected.CreateRevision || e.Version != expected.Version)
+        var hasOtherVersion = e.CreateRevision != expected.CreateRevision || e.Version != expected.Version;
+        if (hasOtherVersion && e.Version != SeenEvent.NoVersion)
         {
             report(
                 "version",

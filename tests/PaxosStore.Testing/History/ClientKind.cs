@@ -14,4 +14,7 @@ public enum ClientKind
 
     /// <summary>PaxosStore.Client, with its own failover and retries.</summary>
     DotNet,
+
+    /// <summary>The HTTP facade. It shares its keys with etcd's API.</summary>
+    Http,
 }

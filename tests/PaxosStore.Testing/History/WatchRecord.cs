@@ -6,7 +6,7 @@ namespace PaxosStore.Testing.History;
 /// <param name="Value">The new value; null for a delete.</param>
 /// <param name="Previous">The previous value, if the watcher asked for it and got it.</param>
 /// <param name="CreateRevision">The revision that created the key; 0 for a delete.</param>
-/// <param name="Version">The key's version; 0 for a delete.</param>
+/// <param name="Version">The key's version; 0 for a delete; or <see cref="NoVersion"/>.</param>
 public readonly record struct SeenEvent(
     long Revision,
     string Key,
@@ -16,6 +16,9 @@ public readonly record struct SeenEvent(
     long Version
 )
 {
+    /// <summary>The version of an event whose API reports neither a version nor a create revision.</summary>
+    public const long NoVersion = -1;
+
     /// <summary>Gets the change as it is in the log.</summary>
     public KeyChange Change => new(Revision, Key, Value);
 }

@@ -1,5 +1,7 @@
+using System.Buffers.Text;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
@@ -15,6 +17,7 @@ namespace PaxosStore.Api.Common;
 /// <param name="CertifiedUser">The user name from a client certificate that the web server has verified.</param>
 internal sealed record Credentials(string? Token = null, Login? Login = null, string? CertifiedUser = null)
 {
+    private const string Bearer = "Bearer ";
     private const string CommonNameOid = "2.5.4.3";
     private const int HashDigits = 8;
 
@@ -61,9 +64,32 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
     internal static string? GetUser(X509Certificate2 certificate) =>
         CommonNames.GetValue(certificate, static certificate => new(ReadCommonName(certificate))).Value;
 
-    /// <summary>Returns the certificate of a request's connection, unless a proxy has marked the request.</summary>
+    /// <summary>Reads the <c>Authorization</c> header and the client certificate of a plain HTTP request.</summary>
+    internal static Credentials Of(HttpContext http)
+    {
+        var header = http.Request.Headers.Authorization.ToString();
+        var login = Login.FromBasicHeader(header);
+        var token = header.Length > 0 && login is null ? RemoveBearer(header) : null;
+        return new Credentials(token, login, GetCertifiedUser(http));
+    }
+
+    /// <summary>Returns the token of an <c>Authorization</c> header. As in etcd, its scheme is optional.</summary>
+    internal static string RemoveBearer(string header) =>
+        header.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? header[Bearer.Length..] : header;
+
+    /// <summary>Returns the user whom the certificate of a plain HTTP request names, or null.</summary>
+    internal static string? GetCertifiedUser(HttpContext http) =>
+        GetCertificate(http) is { } certificate ? GetUser(certificate) : null;
+
+    /// <summary>
+    /// Returns the certificate of a request's connection, unless somebody other than its owner has chosen the request:
+    /// a client behind a proxy, or a page of another site. A browser shows its certificate for the requests of any
+    /// page, so each site that <c>--cors</c> admits could otherwise write as the browser's user.
+    /// </summary>
     internal static X509Certificate2? GetCertificate(HttpContext http) =>
-        ProxyHeaders.Any(http.Request.Headers.ContainsKey) ? null : http.Connection.ClientCertificate;
+        ProxyHeaders.Any(http.Request.Headers.ContainsKey) || BrowserPolicy.IsCrossOrigin(http.Request)
+            ? null
+            : http.Connection.ClientCertificate;
 
     private static string? ReadCommonName(X509Certificate2 certificate)
     {
@@ -88,4 +114,15 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
 }
 
 /// <summary>A user name with a password.</summary>
-internal sealed record Login(string User, string Password);
+internal sealed record Login(string User, string Password)
+{
+    private const string Basic = "Basic ";
+
+    /// <summary>Reads an <c>Authorization</c> header. Returns null unless it holds a valid Basic login.</summary>
+    internal static Login? FromBasicHeader(string header)
+    {
+        var encoded = header.StartsWith(Basic, StringComparison.OrdinalIgnoreCase) ? header[Basic.Length..] : "";
+        var decoded = Base64.IsValid(encoded) ? Encoding.UTF8.GetString(Convert.FromBase64String(encoded)) : "";
+        return decoded.Split(':', 2) is [var user, var password] ? new Login(user, password) : null;
+    }
+}

@@ -58,6 +58,10 @@ public static class BrowserPolicy
             || (!request.IsHttps && origin.Equals($"http://{host}", StringComparison.OrdinalIgnoreCase));
     }
 
+    /// <summary>Whether a page of another site has sent the request.</summary>
+    internal static bool IsCrossOrigin(HttpRequest request) =>
+        request.Headers.Origin.Count > 0 && !IsSameOrigin(request);
+
     private static Task ServeAsync(
         HttpContext http,
         RequestDelegate next,
@@ -67,7 +71,7 @@ public static class BrowserPolicy
     {
         if (!HasKnownHost(http.Request, hosts))
         {
-            return PlainText.WriteAsync(
+            return RefusalFormat.RefuseAsync(
                 http,
                 StatusCodes.Status421MisdirectedRequest,
                 "This host name is unknown, and browsers may not use it, to prevent DNS rebinding. Use an IP address, "
@@ -77,9 +81,9 @@ public static class BrowserPolicy
 
         // Browsers send the origin with every WebSocket handshake, every request that is not a GET, and every GET whose
         // reply another site wants to read.
-        if (http.Request.Headers.Origin.Count > 0 && !IsSameOrigin(http.Request) && allowsOrigin?.Invoke(http) != true)
+        if (IsCrossOrigin(http.Request) && allowsOrigin?.Invoke(http) != true)
         {
-            return PlainText.WriteAsync(
+            return RefusalFormat.RefuseAsync(
                 http,
                 StatusCodes.Status403Forbidden,
                 "Pages of other sites may not use this port. To open a member's etcd API to a site, name it in --cors."

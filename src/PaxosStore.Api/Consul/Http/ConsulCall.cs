@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Buffers.Text;
 using System.Globalization;
 using System.Net;
 using System.Text;
@@ -231,14 +230,8 @@ internal sealed partial class ConsulCall
     private string? CertifiedUser() =>
         Headers.Authorization == "Certificate"
         && !Headers.ContainsKey(AgentSupport.AgentProtocol.NodeHeader)
-        && Credentials.GetCertificate(_http) is { } certificate
-            ? Credentials.GetUser(certificate)
+            ? Credentials.GetCertifiedUser(_http)
             : null;
 
-    private Login? BasicLogin()
-    {
-        var encoded = Authorization("Basic ");
-        var decoded = Base64.IsValid(encoded) ? Encoding.UTF8.GetString(Convert.FromBase64String(encoded)) : "";
-        return decoded.Split(':', 2) is [var user, var password] ? new Login(user, password) : null;
-    }
+    private Login? BasicLogin() => Login.FromBasicHeader(Headers.Authorization.ToString());
 }

@@ -11,8 +11,6 @@ namespace PaxosStore.Api.Etcd.Callers;
 /// <summary>Extension methods that get the client's credentials, options and store from a call context.</summary>
 internal static class CallClient
 {
-    private const string Bearer = "Bearer ";
-
     /// <summary>
     /// Checks that the client may make a call. Afterwards <see cref="Store"/> returns the store for that client.
     /// </summary>
@@ -111,20 +109,19 @@ internal static class CallClient
             return token;
         }
 
-        var value = First(GetHeader(context, "authorization"));
-        return value is not null && value.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase)
-            ? value[Bearer.Length..]
-            : value;
+        return First(GetHeader(context, "authorization")) is { } header ? Credentials.RemoveBearer(header) : null;
     }
 
     /// <summary>
-    /// Returns the user name from the client certificate or from the connection. The JSON gateway ignores a
-    /// certificate, because it may belong to a proxy.
+    /// Returns the user name from the client certificate or from the connection. As in etcd, a gRPC call takes the
+    /// certificate of a proxy too.
     /// </summary>
-    private static string? GetCertifiedUser(ServerCallContext context) =>
-        context is not GatewayCall && context.GetHttpContext().Connection.ClientCertificate is { } certificate
-            ? Credentials.GetUser(certificate)
-            : context.Http().Features.Get<ConnectionUser>()?.Name;
+    private static string? GetCertifiedUser(ServerCallContext context)
+    {
+        var http = context.Http();
+        var certificate = context is GatewayCall ? Credentials.GetCertificate(http) : http.Connection.ClientCertificate;
+        return certificate is null ? http.Features.Get<ConnectionUser>()?.Name : Credentials.GetUser(certificate);
+    }
 
     /// <summary>
     /// Returns the first of comma-separated header values, as etcd does. Some clients, such as python-etcd3, send the

@@ -6,7 +6,7 @@ namespace PaxosStore.Api.Etcd.Json;
 
 /// <summary>
 /// The context of a JSON gateway call. As in etcd, the token comes from the <c>Authorization</c> header and other
-/// metadata from <c>Grpc-Metadata-*</c> headers. Gateway calls never use client certificates for authentication.
+/// metadata from <c>Grpc-Metadata-*</c> headers.
 /// </summary>
 internal sealed class GatewayCall : ServerCallContext
 {

@@ -2,6 +2,8 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Etcdserverpb;
 using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Common;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
@@ -56,6 +58,46 @@ public sealed class CertificateTests
             "etcdserver: permission denied",
             api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("x") })
         );
+    }
+
+    /// <summary>The gateway refuses a caller without a user with 400, as etcd does.</summary>
+    [Theory]
+    [InlineData("CN=cn", null, null, 200, 404)]
+    [InlineData("CN=stranger", null, null, 403, 403)]
+    [InlineData("CN=cn", "Authorization", "Basic cm9vdDp3cm9uZw==", 401, 401)]
+    [InlineData("CN=cn", "X-Forwarded-For", "10.0.0.9", 400, 401)]
+    [InlineData("CN=cn", "Forwarded", "for=10.0.0.9", 400, 401)]
+    [InlineData("CN=cn", "Via", "1.1 proxy", 400, 401)]
+    public async Task A_certificate_signs_in_on_the_gateway_and_the_facade_unless_it_belongs_to_a_proxy(
+        string subject,
+        string? header,
+        string? value,
+        int gateway,
+        int facade
+    )
+    {
+        using var certificate = Certificate(subject);
+        await using var api = await OpenAsync(certificate);
+        using var client = new FacadeClient();
+        (string, string)[] headers = header is null ? [] : [(header, value!)];
+
+        var range = """{"key":"aw=="}"""u8.ToArray();
+        Assert.Equal(gateway, (await client.SendAsync("POST", $"{api.Endpoint}/v3/kv/range", range, headers)).Status);
+        Assert.Equal(facade, (await client.SendAsync("GET", $"{api.Endpoint}/kv/k", body: null, headers)).Status);
+    }
+
+    /// <summary>With <c>--cors</c> such a request passes the browser policy, and must not have the browser's rights.</summary>
+    [Theory]
+    [InlineData("https://member:2379", "cn")]
+    [InlineData("https://other.example", null)]
+    public void A_page_of_another_site_cannot_use_the_certificate_of_the_browser(string origin, string? user)
+    {
+        using var certificate = Certificate("CN=cn");
+        var http = new DefaultHttpContext { Connection = { ClientCertificate = certificate } };
+        http.Request.Headers.Host = "member:2379";
+        http.Request.Headers.Origin = origin;
+
+        Assert.Equal(user, Credentials.Of(http).CertifiedUser);
     }
 
     private static X509Certificate2 Certificate(string subject)

@@ -1,0 +1,270 @@
+using System.Buffers;
+using System.Globalization;
+using System.Net;
+using System.Text;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Http;
+
+/// <summary>The operations of the HTTP facade.</summary>
+internal enum HttpOperation
+{
+    /// <summary>The path has no operation for the request's method.</summary>
+    Unknown,
+    Get,
+    Put,
+    Delete,
+    List,
+    Watch,
+}
+
+/// <summary>One request to the HTTP facade: its operation, its keys, its caller and its reply.</summary>
+internal sealed class HttpCall
+{
+    internal const string KeysPath = "/kv";
+    internal const string WatchPath = "/watch";
+
+    // No key is empty, and a role for all keys begins at the zero byte, as in etcd.
+    private static readonly KeyRange AllKeys = new(new byte[1], ReadOnlyMemory<byte>.Empty);
+
+    private readonly HttpContext _http;
+    private readonly bool _isWatchPath;
+    private readonly string _path;
+    private readonly string[][] _query;
+
+    internal HttpCall(HttpContext http, Authenticator authenticator)
+    {
+        _http = http;
+        _isWatchPath = http.Request.Path.StartsWithSegments(WatchPath);
+
+        // Request.Path can't name every key: it has lost its dot segments, and it spells "%2F" and "%252F" alike.
+        var target = http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget.Split('?', 2);
+        var parameters = target.ElementAtOrDefault(1)?.Split('&', StringSplitOptions.RemoveEmptyEntries) ?? [];
+        _path = target[0];
+        _query = Array.ConvertAll(parameters, parameter => parameter.Split('=', 2));
+        Operation = SelectOperation();
+        OperationName = Operation.ToString().ToLowerInvariant();
+        Account = RequestAccount.Of(http);
+        Store = authenticator.For(
+            ChangeSource.Http,
+            () => Credentials.Of(http),
+            isLong: Operation == HttpOperation.Watch,
+            Account,
+            Aborted
+        );
+
+        // Any writer could store a script. If a browser ran it as a page of this port, the script could use the
+        // dashboard and all keys with the rights of whoever opened it.
+        var headers = http.Response.Headers;
+        headers.XContentTypeOptions = "nosniff";
+        headers.ContentSecurityPolicy = "default-src 'none'; sandbox";
+
+        // A cache would answer with stale values, and keep secrets on its disk.
+        headers.CacheControl = "no-store";
+    }
+
+    internal HttpOperation Operation { get; }
+
+    internal string OperationName { get; }
+
+    internal RequestAccount Account { get; }
+
+    /// <summary>Gets the store, which checks the caller's credentials and permissions at each use.</summary>
+    internal CallerStore Store { get; }
+
+    /// <summary>Gets the key or the prefix of the request. <see cref="Validate"/> sets it.</summary>
+    internal KeyRange Keys { get; private set; }
+
+    internal IHeaderDictionary Headers => _http.Request.Headers;
+
+    internal HttpResponse Response => _http.Response;
+
+    internal CancellationToken Aborted => _http.RequestAborted;
+
+    /// <summary>Gets whether the request is a watch whose stream has begun.</summary>
+    internal bool IsStreaming => Operation == HttpOperation.Watch && Response.StatusCode == StatusCodes.Status200OK;
+
+    /// <summary>Gets the size of the path and of both bodies, as far as their headers tell it.</summary>
+    internal long TransferredBytes => _path.Length + (Headers.ContentLength ?? 0) + (Response.ContentLength ?? 0);
+
+    private string Route => _isWatchPath ? WatchPath : KeysPath;
+
+    /// <summary>Gets the part of the path after the route and its slash, still percent-encoded.</summary>
+    private string KeyInPath => _path[Math.Min(Route.Length + 1, _path.Length)..];
+
+    /// <summary>Checks the request's URL, and reads <see cref="Keys"/> from it.</summary>
+    /// <exception cref="HttpProblem">The URL is invalid for the operation, or a health check has sent it.</exception>
+    internal void Validate()
+    {
+        // A Consul client chooses the URL of a health check and reads its reply. It could otherwise read keys outside
+        // of the Consul API's root, from a port that only the member can reach.
+        if (Headers.ContainsKey(BrowserPolicy.ProbeHeader))
+        {
+            throw new HttpProblem(StatusCodes.Status403Forbidden, "A health check may not use keys. Check /readyz.");
+        }
+
+        if (_path != Route && !_path.StartsWith(Route + "/", StringComparison.Ordinal))
+        {
+            throw HttpProblem.BadRequest($"The path must begin with {Route}, spelled exactly so.");
+        }
+
+        if (Operation != HttpOperation.Unknown)
+        {
+            CheckParameterNames();
+            Keys = ReadKeys();
+        }
+    }
+
+    /// <summary>Returns the bytes of a query parameter, or null if it is absent.</summary>
+    internal byte[]? GetBytes(string name) => Find(name) is { } text ? Decode(text) : null;
+
+    /// <summary>Returns a query parameter that is a whole number, or null if it is absent.</summary>
+    /// <exception cref="HttpProblem">It is no number of at least <paramref name="min"/>.</exception>
+    internal long? GetNumber(string name, long min) => Find(name) is { } text ? ParseNumber(name, text, min) : null;
+
+    /// <exception cref="HttpProblem">The text is no number of at least <paramref name="min"/>.</exception>
+    internal static long ParseNumber(string name, string text, long min) =>
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= min
+            ? number
+            : throw HttpProblem.BadRequest($"{name} must be a whole number of at least {min}.");
+
+    /// <summary>Reads the whole body. Returns null as soon as it has more than <paramref name="maxBytes"/>.</summary>
+    /// <exception cref="HttpProblem">The body is incomplete or has an invalid framing.</exception>
+    internal async ValueTask<byte[]?> ReadBodyAsync(long maxBytes)
+    {
+        if (Headers.ContentLength > maxBytes)
+        {
+            return null;
+        }
+
+        var reader = _http.Request.BodyReader;
+        try
+        {
+            while (true)
+            {
+                var read = await reader.ReadAsync(Aborted);
+                var buffer = read.Buffer;
+                if (buffer.Length <= maxBytes && !read.IsCompleted)
+                {
+                    reader.AdvanceTo(buffer.Start, buffer.End);
+                    continue;
+                }
+
+                try
+                {
+                    // The web server holds the body once, and the command will hold it again.
+                    Account.ChargeInput(2 * buffer.Length);
+                    return buffer.Length <= maxBytes ? buffer.ToArray() : null;
+                }
+                finally
+                {
+                    reader.AdvanceTo(buffer.End);
+                }
+            }
+        }
+        catch (BadHttpRequestException e)
+        {
+            throw new HttpProblem(e.StatusCode, e.Message);
+        }
+    }
+
+    /// <summary>Tells the client which revision of the store has answered, so that it can watch from there.</summary>
+    internal void SetRevision(long revision) => Response.Headers["PaxosStore-Revision"] = $"{revision}";
+
+    /// <summary>Sends a complete reply. The web server drops the body if the request is a HEAD.</summary>
+    internal async Task SendAsync(string contentType, ReplyBuffer body)
+    {
+        Account.EndRead();
+        Response.ContentType = contentType;
+        Response.ContentLength = body.Length;
+        await Response.StartAsync(Aborted);
+        await body.SendAsync(Response.BodyWriter, Aborted);
+    }
+
+    /// <summary>Counts work of this request for <c>paxosctl top</c>.</summary>
+    internal void Record(in RequestCounts counts) =>
+        Store.Monitor.Record(Store.Client, OperationName, Keys.Start.Span, counts);
+
+    internal HttpProblem MethodNotAllowed()
+    {
+        Response.Headers.Allow = _isWatchPath ? "GET" : "GET, HEAD, PUT, DELETE";
+        return new HttpProblem(
+            StatusCodes.Status405MethodNotAllowed,
+            _isWatchPath
+                ? "A watch needs the method GET."
+                : "Read a key with GET, write it with PUT (curl -X PUT), and delete it with DELETE."
+        );
+    }
+
+    private HttpOperation SelectOperation() =>
+        (_http.Request.Method, _isWatchPath) switch
+        {
+            ("GET", true) => HttpOperation.Watch,
+            ("GET" or "HEAD", false) when KeyInPath.Length == 0 && Find("key") is null => HttpOperation.List,
+            ("GET" or "HEAD", false) => HttpOperation.Get,
+            ("PUT", false) => HttpOperation.Put,
+            ("DELETE", false) => HttpOperation.Delete,
+            _ => HttpOperation.Unknown,
+        };
+
+    /// <summary>
+    /// Refuses a parameter that would have no effect. Otherwise <c>PUT /kv/a?cas=5</c> would write without a condition,
+    /// and a mistyped <c>?prefx=a</c> would list all keys.
+    /// </summary>
+    private void CheckParameterNames()
+    {
+        string[] known = Operation switch
+        {
+            HttpOperation.List => ["prefix", "limit", "from", "revision"],
+            HttpOperation.Watch => ["key", "prefix", "after"],
+            _ => ["key"],
+        };
+        var unused = known.ToHashSet(StringComparer.Ordinal);
+        if (_query.FirstOrDefault(parameter => !unused.Remove(parameter[0])) is [var name, ..])
+        {
+            throw HttpProblem.BadRequest(
+                $"The parameter \"{RequestMonitor.Show(Encoding.UTF8.GetBytes(name))}\" is unknown or repeated. A "
+                    + $"{OperationName} takes: {string.Join(", ", known)}. If a key contains \"?\", write it as %3F."
+            );
+        }
+    }
+
+    private KeyRange ReadKeys()
+    {
+        // A plus sign stands for a space only in a query.
+        var inPath = KeyInPath.Length > 0 ? Decode(KeyInPath.Replace("+", "%2B", StringComparison.Ordinal)) : null;
+        var isKeyRequired = Operation is not (HttpOperation.List or HttpOperation.Watch);
+        return (inPath, GetBytes("key"), GetBytes("prefix")) switch
+        {
+            (not null, _, _) when _isWatchPath => throw HttpProblem.BadRequest(
+                "Name what to watch in the query: /watch?key=KEY or /watch?prefix=PREFIX."
+            ),
+            ({ } key, null, null) => KeyRange.SingleKey(key),
+            (null, { Length: > 0 } key, null) => KeyRange.SingleKey(key),
+            (null, null, { Length: > 0 } prefix) => KeyRange.Prefix(prefix),
+            (null, null, _) when !isKeyRequired => AllKeys,
+            (null, null or [], null) => throw HttpProblem.BadRequest("The key is empty. Name it: /kv/KEY."),
+            _ => throw HttpProblem.BadRequest("The URL names its keys twice. Keep one of the path, key and prefix."),
+        };
+    }
+
+    private string? Find(string name) =>
+        Array.Find(_query, parameter => parameter[0] == name) is { } found ? found.ElementAtOrDefault(1) ?? "" : null;
+
+    /// <summary>Decodes percent escapes to bytes, which need not be UTF-8.</summary>
+    private static byte[] Decode(string text)
+    {
+        for (var at = text.IndexOf('%', StringComparison.Ordinal); at >= 0; at = text.IndexOf('%', at + 1))
+        {
+            if (!Uri.IsHexEncoding(text, at))
+            {
+                throw HttpProblem.BadRequest("Two hexadecimal digits must follow each %. Write a percent sign as %25.");
+            }
+        }
+
+        var bytes = Encoding.UTF8.GetBytes(text);
+        return WebUtility.UrlDecodeToBytes(bytes, 0, bytes.Length);
+    }
+}

@@ -1,0 +1,135 @@
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.WebUtilities;
+using PaxosStore.Kv.Primitives;
+using static Microsoft.AspNetCore.Http.StatusCodes;
+
+namespace PaxosStore.Api.Http;
+
+/// <summary>An error of the HTTP facade, which the client gets as the problem details of RFC 9457.</summary>
+/// <param name="status">The HTTP status.</param>
+/// <param name="detail">What is wrong, and what to do next.</param>
+[SuppressMessage("Design", "CA1064", Justification = "It never leaves the facade.")]
+internal sealed class HttpProblem(int status, string detail) : Exception(detail)
+{
+    private const string ListAgain = "List the keys again, and continue from the revision of that list.";
+
+    internal int Status => status;
+
+    /// <summary>Gets the store's reason, or <see cref="KvErrorCode.None"/> if the facade has refused the request.</summary>
+    internal KvErrorCode Code { get; init; }
+
+    /// <summary>Gets whether the request may have changed a key, or may still do so.</summary>
+    internal KvOutcome Outcome { get; init; }
+
+    /// <summary>Gets the oldest revision that is left after a compaction, or 0.</summary>
+    internal long CompactRevision { get; init; }
+
+    internal static HttpProblem BadRequest(string detail) => new(Status400BadRequest, detail);
+
+    internal static HttpProblem KeyNotFound(ReadOnlySpan<byte> key) =>
+        new(Status404NotFound, $"The key \"{RequestMonitor.Show(key)}\" does not exist.")
+        {
+            Code = KvErrorCode.KeyNotFound,
+        };
+
+    internal static HttpProblem PreconditionFailed() =>
+        new(
+            Status412PreconditionFailed,
+            "The key does not satisfy If-Match or If-None-Match. Get it again for its current value and ETag."
+        );
+
+    internal static HttpProblem Denied(string denial) =>
+        new(
+            Status403Forbidden,
+            $"Permission denied: {denial}. Ask for a role with that permission. A conditional write also needs the "
+                + "permission to read."
+        )
+        {
+            Code = KvErrorCode.PermissionDenied,
+        };
+
+    internal static HttpProblem Unexpected(bool hasWritten) =>
+        new(Status500InternalServerError, "The member has failed unexpectedly. Its log has the reason.")
+        {
+            Outcome = hasWritten ? KvOutcome.Unknown : KvOutcome.DidNotHappen,
+        };
+
+    /// <summary>Converts an error of the store. Only an unknown outcome gets 504, and 503 is always safe to repeat.</summary>
+    internal static HttpProblem From(KvException error)
+    {
+        var (status, detail) = error switch
+        {
+            { Outcome: KvOutcome.Unknown } => (
+                Status504GatewayTimeout,
+                $"{error.Message} Get the key to find out, or repeat the write with If-Match."
+            ),
+            { Code: KvErrorCode.UserEmpty } => (
+                Status401Unauthorized,
+                "Authentication is enabled. Send a user and a password (curl -u), a token, or a client certificate."
+            ),
+            { Code: KvErrorCode.AuthFailed or KvErrorCode.AuthOldRevision } => (
+                Status401Unauthorized,
+                "The user or the password is wrong, or the token is no longer valid. Sign in again."
+            ),
+            { Code: KvErrorCode.Compacted } => (Status410Gone, $"{error.Message} {ListAgain}"),
+            { Code: KvErrorCode.FutureRevision } => (Status400BadRequest, $"{error.Message} {ListAgain}"),
+            { Code: KvErrorCode.RequestTooLarge or KvErrorCode.TooCostly } => (Status413PayloadTooLarge, error.Message),
+            { Code: KvErrorCode.NoSpace or KvErrorCode.NoMemory } => (Status507InsufficientStorage, error.Message),
+            _ => (Status503ServiceUnavailable, $"{error.Message} Try again, at another member if there is one."),
+        };
+        return new HttpProblem(status, detail) { Code = error.Code, Outcome = error.Outcome, CompactRevision = error.CompactRevision };
+    }
+
+    /// <summary>Sends the problem as the reply. It is short, so no account can refuse its memory.</summary>
+    internal async Task WriteAsync(HttpContext http)
+    {
+        var body = ToJsonLine();
+        var response = http.Response;
+        response.StatusCode = status;
+        response.ContentType = "application/problem+json";
+        response.ContentLength = body.Length;
+        response.Headers.XContentTypeOptions = "nosniff";
+        response.Headers.ETag = default;
+        if (status == Status401Unauthorized)
+        {
+            response.Headers.WWWAuthenticate = new(["Basic realm=\"PaxosStore\", charset=\"UTF-8\"", "Bearer"]);
+        }
+
+        if (status == Status503ServiceUnavailable)
+        {
+            response.Headers.RetryAfter = "1";
+        }
+
+        await response.BodyWriter.WriteAsync(body);
+    }
+
+    internal ReadOnlyMemory<byte> ToJsonLine()
+    {
+        var line = new ArrayBufferWriter<byte>();
+        using (var json = EntryJson.CreateWriter(line))
+        {
+            json.WriteStartObject();
+            json.WriteString("type", "about:blank");
+            json.WriteString("title", ReasonPhrases.GetReasonPhrase(status));
+            json.WriteNumber("status", status);
+            json.WriteString("detail", Message);
+            json.WriteString("outcome", Outcome == KvOutcome.Unknown ? "unknown" : "did-not-happen");
+            if (Code != KvErrorCode.None)
+            {
+                json.WriteString("code", Code.ToString());
+            }
+
+            if (CompactRevision > 0)
+            {
+                json.WriteNumber("compactRevision", CompactRevision);
+            }
+
+            json.WriteEndObject();
+        }
+
+        line.Write("\n"u8);
+        return line.WrittenMemory;
+    }
+}

@@ -1,0 +1,14 @@
+using Microsoft.Extensions.Logging;
+
+namespace PaxosStore.Api.Http;
+
+/// <summary>Log messages of the HTTP facade. Client errors are not logged.</summary>
+internal static partial class Log
+{
+    [LoggerMessage(
+        EventId = 2060,
+        Level = LogLevel.Error,
+        Message = "unexpected failure of an HTTP {Operation}; please report it with the lines below"
+    )]
+    internal static partial void HttpRequestFailed(this ILogger logger, Exception exception, string operation);
+}

@@ -1,0 +1,99 @@
+using System.Text;
+using System.Text.Json;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Api.Tests.Http;
+
+/// <summary>The base of the HTTP facade's tests. It holds every error against RFC 9457 and the OpenAPI document.</summary>
+public abstract class FacadeTest : IAsyncLifetime, IDisposable
+{
+    private readonly FacadeClient _facade = new();
+    private readonly CancellationTokenSource _limit = new(TimeSpan.FromMinutes(2));
+    private JsonElement _paths;
+
+    private protected ApiHost Api { get; private set; } = null!;
+
+    private protected CancellationToken Limit => _limit.Token;
+
+    public async Task InitializeAsync()
+    {
+        Api = await ApiHost.StartAsync();
+        _paths = (await GetAsync("/openapi.json")).Json.GetProperty("paths");
+    }
+
+    public async Task DisposeAsync()
+    {
+        await Api.DisposeAsync();
+        Assert.DoesNotContain(Api.Log.Lines(), line => line.StartsWith("Error", StringComparison.Ordinal));
+    }
+
+    public void Dispose()
+    {
+        _facade.Dispose();
+        _limit.Dispose();
+        GC.SuppressFinalize(this);
+    }
+
+    private protected static (string, string) Basic(string user, string? password = null) =>
+        ("Authorization", "Basic " + Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{password ?? user}")));
+
+    private protected Task<FacadeReply> GetAsync(string target, params (string, string)[] headers) =>
+        SendAsync("GET", target, body: null, headers);
+
+    private protected Task<FacadeReply> PutAsync(string target, string value, params (string, string)[] headers) =>
+        SendAsync("PUT", target, Encoding.UTF8.GetBytes(value), headers);
+
+    private protected async Task<FacadeReply> SendAsync(
+        string method,
+        string target,
+        byte[]? body,
+        params (string, string)[] headers
+    )
+    {
+        var reply = await _facade.SendAsync(method, Api.Endpoint + target, body, headers, Limit);
+        if (reply.Status >= 400 && method != "HEAD")
+        {
+            Assert.Equal("application/problem+json", reply.Header("Content-Type"));
+            Assert.Equal(reply.Status, reply.Json.GetProperty("status").GetInt32());
+            Assert.All((string[])["type", "title", "detail", "outcome"], name =>
+                Assert.NotEmpty(reply.Json.GetProperty(name).GetString()!)
+            );
+        }
+
+        if (FindOperation(method, target) is { } operation && reply.Status != 421)
+        {
+            var isDocumented = operation.GetProperty("responses").TryGetProperty($"{reply.Status}", out _);
+            Assert.True(isDocumented, $"openapi.json lacks {reply.Status} for {method} {target}: {reply.Text}");
+        }
+
+        return reply;
+    }
+
+    /// <summary>Sends a request that must get an error, say that nothing happened, and leave the store as it is.</summary>
+    private protected async Task<FacadeReply> AssertRefusedAsync(
+        int status,
+        string method,
+        string target,
+        params (string, string)[] headers
+    )
+    {
+        var before = Api.Store.View.Revision;
+        var reply = await SendAsync(method, target, method is "PUT" or "POST" ? [1] : null, headers);
+        Assert.True(reply.Status == status, $"{method} {target}: {reply.Status} {reply.Text}");
+        Assert.Equal("did-not-happen", reply.Json.GetProperty("outcome").GetString());
+        Assert.Equal(before, Api.Store.View.Revision);
+        return reply;
+    }
+
+    private JsonElement? FindOperation(string method, string target)
+    {
+        var path = target.Split('?')[0];
+        var template = path.Length > 4 && path.StartsWith("/kv/", StringComparison.Ordinal) ? "/kv/{key}" : path;
+        return
+            _paths.ValueKind == JsonValueKind.Object
+            && _paths.TryGetProperty(template, out var item)
+            && item.TryGetProperty(method.ToLowerInvariant(), out var operation)
+            ? operation
+            : null;
+    }
+}
