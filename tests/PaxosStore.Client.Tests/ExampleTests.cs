@@ -48,13 +48,7 @@ public partial class ExampleTests
     private static async Task RunPageAsync(string page, string endpoint)
     {
         var text = await File.ReadAllTextAsync(Path.Combine(Repository.Root, page));
-
-        // The README's other example belongs to PaxosStore.Akka.
-        var examples = CodeBlock()
-            .Matches(text)
-            .Select(block => block.Groups[1].Value)
-            .Where(code => page != "README.md" || code.Contains("new PaxosStoreClient", StringComparison.Ordinal))
-            .ToList();
+        var examples = CodeBlock().Matches(text).Select(block => block.Groups[1].Value).ToList();
         Assert.NotEmpty(examples);
         foreach (var code in examples)
         {

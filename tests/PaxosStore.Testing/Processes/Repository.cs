@@ -6,6 +6,9 @@ internal static class Repository
     /// <summary>Gets the directory that holds <c>global.json</c>.</summary>
     public static string Root { get; } = FindRoot();
 
+    /// <summary>Gets the configuration in which the tests were built, such as <c>Release</c>.</summary>
+    public static string Configuration { get; } = new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name;
+
     /// <summary>Gets the directory for test measurements, such as recovery times.</summary>
     public static string Results { get; } =
         Directory.CreateDirectory(Path.Combine(Root, "artifacts", "cluster-tests")).FullName;

@@ -1,0 +1,140 @@
+using System.Net.NetworkInformation;
+using System.Text.RegularExpressions;
+using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Cluster.Tests.Operations;
+
+/// <summary>
+/// Runs the commands of the README, and then those of the HTTP guide, in order and on the real ports. Each command must
+/// succeed, and print what its comment promises. The README's C# either quotes a sample that these commands run, or is
+/// run by the client's <c>ExampleTests</c>.
+/// </summary>
+[Collection(ExclusiveCollection.Name)]
+[Trait("Suite", "Long")]
+[Trait("Load", "Light")]
+public sealed partial class ReadmeTests : IDisposable
+{
+    private const string Server = "dotnet run --project src/PaxosStore.Server";
+    private const string AllTests = "dotnet test";
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(Profile.Choose(ci: 4, full: 14));
+    private static readonly int[] Ports = [2379, 2380, 4053, 4054];
+
+    // CI has built every project and runs the quick suite itself. Only the full profile repeats both.
+    private static readonly string SkipBuilds = $$"""
+        dotnet() { command dotnet "$1" --no-build -c {{Repository.Configuration}} "${@:2}"; }
+        """;
+
+    private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-readme-").FullName;
+    private readonly List<BackgroundProcess> _running = [];
+
+    public void Dispose()
+    {
+        foreach (var process in _running)
+        {
+            process.Kill(entireProcessTree: true);
+            process.Dispose();
+        }
+
+        Directory.Delete(_directory, recursive: true);
+    }
+
+    [SkippableFact]
+    public async Task The_commands_of_the_README_work_as_written()
+    {
+        var commands = ReadCommands("README.md");
+
+        Assert.Equal([Server, AllTests], commands.Take(2).Select(command => command.Text));
+        await RunAsync(commands.Where(command => Profile.IsFull || command.Text != AllTests));
+    }
+
+    [SkippableFact]
+    public Task The_commands_of_the_HTTP_guide_work_as_written() =>
+        RunAsync([ReadCommands("README.md")[0], .. ReadCommands("docs/use/http.md")]);
+
+    private async Task RunAsync(IEnumerable<PageCommand> commands)
+    {
+        Programs.Require("curl");
+        var listeners = IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners();
+        Programs.Require(!listeners.Any(l => Ports.Contains(l.Port)), $"the ports {string.Join(", ", Ports)}");
+        foreach (var command in commands)
+        {
+            var output = command.RunsUntilStopped ? await StartAsync(command) : await CompleteAsync(command);
+            Assert.True(output.Contains(command.Prints, StringComparison.Ordinal), $"{command} printed:\n{output}");
+        }
+
+        Assert.All(_running, process => Assert.False(process.HasExited, process.Log));
+    }
+
+    private async Task<string> StartAsync(PageCommand command)
+    {
+        var log = Path.Combine(_directory, $"{_running.Count}.log");
+        string[] words = ["env", $"PAXOSSTORE_DATA_DIR={_directory}/data", "bash", "-c", InShell(command)];
+        var process = new BackgroundProcess(log, words, Repository.Root);
+        _running.Add(process);
+        await Poll.UntilAsync(
+            $"{command} prints its text",
+            () => process.HasExited || process.Log.Contains(command.Prints, StringComparison.Ordinal),
+            Timeout
+        );
+        return process.Log;
+    }
+
+    private async Task<string> CompleteAsync(PageCommand command)
+    {
+        var result = await Programs.RunAsync(
+            "bash",
+            ["-c", InShell(command)],
+            timeout: Timeout,
+            directory: Repository.Root
+        );
+        Assert.True(result.ExitCode == 0, $"{command}: {result}");
+
+        // curl succeeds with every status, and a test run succeeds if its filter selects nothing.
+        var isProblem = result.Output.Contains("\"outcome\":\"", StringComparison.Ordinal);
+        Assert.False(isProblem && command.Prints is "", $"{command}: {result}");
+        if (command.Text.StartsWith(AllTests, StringComparison.Ordinal))
+        {
+            Assert.Matches("Passed: +[1-9]", result.Output);
+        }
+
+        return result.Output;
+    }
+
+    /// <summary>Returns a script that runs the command as a new user's terminal would, and keeps its variables.</summary>
+    private string InShell(PageCommand command) =>
+        $$"""
+            set -ea
+            unset "${!PAXOSTEST_@}" PAXOSSTORE_REQUIRE_ALL
+            [ ! -e '{{_directory}}/variables' ] || . '{{_directory}}/variables'
+            {{(Profile.IsFull ? "" : SkipBuilds)}}
+            {{command.Text}}
+            export -p >'{{_directory}}/variables'
+            """;
+
+    /// <summary>Returns the lines of the page's shell blocks, and the commands in its tables.</summary>
+    private static List<PageCommand> ReadCommands(string page) =>
+        [
+            .. Commands()
+                .Matches(File.ReadAllText(Path.Combine(Repository.Root, page)))
+                .SelectMany(match => match.Groups["lines"].Value.Split('\n'))
+                .Select(PageCommand.Parse),
+        ];
+
+    [GeneratedRegex(@"```sh\n(?<lines>.*?)\n```|\| `(?<lines>(dotnet|curl) [^`]*)`", RegexOptions.Singleline)]
+    private static partial Regex Commands();
+
+    /// <summary>A line such as <c>curl -N URL  # until Ctrl+C; prints: TEXT</c>.</summary>
+    private sealed record PageCommand(string Text, bool RunsUntilStopped, string Prints)
+    {
+        public static PageCommand Parse(string line)
+        {
+            var parts = line.Split("  # ", 2);
+            var comment = parts.ElementAtOrDefault(1) ?? "";
+            var prints = comment.Split("prints: ", 2).ElementAtOrDefault(1) ?? "";
+            return new(parts[0].Trim(), comment.StartsWith("until Ctrl+C", StringComparison.Ordinal), prints);
+        }
+
+        public override string ToString() => $"`{Text}`";
+    }
+}
