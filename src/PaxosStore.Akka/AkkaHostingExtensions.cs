@@ -5,7 +5,9 @@ using Akka.Cluster;
 using Akka.Configuration;
 using Akka.Discovery;
 using Akka.Hosting;
+using Akka.Persistence.Hosting;
 using PaxosStore.AkkaNet.Downing;
+using PaxosStore.AkkaNet.Persistence;
 using PaxosStore.Client;
 
 namespace PaxosStore.AkkaNet;
@@ -48,6 +50,23 @@ public static class AkkaHostingExtensions
         ArgumentNullException.ThrowIfNull(options);
         return builder.AddSetup(new PaxosStoreSetup(options)).WithPaxosStore();
     }
+
+    /// <summary>
+    /// Makes the store the default journal and snapshot store, for persistent actors and for the entities that
+    /// sharding remembers.
+    /// </summary>
+    /// <param name="builder">The builder.</param>
+    /// <param name="configureJournal">Adds event adapters or a health check to the journal.</param>
+    /// <param name="configureSnapshots">Adds a health check to the snapshot store.</param>
+    public static AkkaConfigurationBuilder WithPaxosPersistence(
+        this AkkaConfigurationBuilder builder,
+        Action<AkkaPersistenceJournalBuilder>? configureJournal = null,
+        Action<AkkaPersistenceSnapshotBuilder>? configureSnapshots = null
+    ) =>
+        builder
+            .WithPaxosStore()
+            .WithJournal(new PaxosJournalOptions(), configureJournal)
+            .WithSnapshot(new PaxosSnapshotOptions(), configureSnapshots);
 
     /// <summary>Makes <see cref="PaxosDowningProvider"/> resolve the cluster's crashes and partitions.</summary>
     /// <param name="builder">The builder.</param>

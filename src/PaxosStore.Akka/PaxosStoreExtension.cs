@@ -5,6 +5,7 @@ using Akka.Configuration;
 using Akka.DependencyInjection;
 using Akka.Streams.Dsl;
 using PaxosStore.AkkaNet.Actors;
+using PaxosStore.AkkaNet.Persistence;
 using PaxosStore.Client;
 
 namespace PaxosStore.AkkaNet;
@@ -24,6 +25,8 @@ public sealed class PaxosStoreExtension : IExtension
         var config = system.Settings.Config.GetConfig("akka.paxos-store");
         _keyPrefix = config.GetString("key-prefix");
         Client = ResolveClient(system, config);
+        var application = StreamKeys.Escape(config.GetOptional("persistence.application-name") ?? system.Name);
+        Streams = new StreamRegistry(Client, $"{_keyPrefix}persistence/{application}/");
         var props = Props.Create<FacadeActor>(Client, new FacadeSettings(system.Settings.Config));
         Facade = system.SystemActorOf(props.WithDeploy(Deploy.Local), "paxos-store");
     }
@@ -34,7 +37,7 @@ public sealed class PaxosStoreExtension : IExtension
     public static Config DefaultConfig { get; } =
         ConfigurationFactory.FromResource<PaxosStoreExtension>("PaxosStore.Akka.reference.conf");
 
-    /// <summary>The client that the facade, downing, leases and discovery share.</summary>
+    /// <summary>The client that the facade, persistence, downing, leases and discovery share.</summary>
     public IPaxosStoreClient Client { get; }
 
     /// <summary>The facade actor, <c>/system/paxos-store</c>.</summary>
@@ -42,6 +45,9 @@ public sealed class PaxosStoreExtension : IExtension
 
     /// <summary>The latest claim of each lease that this ActorSystem has acquired, by the lease's name.</summary>
     internal ConcurrentDictionary<string, LeaseClaim> Claims { get; } = new();
+
+    /// <summary>What the journal and the snapshot store share.</summary>
+    internal StreamRegistry Streams { get; }
 
     /// <summary>Gets the extension, and starts it on first use.</summary>
     /// <exception cref="ConfigurationException">Neither endpoints nor a client are configured.</exception>

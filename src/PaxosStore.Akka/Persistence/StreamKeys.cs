@@ -1,0 +1,78 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using PaxosStore.Client;
+
+namespace PaxosStore.AkkaNet.Persistence;
+
+/// <summary>The keys of a stream, which is all that the store keeps for one persistence ID.</summary>
+/// <remarks>
+/// <code>
+/// {prefix}{ID}/head                                        see <see cref="Persistence.Head"/>
+/// {prefix}{ID}/events/{last sequence number}-{count}-{size}  the events of one atomic write
+/// {prefix}{ID}/snapshots/{sequence number}-{ticks}           one snapshot
+/// </code>
+/// Sequence numbers have 19 digits, so that the keys sort by them. A listing without values tells which snapshot
+/// matches a criterion, and how many bytes a page of events will have.
+/// </remarks>
+internal sealed partial class StreamKeys(string prefix, string persistenceId)
+{
+    private readonly string _prefix = $"{prefix}{Escape(persistenceId)}/";
+
+    public string PersistenceId => persistenceId;
+
+    public string Head => $"{_prefix}head";
+
+    /// <summary>
+    /// Escapes the slash, so that no stream lies inside another, and surrogates, because UTF-8 would turn all unpaired
+    /// ones into the same character.
+    /// </summary>
+    public static string Escape(string name) => Reserved().Replace(name, match => $"%{(int)match.Value[0]:X2}");
+
+    public static WriteKey ParseWrite(Entry entry) =>
+        NumbersOf(entry) is [var last, var count, var size]
+            ? new WriteKey(entry.Key, last - count + 1, last, size)
+            : throw Foreign(entry);
+
+    public static SnapshotKey ParseSnapshot(Entry entry) =>
+        NumbersOf(entry) is [var sequenceNr, var ticks]
+            ? new SnapshotKey(entry.Key, sequenceNr, new DateTime(ticks, DateTimeKind.Utc))
+            : throw Foreign(entry);
+
+    public static InvalidDataException Foreign(Entry entry) =>
+        new($"This version of the persistence plug-in did not write the key {entry.Key}. Restore or delete the key.");
+
+    /// <summary>Returns the smallest key that is greater than the given one.</summary>
+    public static Bytes After(Bytes key) => (byte[])[.. key.Memory.Span, 0];
+
+    public string Write(long lastSequenceNr, int count, int size) =>
+        $"{_prefix}events/{lastSequenceNr:D19}-{count}-{size}";
+
+    public string Snapshot(long sequenceNr, DateTime timestamp) =>
+        $"{_prefix}snapshots/{sequenceNr:D19}-{timestamp.Ticks}";
+
+    /// <summary>Selects the writes whose last event lies between two sequence numbers, both included.</summary>
+    public KeyRange Writes(long from = 0, long to = long.MaxValue) => Between("events", from, to);
+
+    /// <summary>Selects the snapshots between two sequence numbers, both included.</summary>
+    public KeyRange Snapshots(long from = 0, long to = long.MaxValue) => Between("snapshots", from, to);
+
+    private static long[] NumbersOf(Entry entry) =>
+        [.. Numbers().Match(entry.Key.ToString()).Groups["number"].Captures.Select(Parse)];
+
+    private static long Parse(Capture number) => long.Parse(number.ValueSpan, CultureInfo.InvariantCulture);
+
+    [GeneratedRegex(@"[%/\p{Cs}]")]
+    private static partial Regex Reserved();
+
+    [GeneratedRegex("/(?<number>[0-9]{19})(-(?<number>[0-9]+))+$")]
+    private static partial Regex Numbers();
+
+    // A dot sorts after the hyphen that follows each sequence number.
+    private KeyRange Between(string folder, long from, long to) =>
+        new($"{_prefix}{folder}/{Math.Max(from, 0):D19}", $"{_prefix}{folder}/{Math.Max(to, 0):D19}.");
+}
+
+/// <summary>The key of an atomic write, its first and last sequence number, and the bytes of its value.</summary>
+internal readonly record struct WriteKey(Bytes Key, long First, long Last, long Size);
+
+internal readonly record struct SnapshotKey(Bytes Key, long SequenceNr, DateTime Timestamp);

@@ -1,0 +1,75 @@
+using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
+using Akka.Actor;
+using Akka.Persistence;
+using PaxosStore.Client;
+
+namespace PaxosStore.AkkaNet.Persistence;
+
+/// <summary>
+/// Runs the requests of the journal and the snapshot store in order for each persistence ID, and remembers what each
+/// actor has seen of its stream.
+/// </summary>
+/// <remarks>
+/// Without the order, a restarted actor would recover before its last write is stored, and an actor's snapshot and its
+/// next event would each take the other for a second writer.
+/// </remarks>
+internal sealed class StreamRegistry(IPaxosStoreClient client, string prefix)
+{
+    // The table is weak, because an actor's last requests may still run after the actor has stopped.
+    private readonly ConditionalWeakTable<IActorRef, ConcurrentDictionary<string, StreamSession>> _sessions = [];
+    private readonly Dictionary<string, Task> _lastRequests = [];
+
+    public StreamSession SessionOf(IActorRef? actor, string persistenceId) =>
+        // A remote actor, behind Akka's journal proxy, has many references. It gets a new session for each request.
+        actor is IActorRefScope { IsLocal: true }
+            ? _sessions.GetOrCreateValue(actor).GetOrAdd(persistenceId, NewSession)
+            : NewSession(persistenceId);
+
+    /// <summary>Runs a request after all earlier ones for the persistence ID have succeeded or failed.</summary>
+    public async Task<T> RunAsync<T>(IActorRef? actor, string persistenceId, Func<StreamSession, Task<T>> request)
+    {
+        var done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task previous;
+        lock (_lastRequests)
+        {
+            previous = _lastRequests.GetValueOrDefault(persistenceId, Task.CompletedTask);
+            _lastRequests[persistenceId] = done.Task;
+        }
+
+        try
+        {
+            await previous.ConfigureAwait(false);
+            return await request(SessionOf(actor, persistenceId)).ConfigureAwait(false);
+        }
+        finally
+        {
+            lock (_lastRequests)
+            {
+                if (_lastRequests[persistenceId] == done.Task)
+                {
+                    _lastRequests.Remove(persistenceId);
+                }
+            }
+
+            done.SetResult();
+        }
+    }
+
+    /// <inheritdoc cref="RunAsync{T}"/>
+    public Task RunAsync(IActorRef? actor, string persistenceId, Func<StreamSession, Task> request) =>
+        RunAsync(actor, persistenceId, async session =>
+        {
+            await request(session).ConfigureAwait(false);
+            return true;
+        });
+
+    /// <summary>Reads from the store. Akka reports an exception as unhealthy.</summary>
+    public async Task<PersistenceHealthCheckResult> CheckHealthAsync(CancellationToken cancellationToken)
+    {
+        await client.GetAsync(prefix, cancellationToken).ConfigureAwait(false);
+        return new PersistenceHealthCheckResult(PersistenceHealthStatus.Healthy, "The store answers.");
+    }
+
+    private StreamSession NewSession(string persistenceId) => new(client, new StreamKeys(prefix, persistenceId));
+}
