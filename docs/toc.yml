@@ -18,6 +18,7 @@
     - { name: Host extensions, href: use/dotnet/extensions.md }
     - { name: Embedded member, href: use/dotnet/embedded.md }
     - { name: Akka.NET, href: use/dotnet/akka.md }
+    - { name: Akka.Persistence, href: use/dotnet/persistence.md }
     - { name: Choosing a lock, href: use/dotnet/choosing-a-lock.md }
     - { name: Samples, href: ../samples/README.md }
 - name: Operate

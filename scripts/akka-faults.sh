@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the two Akka samples in separate processes through twenty faults, and prints the takeover times. It takes about
+# Runs the two Akka samples in separate processes through 21 faults, and prints the takeover times. It takes about
 # 15 minutes. It needs root, for a network namespace with packet filters.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."

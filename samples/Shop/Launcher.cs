@@ -44,12 +44,14 @@ internal static class Launcher
     private static async Task SuperviseAsync(string name, string[] arguments, CancellationToken stop)
     {
         string[] ports = [$"--Port={FindPort()}", $"--ManagementPort={FindPort()}"];
-        var start = new ProcessStartInfo("dotnet", [typeof(Launcher).Assembly.Location, .. ports, .. arguments])
-        {
-            RedirectStandardOutput = true,
-        };
+        string[] command = [typeof(Launcher).Assembly.Location, .. ports, .. arguments];
+
+        // Only the first start names the customers. After that, their subscriptions return from the store.
+        string[] customers = ["--Subscribe=ann,bob"];
         while (!stop.IsCancellationRequested)
         {
+            var start = new ProcessStartInfo("dotnet", [.. command, .. customers]) { RedirectStandardOutput = true };
+            customers = [];
             using var node = Process.Start(start)!;
             using var kill = stop.Register(node.Kill);
             Console.WriteLine($"[{name}] started as process {node.Id}");

@@ -4,7 +4,9 @@ using Akka.Coordination;
 using Akka.Discovery;
 using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
+using PaxosStore.AkkaNet.Tests.Persistence;
 using PaxosStore.AkkaNet.Tests.Support;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.AkkaNet.Tests;
@@ -14,6 +16,7 @@ namespace PaxosStore.AkkaNet.Tests;
 public sealed class ExampleTests : StoreTestKit
 {
     private const string Guide = "docs/use/dotnet/akka.md";
+    private const string PersistenceGuide = "docs/use/dotnet/persistence.md";
 
     // The prelude declares its own Console class to capture output, because all tests share System.Console.
     private const string Prelude = """
@@ -22,6 +25,7 @@ public sealed class ExampleTests : StoreTestKit
         static class Console
         {
             public static string Output;
+            public static System.Threading.CancellationTokenSource Interrupt = new();
             public static void WriteLine(string line) => Output += line;
         }
         """;
@@ -34,11 +38,52 @@ public sealed class ExampleTests : StoreTestKit
     ];
 
     [Fact]
-    public async Task The_program_of_the_guide_runs()
+    public async Task Two_copies_of_the_guides_program_form_a_cluster_and_agree()
     {
-        var program = Compile(Blocks(Guide, "csharp").Single());
-        await Task.Run(() => program.EntryPoint!.Invoke(null, [Array.Empty<string>()])).WaitAsync(MaxWait);
-        Assert.Equal("color is green", program.GetType("Console")!.GetField("Output")!.GetValue(null));
+        var seedPort = $"{FreePorts.One()}";
+        var source = Blocks(Guide, "csharp")
+            .Single()
+            .Replace("4053", seedPort)
+            .Replace("WaitForShutdownAsync()", "WaitForShutdownAsync(Console.Interrupt.Token)");
+        Assembly[] nodes = [Compile(source), Compile(source)];
+        List<Task> runs = [];
+        try
+        {
+            foreach (var node in nodes)
+            {
+                var run = RunAsync(node, runs.Count == 0 ? [] : ["--port", $"{FreePorts.One()}"]);
+                runs.Add(run);
+                await EventuallyAsync(() => OutputOf(node) is not null || run.IsCompleted);
+                Assert.Equal($"Nodes: {runs.Count}. The first one had port {seedPort}.", OutputOf(node));
+            }
+        }
+        finally
+        {
+            Array.ForEach(nodes, node => ((CancellationTokenSource)ConsoleField(node, "Interrupt")!).Cancel());
+            await Task.WhenAll(runs).WaitAsync(MaxWait);
+        }
+    }
+
+    [Fact]
+    public async Task The_program_of_the_persistence_guide_keeps_its_state_between_runs()
+    {
+        var program = Compile(Blocks(PersistenceGuide, "csharp").Single());
+        await RunAsync(program, []).WaitAsync(MaxWait);
+        await RunAsync(program, []).WaitAsync(MaxWait);
+        Assert.Equal("The balance is 10.The balance is 20.", OutputOf(program));
+    }
+
+    [Fact]
+    public async Task The_HOCON_of_the_persistence_guide_selects_the_journal_and_the_snapshot_store()
+    {
+        var config = Akka.Configuration.ConfigurationFactory.ParseString(Blocks(PersistenceGuide, "hocon").Single());
+        using var system = ActorSystem.Create("shop", config.WithFallback(PaxosStoreExtension.DefaultConfig));
+        var notebook = await Notebook.OpenAsync(system, "account-1");
+        await notebook.WriteAsync("a");
+        await notebook.SaveSnapshotAsync();
+
+        var entries = await Store.ListAsync(KeyRange.Prefix("akka/persistence/shop/account-1/")).ToListAsync();
+        Assert.Equal(["events", "head", "snapshots"], entries.Select(entry => entry.Key.ToString().Split('/')[4]));
     }
 
     [Theory]
@@ -76,11 +121,21 @@ public sealed class ExampleTests : StoreTestKit
         Assert.IsType<PaxosDiscovery>(Discovery.Get(system).Default);
     }
 
+    private static Task RunAsync(Assembly program, string[] arguments) =>
+        Task.Run(() => program.EntryPoint!.Invoke(null, [arguments]));
+
+    private static string? OutputOf(Assembly program) => (string?)ConsoleField(program, "Output");
+
+    private static object? ConsoleField(Assembly program, string name) =>
+        program.GetType("Console")!.GetField(name)!.GetValue(null);
+
     private static Assembly Compile(string program)
     {
         using var image = new MemoryStream();
         SyntaxTree[] sources = [CSharpSyntaxTree.ParseText(Prelude), CSharpSyntaxTree.ParseText(program)];
-        var result = CSharpCompilation.Create("Example", sources, References).Emit(image);
+
+        // The serializer of events finds their types by the name of the assembly.
+        var result = CSharpCompilation.Create($"Example{Guid.NewGuid():N}", sources, References).Emit(image);
         Assert.True(result.Success, string.Join('\n', result.Diagnostics));
         return Assembly.Load(image.ToArray());
     }

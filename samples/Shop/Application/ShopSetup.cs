@@ -22,6 +22,7 @@ internal static class ShopSetup
         akka.WithClustering().WithPaxosDowning();
         AddDiscovery(akka, host, configuration.GetValue("ManagementPort", 8558));
         AddActors(akka);
+        AddSubscriptions(akka, configuration["Subscribe"]?.Split(',') ?? []);
         return akka;
     }
 
@@ -58,6 +59,25 @@ internal static class ShopSetup
             "billing",
             (_, registry, _) => Props.Create<Billing>(registry.Get<Order>()),
             new ClusterSingletonOptions { LeaseImplementation = lease, LeaseRetryInterval = retry }
+        );
+    }
+
+    private static void AddSubscriptions(AkkaConfigurationBuilder akka, string[] newCustomers)
+    {
+        akka.WithPaxosPersistence();
+        akka.WithShardRegion<Subscription>(
+            "subscriptions",
+            customer => Props.Create<Subscription>(customer),
+            HashCodeMessageExtractor.Create(maxNumberOfShards: 10, message => (message as Subscribe)?.Customer),
+            new ShardOptions
+            {
+                StateStoreMode = StateStoreMode.DData,
+                RememberEntities = true,
+                RememberEntitiesStore = RememberEntitiesStore.Eventsourced,
+            }
+        );
+        akka.WithActors(
+            (system, registry) => system.ActorOf(Props.Create<SignUp>(registry.Get<Subscription>(), newCustomers))
         );
     }
 }

@@ -49,7 +49,7 @@ internal sealed class StreamCodec(ExtendedActorSystem system, Config pluginConfi
         Encode(writer =>
         {
             var tagged = message.Payload as Tagged?;
-            writer.Write(message.Timestamp > 0 ? message.Timestamp : system.Scheduler.Now.UtcTicks);
+            writer.Write(system.Scheduler.Now.UtcTicks);
             writer.Write(message.WriterGuid ?? "");
             writer.Write(message.Manifest ?? "");
             WritePayload(writer, tagged?.Payload ?? message.Payload);

@@ -54,7 +54,7 @@ internal sealed class FaultRound(SampleCluster cluster, Fault fault, bool killsL
     // The store's leader dies while the nodes decide.
     private async Task KillServerAsync()
     {
-        if (killsLeader && cluster.Servers is { } servers)
+        if (killsLeader && fault != Fault.AllKilled && cluster.Servers is { } servers)
         {
             var leader = servers.Members[await servers.LeaderAsync(LongFault)];
             await AwaitRollCallAsync();
@@ -72,7 +72,7 @@ internal sealed class FaultRound(SampleCluster cluster, Fault fault, bool killsL
             Fault.TwoCrashes => CrashTwiceAsync(victim),
             Fault.OneLinkCut => CutOneLinkAsync(victim),
             Fault.StoreOutage => StopStoreAsync(),
-            _ => KillAllAsync(),
+            _ => KillAllAsync(victim),
         };
 
     private async Task StopAsync(SampleNode victim, int signal)
@@ -139,15 +139,27 @@ internal sealed class FaultRound(SampleCluster cluster, Fault fault, bool killsL
         await AwaitTakeoverAsync();
     }
 
-    private async Task KillAllAsync()
+    private async Task KillAllAsync(SampleNode victim)
     {
         var dead = (await cluster.ReadRosterAsync()).Survivors;
         cluster.Healthy = [];
+        await (killsLeader ? KillLeaderDuringWritesAsync(victim) : Task.CompletedTask);
         Array.ForEach(cluster.Nodes, node => node.Kill());
         Array.ForEach(cluster.Nodes, node => node.Start());
         await cluster.UntilAsync("the new nodes succeed the dead ones", async () =>
             !(await cluster.ReadRosterAsync()).Survivors.Intersect(dead).Any()
         );
+    }
+
+    // Each subscription writes once a second. The leader freezes for that long first, so that it dies with writes that
+    // it has not answered.
+    private async Task KillLeaderDuringWritesAsync(SampleNode embeddedLeader)
+    {
+        var server = cluster.Servers is { } servers ? servers.Members[await servers.LeaderAsync(LongFault)] : null;
+        Action<int> signal = server is null ? embeddedLeader.Signal : number => Signals.Send(server.Pid, number);
+        signal(Signals.Stop);
+        await HoldUntilAsync(_clock.Elapsed + TimeSpan.FromSeconds(1));
+        signal(Signals.Kill);
     }
 
     private static async Task FilterAsync(SampleNode node, SampleNode[] others, bool isCut)

@@ -46,6 +46,8 @@ internal sealed class SampleCluster : IAsyncDisposable
 
     public int Handovers { get; private set; }
 
+    public int Renewals { get; private set; }
+
     public async Task<SampleNode> SingletonHolderAsync()
     {
         var holder = HolderOf((await _client.GetAsync(BillingKey))!);
@@ -114,6 +116,7 @@ internal sealed class SampleCluster : IAsyncDisposable
         await AwaitWorkingAsync(Nodes, Stopwatch.StartNew());
         await AwaitRecordedAsync(Nodes);
         await CheckLedgerAsync();
+        await CheckSubscriptionsAsync();
     }
 
     public async Task UntilAsync(string what, Func<Task<bool>> condition)
@@ -184,6 +187,15 @@ internal sealed class SampleCluster : IAsyncDisposable
                 return;
             }
         }
+    }
+
+    private async Task CheckSubscriptionsAsync()
+    {
+        var before = new Subscriptions(Nodes);
+        await UntilAsync("all subscriptions renew", () => Task.FromResult(new Subscriptions(Nodes).AreAhead(before)));
+        var subscriptions = new Subscriptions(Nodes);
+        subscriptions.AssertNothingIsLostOrDoubled();
+        Renewals = subscriptions.Renewals;
     }
 
     private string[] MemberArguments(SampleNode node) =>

@@ -5,7 +5,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.AkkaNet.Tests.Samples;
 
-/// <summary>One process of a sample. It gets only addresses and a log level, and no other settings.</summary>
+/// <summary>One process of a sample. It gets only addresses, customers and a log level, and no settings.</summary>
 internal sealed class SampleNode(string sample, string name, string directory) : IDisposable
 {
     private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(5) };
@@ -30,6 +30,9 @@ internal sealed class SampleNode(string sample, string name, string directory) :
 
     public bool IsRunning => _process is { HasExited: false };
 
+    /// <summary>The output of all processes that this node has run.</summary>
+    public string Log => _process?.Log ?? "";
+
     // All nodes share the loopback address, so the packet filter tells them apart by their group.
     private string Group => $"{Port}";
 
@@ -42,6 +45,9 @@ internal sealed class SampleNode(string sample, string name, string directory) :
     public void Start()
     {
         string[] wrapper = FaultTools.PacketFilter ? ["setpriv", "--clear-groups", "--regid", Group] : [];
+
+        // No message reaches a subscription after the first start, so only the store can bring it back.
+        string[] customers = _process is null ? [$"--Subscribe={string.Join(',', Subscriptions.Customers)}"] : [];
         _process?.Dispose();
         _process = new BackgroundProcess(
             Path.Combine(directory, $"{name}.log"),
@@ -52,6 +58,7 @@ internal sealed class SampleNode(string sample, string name, string directory) :
                 $"--Port={Port}",
                 $"--ManagementPort={ManagementPort}",
                 "--Logging:LogLevel:Default=Information",
+                .. customers,
                 .. Arguments,
             ]
         );

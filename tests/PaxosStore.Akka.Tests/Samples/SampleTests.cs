@@ -4,7 +4,7 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.AkkaNet.Tests.Samples;
 
-/// <summary>Runs the Akka samples in separate processes. scripts/akka-faults.sh runs all twenty faults.</summary>
+/// <summary>Runs the Akka samples in separate processes. scripts/akka-faults.sh runs all 21 faults.</summary>
 [Trait("Suite", "Long")]
 public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) : IClassFixture<SharedSample>
 {
@@ -20,6 +20,7 @@ public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) :
             { Fault.TwoCrashes, true },
             { Fault.Pause, false },
             { Fault.Pause, true },
+            { Fault.AllKilled, true },
         };
 
     [Theory]
@@ -32,14 +33,18 @@ public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) :
         var limit = TimeSpan.FromMinutes(3);
         try
         {
-            foreach (var name in (string[])["billing", "orders/1", "orders/2", "orders/3", "orders/4"])
+            string[] writers = ["billing", "orders/1", "orders/2", "orders/3", "orders/4"];
+            var lines = writers
+                .Select(name => $"{name} writes with token")
+                .Concat(Subscriptions.Customers.Select(name => $"subscriptions/{name} starts in month"));
+            foreach (var line in lines)
             {
                 await Poll.UntilAsync(
-                    $"{name} writes",
+                    $"the sample prints '{line}'",
                     () =>
                     {
                         Assert.False(launcher.HasExited);
-                        return launcher.Log.Contains($"{name} writes with token", StringComparison.Ordinal);
+                        return launcher.Log.Contains(line, StringComparison.Ordinal);
                     },
                     limit
                 );
@@ -62,7 +67,8 @@ public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) :
     [MemberData(nameof(CommonFaults))]
     public async Task One_cluster_survives_each_fault_with_embedded_members(Fault fault, bool killsLeader)
     {
-        Skip.IfNot(Profile.IsFull || (fault == Fault.Kill && killsLeader), "scripts/akka-faults.sh runs it");
+        var runsInCi = killsLeader && fault is Fault.Kill or Fault.AllKilled;
+        Skip.IfNot(Profile.IsFull || runsInCi, "scripts/akka-faults.sh runs it");
         output.WriteLine(await shared.SurviveAsync(fault, killsLeader, usesServers: false));
     }
 }
@@ -76,7 +82,6 @@ public sealed class ServerSampleTests(SharedSample shared, ITestOutputHelper out
     [InlineData(Fault.Leave, false)]
     [InlineData(Fault.OneLinkCut, false)]
     [InlineData(Fault.StoreOutage, false)]
-    [InlineData(Fault.AllKilled, false)]
     public async Task One_cluster_survives_each_fault_with_servers(Fault fault, bool killsLeader)
     {
         Skip.IfNot(Profile.IsFull, "scripts/akka-faults.sh runs it");

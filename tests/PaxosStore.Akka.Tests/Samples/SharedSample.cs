@@ -14,8 +14,8 @@ public sealed class SharedSample : IAsyncLifetime
     public Task InitializeAsync() => Task.CompletedTask;
 
     /// <summary>
-    /// Injects a fault, checks that the cluster recovers and that its ledger has accepted no old holder, and returns a
-    /// line for the report.
+    /// Injects a fault, and returns a line for the report. Checks that the cluster recovers, that its ledger has
+    /// accepted no old holder, and that its subscriptions return with their state.
     /// </summary>
     public async Task<string> SurviveAsync(Fault fault, bool killsLeader, bool usesServers)
     {
@@ -28,7 +28,8 @@ public sealed class SharedSample : IAsyncLifetime
             }
 
             var report = await new FaultRound(_cluster, fault, killsLeader).RunAsync();
-            return $"{report}; so far {_cluster.Writes} writes in token order, {_cluster.Handovers} changes of holder";
+            return $"{report}; so far {_cluster.Writes} writes in token order, {_cluster.Handovers} changes of holder, "
+                + $"{_cluster.Renewals} acknowledged renewals";
         }
         catch
         {

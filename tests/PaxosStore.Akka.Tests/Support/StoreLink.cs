@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 
 namespace PaxosStore.AkkaNet.Tests.Support;
@@ -13,6 +14,9 @@ public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
 
     /// <summary>Runs after the store has applied a request.</summary>
     public Func<string, CancellationToken, Task> After { get; set; } = NoFault;
+
+    /// <summary>The replies to all reads outside of transactions.</summary>
+    public ConcurrentQueue<RangeResult> Reads { get; } = [];
 
     public int OpenWatches => Volatile.Read(ref _openWatches);
 
@@ -88,6 +92,11 @@ public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
     {
         await Before(method, cancellationToken);
         var result = await send();
+        if (result is RangeResult read)
+        {
+            Reads.Enqueue(read);
+        }
+
         await After(method, cancellationToken);
         return result;
     }
