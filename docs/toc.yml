@@ -67,6 +67,7 @@
     - { name: A running member, href: ../src/PaxosStore.Node/README.md }
     - { name: The APIs, href: ../src/PaxosStore.Api/README.md }
     - { name: Testing, href: internals/testing.md }
+    - { name: Multi-node scenarios, href: internals/scenarios.md }
     - { name: Simulator, href: internals/simulator.md }
     - { name: Campaigns, href: internals/campaigns.md }
     - { name: Bugs found, href: internals/bugs.md }

@@ -1,5 +1,4 @@
 using Akka.Cluster;
-using PaxosStore.AkkaNet.Messages;
 
 namespace PaxosStore.AkkaNet.Tests.Scenarios;
 
@@ -51,25 +50,5 @@ public sealed class HandoverScenario : ShopScenario
 
         async Task CheckAsync(LeaseClaim claim, IPaxosStoreClient store) =>
             isHeld.SetResult((await store.CommitAsync(Transaction.If(claim.Guard))).Succeeded);
-    }
-
-    [Fact]
-    public async Task A_subscription_on_another_node_reports_the_put_that_follows_it()
-    {
-        await StartClusterAsync(2);
-        var path = Nodes[1].Facade.Path.ToStringWithAddress(Nodes[1].Address);
-        var facade = await Nodes[0].System.ActorSelection(path).ResolveOne(MaxWait);
-        var probe = CreateTestProbe(Nodes[0].System);
-        Nodes[1].Link.Before = (method, token) =>
-            method == nameof(IPaxosStoreClient.WatchAsync) ? Task.Delay(100, token) : Task.CompletedTask;
-
-        for (var i = 0; i < 10; i++)
-        {
-            probe.Send(facade, new Subscribe($"key/{i}"));
-            probe.Send(facade, new Put($"key/{i}", "value"));
-            var change = await probe.FishForMessageAsync<Changed>(_ => true, MaxWait);
-            Assert.Equal($"key/{i}", change.Entry.Key.ToString());
-            probe.Reply(new Ack());
-        }
     }
 }

@@ -56,8 +56,6 @@ internal sealed class ShopNode : IAsyncDisposable
 
     public IActorRef Region => ActorRegistry.For(System).Get<ShardRegion>();
 
-    public IActorRef Facade => ActorRegistry.For(System).Get<PaxosStoreFacade>();
-
     public ActorSelection LocalSingleton => System.ActorSelection($"/user/{Singleton}/*");
 
     public async Task StartAsync()

@@ -11,21 +11,24 @@ namespace PaxosStore.Node.Tests.MultiNode;
 
 /// <summary>
 /// A cluster in this process. Each member is an ActorSystem with real remoting and a real disk. A test drives it
-/// directly, or lets it conduct a multi-node scenario.
+/// directly, or through the roles of a <see cref="Specs.StoreSpec"/>.
 /// </summary>
-internal sealed partial class InProcessCluster : IAsyncDisposable
+internal sealed class InProcessCluster : IAsyncDisposable
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
 
     private readonly string _common;
     private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-cluster-").FullName;
-    private readonly Dictionary<string, string> _urls = [];
+    private readonly ConcurrentDictionary<string, string> _urls = new();
     private readonly ConcurrentDictionary<string, PaxosMember> _members = new();
     private readonly ConcurrentDictionary<string, FakeLogger> _logs = new();
     private readonly CancellationTokenSource _end = new(TimeSpan.FromSeconds(90));
 
     /// <param name="common">The <c>paxosstore</c> HOCON section for every member.</param>
     public InProcessCluster(string common = "") => _common = common;
+
+    /// <summary>Whether the members run with Akka's throttler, which can cut their links.</summary>
+    public bool HasThrottler { get; init; }
 
     /// <summary>Cancelled when the scenario takes too long.</summary>
     public CancellationToken End => _end.Token;
@@ -38,7 +41,8 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     public static Task<InProcessCluster> FormAsync(string common, params string[] names) =>
         new InProcessCluster(common).FoundAsync(names);
 
-    private async Task<InProcessCluster> FoundAsync(string[] names)
+    /// <summary>Starts the initial members, and waits until all of them serve and vote.</summary>
+    public async Task<InProcessCluster> FoundAsync(string[] names)
     {
         foreach (var name in names)
         {
@@ -58,8 +62,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
 
     public string DirectoryOf(string name) => Path.Combine(_root, name);
 
-    public string PeerUrl(string name) =>
-        _urls.TryGetValue(name, out var url) ? url : _urls[name] = $"http://127.0.0.1:{FreePorts.One()}";
+    public string PeerUrl(string name) => _urls.GetOrAdd(name, _ => $"http://127.0.0.1:{FreePorts.One()}");
 
     /// <summary>Sets the member's peer URL.</summary>
     public void SetPeerUrl(string name, string peerUrl) => _urls[name] = peerUrl;
@@ -67,7 +70,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     /// <summary>Assigns a new peer URL to the member and returns it.</summary>
     public string Move(string name)
     {
-        _urls.Remove(name);
+        _urls.TryRemove(name, out _);
         return PeerUrl(name);
     }
 
@@ -102,7 +105,7 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
         return _members[name] = PaxosMember.Start(
             adjust?.Invoke(settings) ?? settings,
             _logs.GetOrAdd(name, _ => new FakeLogger()),
-            throttler: _roles.Length > 0
+            throttler: HasThrottler
         );
     }
 
@@ -227,7 +230,8 @@ internal sealed partial class InProcessCluster : IAsyncDisposable
     private TimeoutException CreateTimeout(string what, Exception? cause = null) =>
         new($"{what} (after {MaxWait}); {CollectLogs()}", cause);
 
-    private string CollectLogs() =>
+    /// <summary>Returns the log messages of all members.</summary>
+    public string CollectLogs() =>
         string.Join('\n', _logs.Keys.SelectMany(n => LogOf(n).Select(line => $"{n}: {line}")).Prepend("member logs:"));
 
     /// <summary>Writes through a member and retries until the write succeeds.</summary>

@@ -58,44 +58,6 @@ public sealed class MemberScenarios
         await cluster.ReadyAsync(follower);
     }
 
-    [Fact]
-    public async Task One_member_grows_to_three_and_shrinks_to_one_while_a_client_writes()
-    {
-        await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
-        using var cancellation = new CancellationTokenSource();
-        var writing = WriteAsync(cluster, "a", cancellation.Token);
-        await cluster.JoinAsync("b", "a");
-        await cluster.ReadyAsync("b");
-        await WaitForVotersAsync(cluster, "a", 2);
-        await WaitForWritesAsync(30);
-        await cluster.JoinAsync("c", "b");
-        await cluster.ReadyAsync("c");
-        await WaitForVotersAsync(cluster, "a", 3);
-        await WaitForWritesAsync(60);
-        Assert.Equal(Three, cluster["a"].Store.Status.Members.Select(m => m.Name).Order());
-
-        foreach (var name in (string[])["b", "c"])
-        {
-            await cluster["a"].Admin.RemoveMemberAsync(Id(cluster, name), cluster.End);
-            Assert.Contains("was removed from the cluster", await cluster.FailureAsync(name), StringComparison.Ordinal);
-            await cluster.StopAsync(name);
-        }
-
-        await WaitForVotersAsync(cluster, "a", 1);
-        await WaitForWritesAsync(101);
-        await cancellation.CancelAsync();
-        var written = await writing;
-        Assert.True(written > 100, $"only {written} writes");
-        var view = await cluster["a"].Store.ReadAsync(ReadConsistency.Linearizable, cluster.End);
-        for (var i = 0; i < written; i++)
-        {
-            Assert.Equal($"{i}", Commands.Text(view.Range(Commands.Range($"w{i}"))));
-        }
-
-        Task WaitForWritesAsync(int writes) =>
-            cluster.EventuallyAsync($"{writes} writes", () => cluster.Local("a", $"w{writes}") == $"{writes}");
-    }
-
     /// <summary>The new member votes for a slot that is billions beyond the end of its log.</summary>
     [Fact]
     public async Task A_new_member_of_an_old_cluster_catches_up_from_a_snapshot_while_the_leader_moves()
@@ -183,24 +145,6 @@ public sealed class MemberScenarios
             cluster.Start(name, Three);
             await cluster.ReadyAsync(name);
         }
-    }
-
-    [Fact]
-    public async Task A_restart_after_snapshots_and_log_truncation_restores_the_same_state()
-    {
-        await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
-        for (var round = 0; round < 3; round++)
-        {
-            await cluster.FillAsync("a", $"r{round}-", 80);
-            await cluster.StopAsync("c");
-            await cluster.FillAsync("a", $"s{round}-", 5);
-            cluster.Start("c", Three);
-            await cluster.ReadyAsync("c");
-        }
-
-        Assert.True(cluster.IsTruncated("c"));
-        Assert.Contains(cluster.LogOf("c"), l => l.StartsWith("snapshot loaded", StringComparison.Ordinal));
-        await cluster.EqualDigestsAsync();
     }
 
     [Fact]
@@ -468,17 +412,4 @@ public sealed class MemberScenarios
 
     private static async Task<KvErrorCode> CodeAsync(Func<ValueTask> action) =>
         (await Assert.ThrowsAsync<KvException>(async () => await action())).Code;
-
-    private static async Task<int> WriteAsync(InProcessCluster cluster, string name, CancellationToken cancellation)
-    {
-        for (var i = 0; ; i++)
-        {
-            if (cancellation.IsCancellationRequested)
-            {
-                return i;
-            }
-
-            await cluster.PutAsync(name, $"w{i}", $"{i}");
-        }
-    }
 }
