@@ -19,6 +19,9 @@ public interface IJournalDatabase
     /// <exception cref="MemberStartupException">The connection string names no usable file.</exception>
     bool IsMissing(string dataDirectory);
 
+    /// <summary>Returns the plug-in's table, given a configuration from <see cref="AddPlugin"/>.</summary>
+    IJournalTable OpenTable(Config config);
+
     /// <summary>Returns the server's own error, or null if it accepts writes.</summary>
     Task<string?> FindErrorAsync();
 }

@@ -1,3 +1,4 @@
+using System.Data.Common;
 using System.Diagnostics.Metrics;
 using System.Net.Sockets;
 using Akka.Actor;
@@ -200,6 +201,7 @@ public sealed class PaxosMember : IAsyncDisposable
         await Task.WhenAny(Task.WhenAll(_backups, _history.Stopped), Task.Delay(StopTimeout)).ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
         RecordJournalEnd();
+        await KeepCorruptJournalAsync().ConfigureAwait(false);
         _tls?.Dispose();
         _directory.Dispose();
         _stopping.Dispose();
@@ -289,6 +291,28 @@ public sealed class PaxosMember : IAsyncDisposable
     }
 
     /// <summary>
+    /// A member that differs from the others may hold the only copy of acknowledged writes. The operator keeps its
+    /// directory and starts a replacement, which would delete the journal in the database unless it has this mark.
+    /// </summary>
+    private async Task KeepCorruptJournalAsync()
+    {
+        if (!_context.Facts.Value.IsCorrupt || _settings.Sql is not { } sql)
+        {
+            return;
+        }
+
+        var journal = _context.Identity.PersistenceId;
+        try
+        {
+            await sql.OpenTable(_system.Settings.Config).KeepAsync(journal).ConfigureAwait(false);
+        }
+        catch (DbException e)
+        {
+            _log.JournalNotKept(journal, e.Message);
+        }
+    }
+
+    /// <summary>
     /// Takes over the request that <c>paxosctl offline auth-off</c> has left in the data directory, if any.
     /// </summary>
     private Task BeginAuthOff()
@@ -314,7 +338,16 @@ public sealed class PaxosMember : IAsyncDisposable
             var authOff = BeginAuthOff();
             await Task.WhenAny(authOff, Task.Delay(AuthOffRequest.ReportAge, _stopping.Token));
             _ready.SetResult();
-            await housekeeper.RunAsync(_stopping.Token);
+            List<Task> tasks = [housekeeper.RunAsync(_stopping.Token)];
+            if (_settings.Sql is not null)
+            {
+                tasks.Add(new JournalSweeper(_context, _store, _directory, _system, _log).RunAsync(_stopping.Token));
+            }
+
+            await foreach (var ended in Task.WhenEach(tasks))
+            {
+                await ended;
+            }
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {

@@ -28,8 +28,12 @@ public sealed record SqlStorage(string Provider, string Connection) : IJournalDa
 
         // The connection string stays outside the HOCON, because it may contain a password.
         var database = new DataOptions().UseConnectionString(Provider, Connection);
+        database = IsServer ? database : database.UseAfterConnectionOpened(SqliteFile.Configure);
         return (withPlugin, setup.And(new DataOptionsSetup(database)));
     }
+
+    /// <inheritdoc/>
+    public IJournalTable OpenTable(Config config) => new JournalTable(this, config);
 
     /// <inheritdoc/>
     public bool IsMissing(string dataDirectory) => !IsServer && SqliteFile.IsMissing(Connection, dataDirectory);

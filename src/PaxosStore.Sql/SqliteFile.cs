@@ -1,13 +1,20 @@
+using System.Data.Common;
 using Microsoft.Data.Sqlite;
 
 namespace PaxosStore.Sql;
 
-/// <summary>Inspects the file of a SQLite journal without opening it, which would create it.</summary>
+/// <summary>The file of a SQLite journal.</summary>
 internal static class SqliteFile
 {
+    /// <summary>
+    /// Makes a connection overwrite what it frees. Otherwise the file keeps erased values: in deleted rows, and in the
+    /// pages from which an insert has moved rows.
+    /// </summary>
+    public const string SecureDelete = "PRAGMA secure_delete = ON";
+
     private const string NoFile = "--storage-connection names no SQLite file: set it to Data Source=<file>";
 
-    /// <summary>Returns whether the member has yet to create the file.</summary>
+    /// <summary>Returns whether the member has yet to create the file. Opening the file would create it.</summary>
     /// <exception cref="MemberStartupException">The connection string names no usable file.</exception>
     public static bool IsMissing(string connectionString, string dataDirectory)
     {
@@ -21,6 +28,14 @@ internal static class SqliteFile
         }
 
         return !File.Exists(path);
+    }
+
+    /// <summary>Applies <see cref="SecureDelete"/> to an open connection.</summary>
+    public static void Configure(DbConnection connection)
+    {
+        using var command = connection.CreateCommand();
+        command.CommandText = SecureDelete;
+        command.ExecuteNonQuery();
     }
 
     private static string PathOf(string connectionString)

@@ -34,6 +34,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     private readonly IActorRef _parent;
     private readonly DiskSpace _disk;
     private readonly ILogger _log;
+    private readonly IJournalTable? _table;
 
     private IActorRef _catchUp = ActorRefs.Nobody;
     private Roles? _roles;
@@ -50,6 +51,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         _parent = parent;
         _disk = disk;
         _log = log;
+        _table = context.Settings.Sql?.OpenTable(Context.System.Settings.Config);
     }
 
     public override string PersistenceId => field ??= _context.Identity.PersistenceId;
@@ -171,11 +173,25 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 
     private void Delete(long through)
     {
-        if (through > 0)
+        if (through == 0)
         {
-            _failedDeletion = null;
-            DeleteMessages(through);
+            return;
         }
+
+        _failedDeletion = null;
+        if (_table is null)
+        {
+            DeleteMessages(through);
+            return;
+        }
+
+        _table
+            .TruncateAsync(PersistenceId, through)
+            .PipeTo(
+                Self,
+                success: () => new DeleteMessagesSuccess(through),
+                failure: error => new DeleteMessagesFailure(error, through)
+            );
     }
 
     /// <summary>The next deletion would do, but its snapshot may need the room that this one frees.</summary>

@@ -401,6 +401,9 @@ internal sealed class LearnerActor : UntypedActor
             _needsSnapshot |= _values.Bytes > 0;
             _appliedConfiguration = received.Base.Configurations[^1].Configuration;
             _checksums.Record(received.Base.Through, received.Base.Hash, _state.View.Checksum);
+
+            // A read that this state answers must find the members of this state.
+            _context.SetConfigurations(received.Base.Configurations);
             _context.RecordApplied(_state.View, _context.Elapsed);
             _snapshotTrigger.OnInstalled(received.Bytes);
             _facade.Tell(new StateInstalled(_state.View), ActorRefs.NoSender);
@@ -462,6 +465,8 @@ internal sealed class LearnerActor : UntypedActor
 
         if (_checksums.CorruptSlot is { } slot)
         {
+            _context.Facts.Update(facts => facts with { IsCorrupt = true });
+
             // The delay lets the last reports reach the other members, which raise the alarm.
             StopLater(MemberFailures.Corrupt(_context, slot.Number));
         }

@@ -25,6 +25,12 @@ internal static class MemberFailures
         new(
             $"member {context.Self} ('{context.Settings.Name}') was removed from the cluster. To rejoin, move away "
                 + $"{context.Settings.DataDirectory}, and start the member with --join and the peer URL of a member"
+                + (
+                    context.Settings.Sql is null
+                        ? ""
+                        : $". Otherwise delete its journal {context.Identity.PersistenceId} from the database when you "
+                            + "delete the directory"
+                )
         );
 
     public static MemberFailure Displaced(MemberContext context, Displaced verdict)

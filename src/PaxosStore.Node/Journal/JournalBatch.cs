@@ -113,7 +113,7 @@ internal static class JournalCodec
                     Member = r.MemberId,
                     Name = r.Name,
                     Directory = r.DirectoryId,
-                    Journal = r.JournalId,
+                    Address = r.AddressId,
                 },
             },
             BaseRecord r => new WireJournalEntry
@@ -155,7 +155,7 @@ internal static class JournalCodec
                 entry.Identity.Member,
                 entry.Identity.Name,
                 entry.Identity.Directory,
-                entry.Identity.Journal
+                entry.Identity.Address
             ),
             WireJournalEntry.BodyOneofCase.Base => new BaseRecord(
                 WireCodec.FromWire(entry.Base.Base),

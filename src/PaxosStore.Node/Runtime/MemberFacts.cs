@@ -38,6 +38,9 @@ internal sealed record MemberFacts
     /// <summary>Whether the directory is marked as outdated, so that the next start replaces the member.</summary>
     public bool IsOutdated { get; init; }
 
+    /// <summary>Whether the member stops because its log or state differs from that of the others.</summary>
+    public bool IsCorrupt { get; init; }
+
     /// <inheritdoc cref="MemberStatus.RequestsAuthOff"/>
     public bool RequestsAuthOff { get; init; }
 

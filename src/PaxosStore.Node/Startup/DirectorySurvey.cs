@@ -1,4 +1,6 @@
+using System.Data.Common;
 using System.Text.Json;
+using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using Microsoft.Win32.SafeHandles;
 using PaxosStore.Consensus;
@@ -71,7 +73,8 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             }
 
             reading = "the journal";
-            facts = facts with { Journal = journal.GetAwaiter().GetResult() };
+            var (contents, rows) = journal.GetAwaiter().GetResult();
+            facts = facts with { Journal = contents, Rows = rows };
 
             reading = "a snapshot";
             if (facts is { Identity: null, Journal.Owners: [var owner] })
@@ -118,17 +121,17 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private static bool Has(string directory, string entry) => Path.Exists(Path.Combine(directory, entry));
 
-    private static JournalContents ReadJournal(MemberSettings settings, DirectoryIdentity identity)
+    private static (JournalContents, StoredJournal[]) ReadJournal(MemberSettings settings, DirectoryIdentity identity)
     {
         var inFiles = JournalContents.ReadFiles(DataDirectory.GetJournalPath(settings.DataDirectory));
         if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
         {
-            return inFiles;
+            return (inFiles, []);
         }
 
         if (settings.Sql.IsMissing(settings.DataDirectory))
         {
-            return new JournalContents();
+            return (new JournalContents(), []);
         }
 
         if (settings.Sql.FindErrorAsync().GetAwaiter().GetResult() is { } error)
@@ -141,7 +144,33 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
         // The member's ActorSystem depends on the startup decision, so read the database with a temporary one.
         using var system = AkkaConfig.StartLocal(settings, settings.Sql);
-        return JournalReader.ReadAsync(system, identity.Owner).GetAwaiter().GetResult();
+        return ReadDatabaseAsync(system, settings, identity.Owner).GetAwaiter().GetResult();
+    }
+
+    private static async Task<(JournalContents, StoredJournal[])> ReadDatabaseAsync(
+        ActorSystem system,
+        MemberSettings settings,
+        MemberIdentity owner
+    )
+    {
+        // This read also creates the table in a new database.
+        var journal = await JournalReader.ReadAsync(system, owner).ConfigureAwait(false);
+        try
+        {
+            var all = await settings.Sql!.OpenTable(system.Settings.Config).ListAsync().ConfigureAwait(false);
+            ulong?[] addresses = [owner.AddressId, settings.FounderId];
+            var rows = all.Where(row => addresses.Contains(row.Owner?.AddressId)).ToArray();
+            if (owner.ClusterId == 0 && rows is [var newest, ..])
+            {
+                journal = await JournalReader.ReadAsync(system, newest.Owner!).ConfigureAwait(false);
+            }
+
+            return (journal, rows);
+        }
+        catch (DbException e)
+        {
+            throw JournalReader.Unreadable(e.Message);
+        }
     }
 
     /// <summary>Reads the marker file of a restore or a recovery.</summary>

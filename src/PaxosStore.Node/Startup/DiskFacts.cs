@@ -51,8 +51,14 @@ internal sealed record DiskFacts
     /// <summary>Gets a subdirectory that holds a store's data, which suggests a wrong <c>--data-dir</c>.</summary>
     public string? NestedStore { get; init; }
 
-    /// <summary>The journal.</summary>
+    /// <summary>The journal. For a directory without an identity, it is the first of <see cref="Rows"/>.</summary>
     public JournalContents Journal { get; init; } = new();
+
+    /// <summary>
+    /// The journals in the database with the <see cref="MemberIdentity.AddressId"/> of this directory or of the flags.
+    /// The one with the newest row comes first.
+    /// </summary>
+    public IReadOnlyList<StoredJournal> Rows { get; init; } = [];
 
     /// <summary>Whether there are snapshot files, usable or not.</summary>
     public bool HasSnapshotFiles { get; init; }

@@ -90,6 +90,12 @@ internal sealed class MemberStart
             log.Joining(WaitReason);
         }
 
+        if (plan.LostDirectory is { } lost)
+        {
+            WaitReason = lost;
+            log.DirectoryLost(lost);
+        }
+
         _pending = (plan, survey);
         Identity = plan.Identity.Owner;
         Settings = Override(settings, flags, plan);
@@ -177,8 +183,14 @@ internal sealed class MemberStart
 
         if (joined is JoinStep.Enter place)
         {
-            plan = StartDecision.Enter(plan, place, MemberIdentity.CreateRandomId());
+            plan = StartDecision.Enter(plan, place);
             _log.Joining($"this is the new member {place.Member} of cluster {place.Cluster.Id:x}");
+        }
+
+        var rows = survey.Facts.Rows;
+        if (plan.Action != StartAction.Resume)
+        {
+            plan = FormerJournals.TakeOver(plan, survey.Facts);
         }
 
         if (plan.Damage is not null)
@@ -222,6 +234,7 @@ internal sealed class MemberStart
         cancellation.ThrowIfCancellationRequested();
         _directory.WriteIdentity(plan.Identity);
         SetAsideUnused(plan, survey.Facts, snapshots);
+        FormerJournals.SetAside(plan, rows, _directory, _log);
         _directory.DeleteMarkerFiles(
             DataFileNames.Displaced,
             DataFileNames.Restore,
@@ -291,13 +304,11 @@ internal sealed class MemberStart
 
     private static StartFlags GetFlags(MemberSettings settings)
     {
-        // A founder's journal ID derives from the flags, so that a member that lost its directory still detects its old
-        // journal in a database.
         var owner = new MemberIdentity(
             ClusterId: 0,
             new MemberId(settings.FounderId),
             MemberIdentity.CreateRandomId(),
-            JournalId: settings.FounderId
+            AddressId: settings.FounderId
         );
         var founder = new DirectoryIdentity(
             owner,

@@ -84,11 +84,15 @@ internal static class Refusals
                 + $"'paxosctl offline export' creates a backup of the data before the damage. {Replace}"
         );
 
-    public static StartRefusal DatabaseInUse(StartFlags flags) =>
+    public static StartRefusal DirectoryLost(StartFlags flags, StoredJournal journal) =>
         new(
-            $"the database holds the journal of a member at {flags.PeerUrl}, but {flags.Directory} is not "
-                + "that member's directory: specify the correct one with --data-dir. A new cluster needs another "
-                + "database or another --initial-cluster-token"
+            $"the database holds this member's journal ({journal.PersistenceId}), but its data directory is missing: "
+                + $"{flags.Directory} is empty. The journal is only the end of the log; the snapshots and the large "
+                + "values were in the directory. If the directory still exists, mount it or name it in --data-dir, and "
+                + "start the member again. If it is lost, the member replaces itself once it reaches a majority that "
+                + "still has its data. Without such a majority, stop all members, and run 'paxosctl offline recover' on "
+                + "one that has its directory, or else restore a backup on each (paxosctl offline restore). A new, "
+                + "empty cluster needs another database or another --initial-cluster-token"
         );
 
     public static StartRefusal BackupUnusable(StartFlags flags, string error) =>

@@ -58,8 +58,10 @@ internal static class StartDecision
             return Refusals.BackupInUsedDirectory(flags);
         }
 
-        // The wrong database is more likely than a lost journal.
-        if (!journal.Exists && identity.Storage == JournalKind.Sql)
+        // The wrong database is more likely than a lost journal. But a database with another journal of this cluster
+        // and address is the right one: the member replaced itself while this directory was not mounted.
+        var isRightDatabase = journal.Exists || disk.Rows.Any(row => row.Owner?.ClusterId == identity.Owner.ClusterId);
+        if (!isRightDatabase && identity.Storage == JournalKind.Sql)
         {
             return Refusals.JournalMissing(identity);
         }
@@ -111,20 +113,14 @@ internal static class StartDecision
     }
 
     /// <summary>Completes the plan of a member that has got its place in a cluster.</summary>
-    public static StartPlan Enter(StartPlan plan, JoinStep.Enter place, ulong journalId)
+    public static StartPlan Enter(StartPlan plan, JoinStep.Enter place)
     {
-        var owner = plan.Identity.Owner;
         var start = place.Cluster.Start;
         return plan with
         {
             Identity = plan.Identity with
             {
-                Owner = owner with
-                {
-                    ClusterId = place.Cluster.Id,
-                    Self = place.Member,
-                    JournalId = place.Member == owner.Self ? owner.JournalId : journalId,
-                },
+                Owner = plan.Identity.Owner with { ClusterId = place.Cluster.Id, Self = place.Member },
                 Start = plan.Backup is { } backup
                     ? start with
                     {
@@ -194,23 +190,31 @@ internal static class StartDecision
         }
 
         // Even a member that knows no peer waits, because the members that were added to its cluster call it.
-        if (!flags.Joins && !flags.AutoFound && !disk.FoundingRequested)
+        var lacksRequest = !flags.Joins && !flags.AutoFound && !disk.FoundingRequested;
+
+        // A journal in the database proves that this member's cluster has been founded.
+        if (disk.Rows is [var journal, ..])
+        {
+            var lost = Refusals.DirectoryLost(flags, journal);
+            return flags.HasPeers || lacksRequest
+                ? Join(founding: null, disk, flags) with
+                {
+                    LostDirectory = lost.Reason,
+                }
+                : lost;
+        }
+
+        if (lacksRequest)
         {
             return Join(founding: null, disk, flags) with { LacksFoundingRequest = true };
         }
 
-        // A journal in the database proves that this member's cluster has been founded.
-        if (!flags.Joins && !disk.Journal.Exists)
+        if (!flags.Joins)
         {
             return Join(flags.Founding, disk, flags);
         }
 
-        if (flags.HasPeers)
-        {
-            return Join(founding: null, disk, flags);
-        }
-
-        return flags.Joins ? Refusals.NoPeerToJoin : Refusals.DatabaseInUse(flags);
+        return flags.HasPeers ? Join(founding: null, disk, flags) : Refusals.NoPeerToJoin;
     }
 
     /// <summary>
@@ -286,13 +290,15 @@ internal static class StartDecision
     {
         var founder = flags.Founder;
         var stored = disk.Joining;
-        var isCurrent = stored?.Founding == founding && stored?.DirectoryId != disk.Identity?.Owner.DirectoryId;
+
+        // A directory that has a journal may have voted. An old image of it must not enter under the same ID again.
+        var isCurrent =
+            stored?.Founding == founding
+            && stored?.DirectoryId != disk.Identity?.Owner.DirectoryId
+            && disk.Rows.All(row => row.Owner?.DirectoryId != stored?.DirectoryId);
         var joining =
             isCurrent && stored is not null ? stored : new JoiningDirectory(founder.Owner.DirectoryId, founding);
-
-        // A founder that loses its directory finds its old journal in a database by the ID that follows from the flags.
-        var journalId = disk.Journal.Exists || disk.WasUsed ? flags.RandomId : founder.Owner.JournalId;
-        var member = founder.Owner with { DirectoryId = joining.DirectoryId, JournalId = journalId };
+        var member = founder.Owner with { DirectoryId = joining.DirectoryId };
         return new StartPlan(StartAction.Join, founder with { Owner = member }, flags.PeerUrl) { Joining = joining };
     }
 
@@ -426,7 +432,7 @@ internal static class StartDecision
             .Select(member => member.Address);
         var identity = founder with
         {
-            Owner = founder.Owner with { ClusterId = clusterId, Self = self.Id, JournalId = flags.RandomId },
+            Owner = founder.Owner with { ClusterId = clusterId, Self = self.Id },
             Start = new LogBase(through, new LogClock(logTime), [new EffectiveConfiguration(through.Next, alone)]),
             FeatureLevel = (disk.Identity ?? founder).FeatureLevel,
             Lineage = lineage.Next(flags.UnixMs, [.. peerUrls], [flags.PeerUrl]),

@@ -6,7 +6,7 @@ namespace PaxosStore.Node.Startup;
 /// <summary>The flags and random numbers that the startup decision uses.</summary>
 /// <param name="Directory">The data directory, for messages.</param>
 /// <param name="Founder">The identity that follows from the flags, with a new directory ID and no cluster ID.</param>
-/// <param name="RandomId">A new random number, from which a new journal or cluster takes its id.</param>
+/// <param name="RandomId">A new random number, from which a recovered cluster takes its id.</param>
 internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, ulong RandomId)
 {
     /// <summary>A digest of the flags that founders must agree on.</summary>
@@ -80,6 +80,9 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
 
     /// <summary>Whether the member would found a cluster, had <c>paxosctl offline found</c> asked for one.</summary>
     public bool LacksFoundingRequest { get; init; }
+
+    /// <summary>Tells the operator that the database has a journal whose directory is missing; or null.</summary>
+    public string? LostDirectory { get; init; }
 
     /// <summary>Why the member sets its data aside once it has a new place, or null.</summary>
     public string? Damage { get; init; }

@@ -232,6 +232,44 @@ internal sealed class DataDirectory : IDisposable
         return target;
     }
 
+    /// <summary>
+    /// Sets a journal in a database aside: a file stands for its rows, which stay until the operator deletes the file.
+    /// Returns the path of that file.
+    /// </summary>
+    public string SetAsideRows(string persistenceId)
+    {
+        var path = PathOf(GetRowsName(persistenceId));
+        Durable.WriteFile(
+            path,
+            $"The database still holds the former journal {persistenceId}.\n"
+                + "If you delete this file, the member deletes the rows of that journal.\n"
+        );
+        return path;
+    }
+
+    /// <summary>
+    /// Returns whether files that were set aside keep a journal in a database. A former member's files without a
+    /// readable identity may need any journal.
+    /// </summary>
+    public bool KeepsRows(string persistenceId) =>
+        Has(GetRowsName(persistenceId))
+        || Directory
+            .EnumerateDirectories(Path, $"member{Damaged}*")
+            .Select(member => System.IO.Path.Combine(member, IdentityName))
+            .Select(file => File.Exists(file) ? IdentityFile.Decode(File.ReadAllText(file)) : null)
+            .Any(identity => identity is null || identity.Owner.PersistenceId == persistenceId);
+
+    /// <summary>Durably records that a former journal is no longer this directory's concern.</summary>
+    public void ForgetRows(string persistenceId)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_lock is null, this);
+            WriteIdentity(Identity with { FormerJournals = Identity.FormerJournals.Remove(persistenceId) });
+            DeleteMarkerFiles(GetRowsName(persistenceId));
+        }
+    }
+
     /// <summary>Durably deletes processed marker files, so that no request runs twice.</summary>
     public void DeleteMarkerFiles(params string[] names)
     {
@@ -251,6 +289,8 @@ internal sealed class DataDirectory : IDisposable
             _lock = null;
         }
     }
+
+    private static string GetRowsName(string persistenceId) => $"{Journal}{Replaced}{persistenceId}";
 
     private string FindFreePath(string prefix)
     {

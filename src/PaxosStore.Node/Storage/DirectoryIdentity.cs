@@ -21,7 +21,7 @@ internal readonly record struct JournalExtent(long LastWrite, long DeletedThroug
 /// <summary>
 /// The content of the identity file, which names the member and the journal that own a data directory.
 /// </summary>
-/// <param name="Owner">The IDs of the cluster, the member, the directory and the journal.</param>
+/// <param name="Owner">The IDs of the cluster, the member, the directory and the address.</param>
 /// <param name="Name">The member's name.</param>
 /// <param name="Start">The beginning of the log, unless the journal or a snapshot holds a later one.</param>
 internal sealed record DirectoryIdentity(MemberIdentity Owner, string Name, LogBase Start)
@@ -49,6 +49,11 @@ internal sealed record DirectoryIdentity(MemberIdentity Owner, string Name, LogB
 
     /// <summary>Whether <c>paxosctl offline recover</c> created a new cluster from this member's data.</summary>
     public bool Recovered { get; init; }
+
+    /// <summary>
+    /// The journals in the database whose directories this one has replaced: the last write of each, by persistence ID.
+    /// </summary>
+    public ImmutableDictionary<string, long> FormerJournals { get; init; } = ImmutableDictionary<string, long>.Empty;
 
     /// <summary>Whether the journal is known to have a durable write.</summary>
     public bool HasJournal => Extent.LastWrite > 0;

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
 using Google.Protobuf;
@@ -36,7 +37,7 @@ internal static class IdentityFile
             name={Uri.EscapeDataString(identity.Name)}
             directory={identity.Owner.DirectoryId:x}
             storage={identity.Storage}
-            journal={identity.Owner.JournalId:x}
+            address={identity.Owner.AddressId:x}
             recovered={identity.Recovered}
             last-write={identity.Extent.LastWrite}
             deleted-through={identity.Extent.DeletedThrough}
@@ -54,6 +55,14 @@ internal static class IdentityFile
             body += FormattableString.Invariant(
                 $"predecessor={order}\npredecessor-urls={string.Join(',', peerUrls)}\n"
             );
+        }
+
+        if (identity.FormerJournals.Count > 0)
+        {
+            var journals = identity.FormerJournals.Select(journal =>
+                FormattableString.Invariant($"{journal.Key}={journal.Value}")
+            );
+            body += $"former-journals={string.Join(',', journals)}\n";
         }
 
         return WithChecksum(body.ReplaceLineEndings("\n"));
@@ -112,7 +121,7 @@ internal static class IdentityFile
 
     private static DirectoryIdentity FromFields(Dictionary<string, string> fields)
     {
-        var owner = new MemberIdentity(Id("cluster"), new MemberId(Id("member")), Id("directory"), Id("journal"));
+        var owner = new MemberIdentity(Id("cluster"), new MemberId(Id("member")), Id("directory"), Id("address"));
         var start = WireCodec.FromWire(WireLogBase.Parser.ParseFrom(ByteString.FromBase64(fields["start"])));
         var peers = Pairs(fields["initial-cluster"], ',')
             .ToDictionary(peer => Uri.UnescapeDataString(peer.Key), peer => new Uri(peer.Value));
@@ -136,6 +145,8 @@ internal static class IdentityFile
             },
             JoinedAt = Number("joined-at"),
             Recovered = bool.Parse(fields["recovered"]),
+            FormerJournals = Pairs(fields.GetValueOrDefault("former-journals", ""), ',')
+                .ToImmutableDictionary(pair => pair.Key, pair => long.Parse(pair.Value, CultureInfo.InvariantCulture)),
         };
 
         ulong Id(string key) => ParseId(fields[key]);

@@ -84,4 +84,32 @@ internal static partial class Log
 
     [LoggerMessage(89, LogLevel.Information, "the journal's database is back")]
     public static partial void DatabaseUp(this ILogger log);
+
+    [LoggerMessage(200, LogLevel.Warning, "{Advice}")]
+    public static partial void DirectoryLost(this ILogger log, string advice);
+
+    [LoggerMessage(201, LogLevel.Information, "deleted the former journal {Journal} from the database")]
+    public static partial void JournalDeleted(this ILogger log, string journal);
+
+    [LoggerMessage(
+        202,
+        LogLevel.Warning,
+        "the database holds the journal {Journal} of a removed member or of another cluster; once its data directory "
+            + "is gone for good, run: {Statement}"
+    )]
+    public static partial void JournalLeft(this ILogger log, string journal, string statement);
+
+    [LoggerMessage(
+        203,
+        LogLevel.Warning,
+        "former journals can't be deleted from the database ({Reason}); the member tries again"
+    )]
+    public static partial void SweepFailed(this ILogger log, string reason);
+
+    [LoggerMessage(
+        204,
+        LogLevel.Error,
+        "the journal {Journal} can't be marked to be kept ({Reason}): copy its rows before you replace this member"
+    )]
+    public static partial void JournalNotKept(this ILogger log, string journal, string reason);
 }

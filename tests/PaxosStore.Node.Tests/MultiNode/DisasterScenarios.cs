@@ -348,35 +348,7 @@ public sealed class DisasterScenarios
         using var log = SegmentLog.Open(disk);
         foreach (var batch in events)
         {
-            log.Append(
-                log.Last + 1,
-                JournalCodec.Encode(
-                    new JournalBatch([
-                        .. batch.Records.Select(r =>
-                            r switch
-                            {
-                                AcceptRecord a => a with { Value = Changed(a.Value) },
-                                LearnRecord l => l with { Value = Changed(l.Value) },
-                                _ => r,
-                            }
-                        ),
-                    ])
-                )
-            );
-        }
-
-        Value Changed(Value value) => value with { Commands = [.. value.Commands.Select(Swapped)] };
-
-        ReadOnlyMemory<byte> Swapped(ReadOnlyMemory<byte> command)
-        {
-            var bytes = command.ToArray();
-            var at = bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(from));
-            if (at >= 0)
-            {
-                Encoding.UTF8.GetBytes(to).CopyTo(bytes, at);
-            }
-
-            return bytes;
+            log.Append(log.Last + 1, JournalCodec.Encode(DiskDamage.Tamper(batch, from, to)));
         }
     }
 

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
+using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Journal;
@@ -35,6 +36,27 @@ internal static class DiskDamage
                     $"{path} {File.GetLastWriteTimeUtc(path).Ticks} {(File.Exists(path) ? Hash(path) : "")}"
                 ),
         ];
+
+    /// <summary>Replaces a text in the commands of a journal write by another one of the same length.</summary>
+    public static JournalBatch Tamper(JournalBatch batch, string from, string to)
+    {
+        return new JournalBatch([.. batch.Records.Select(ChangeRecord)]);
+
+        JournalRecord ChangeRecord(JournalRecord record) =>
+            record switch
+            {
+                AcceptRecord accept => accept with { Value = ChangeValue(accept.Value) },
+                LearnRecord learn => learn with { Value = ChangeValue(learn.Value) },
+                _ => record,
+            };
+
+        Value ChangeValue(Value value) => value with { Commands = [.. value.Commands.Select(ChangeCommand)] };
+
+        ReadOnlyMemory<byte> ChangeCommand(ReadOnlyMemory<byte> command) =>
+            Encoding.Latin1.GetBytes(
+                Encoding.Latin1.GetString(command.Span).Replace(from, to, StringComparison.Ordinal)
+            );
+    }
 
     public static string Hash(string file) => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)));
 

@@ -11,7 +11,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Node.Tests.Storage;
 
 /// <summary>Tests members that are configured to store their journal in a SQL database.</summary>
-public sealed class SqlStorageTests(PostgresServer server) : IClassFixture<PostgresServer>, IDisposable
+public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixture<PostgresServer>, IDisposable
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
 

@@ -203,7 +203,7 @@ internal sealed class Machine(Site site, int index)
                 break;
             case JoinStep.Enter place:
                 site.Counters.Joined++;
-                Run(StartDecision.Enter(plan, place, site.CreateId()));
+                Run(StartDecision.Enter(plan, place));
                 break;
             case JoinStep.GiveUp refusal:
                 Stop($"gives up: {refusal.Reason}");

@@ -1,0 +1,35 @@
+using System.Data.Common;
+
+namespace PaxosStore.Node;
+
+/// <summary>One journal in a database, which members and other applications may share.</summary>
+/// <param name="PersistenceId">Its name.</param>
+/// <param name="LastWrite">The sequence number of its last row.</param>
+/// <param name="IsKept">Whether its member has called <see cref="IJournalTable.KeepAsync"/>.</param>
+public sealed record StoredJournal(string PersistenceId, long LastWrite, bool IsKept)
+{
+    /// <summary>The identity of its directory, or null if another application owns the journal.</summary>
+    internal MemberIdentity? Owner => MemberIdentity.Parse(PersistenceId);
+}
+
+/// <summary>
+/// What Akka.Persistence can't do with the table of the journals: list them, and delete rows without leaving one. Each
+/// task fails with a <see cref="DbException"/> if the database does.
+/// </summary>
+public interface IJournalTable
+{
+    /// <summary>Lists the journals of all members, beginning with the one that has the newest row.</summary>
+    Task<IReadOnlyList<StoredJournal>> ListAsync();
+
+    /// <summary>Deletes the rows of a journal up to a sequence number. The caller must leave a later row.</summary>
+    Task TruncateAsync(string persistenceId, long through);
+
+    /// <summary>Deletes a whole journal, unless it has grown since it was listed. Returns whether it did.</summary>
+    Task<bool> DeleteAsync(StoredJournal journal);
+
+    /// <summary>Marks a journal that may hold the only copy of acknowledged writes.</summary>
+    Task KeepAsync(string persistenceId);
+
+    /// <summary>Returns the SQL statement with which an operator deletes a journal.</summary>
+    string FormatDeletion(string persistenceId);
+}
