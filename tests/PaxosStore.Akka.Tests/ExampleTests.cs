@@ -6,7 +6,6 @@ using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
 using PaxosStore.AkkaNet.Tests.Persistence;
 using PaxosStore.AkkaNet.Tests.Support;
-using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.AkkaNet.Tests;
@@ -25,7 +24,6 @@ public sealed class ExampleTests : StoreTestKit
         static class Console
         {
             public static string Output;
-            public static System.Threading.CancellationTokenSource Interrupt = new();
             public static void WriteLine(string line) => Output += line;
         }
         """;
@@ -38,38 +36,11 @@ public sealed class ExampleTests : StoreTestKit
     ];
 
     [Fact]
-    public async Task Two_copies_of_the_guides_program_form_a_cluster_and_agree()
-    {
-        var seedPort = $"{FreePorts.One()}";
-        var source = Blocks(Guide, "csharp")
-            .Single()
-            .Replace("4053", seedPort)
-            .Replace("WaitForShutdownAsync()", "WaitForShutdownAsync(Console.Interrupt.Token)");
-        Assembly[] nodes = [Compile(source), Compile(source)];
-        List<Task> runs = [];
-        try
-        {
-            foreach (var node in nodes)
-            {
-                var run = RunAsync(node, runs.Count == 0 ? [] : ["--port", $"{FreePorts.One()}"]);
-                runs.Add(run);
-                await EventuallyAsync(() => OutputOf(node) is not null || run.IsCompleted);
-                Assert.Equal($"Nodes: {runs.Count}. The first one had port {seedPort}.", OutputOf(node));
-            }
-        }
-        finally
-        {
-            Array.ForEach(nodes, node => ((CancellationTokenSource)ConsoleField(node, "Interrupt")!).Cancel());
-            await Task.WhenAll(runs).WaitAsync(MaxWait);
-        }
-    }
-
-    [Fact]
     public async Task The_program_of_the_persistence_guide_keeps_its_state_between_runs()
     {
         var program = Compile(Blocks(PersistenceGuide, "csharp").Single());
-        await RunAsync(program, []).WaitAsync(MaxWait);
-        await RunAsync(program, []).WaitAsync(MaxWait);
+        await RunAsync(program).WaitAsync(MaxWait);
+        await RunAsync(program).WaitAsync(MaxWait);
         Assert.Equal("The balance is 10.The balance is 20.", OutputOf(program));
     }
 
@@ -86,19 +57,14 @@ public sealed class ExampleTests : StoreTestKit
         Assert.Equal(["events", "head", "snapshots"], entries.Select(entry => entry.Key.ToString().Split('/')[4]));
     }
 
-    [Theory]
-    [InlineData("README.md")]
-    [InlineData("src/PaxosStore.Akka/README.md")]
-    public void The_fragments_compile(string page)
+    [Fact]
+    public void The_fragment_of_the_package_README_compiles()
     {
         const string marker = "using var host";
-        var fragment = Assert.Single(Blocks(page, "csharp"), code =>
-            code.StartsWith("builder.Services.AddAkka", StringComparison.Ordinal)
-        );
-        var program = Blocks(Guide, "csharp").Single();
+        var fragment = Assert.Single(Blocks("src/PaxosStore.Akka/README.md", "csharp"));
+        var program = File.ReadAllText(Path.Combine(Repository.Root, "samples", "Facade", "Program.cs"));
         Assert.Contains(marker, program);
-        const string usings = "using Akka.Actor; using Akka.Cluster.Hosting;";
-        Compile(usings + program.Replace(marker, fragment + marker) + "class Billing : ReceiveActor;");
+        Compile(program.Replace(marker, fragment + marker));
     }
 
     [Fact]
@@ -121,13 +87,11 @@ public sealed class ExampleTests : StoreTestKit
         Assert.IsType<PaxosDiscovery>(Discovery.Get(system).Default);
     }
 
-    private static Task RunAsync(Assembly program, string[] arguments) =>
-        Task.Run(() => program.EntryPoint!.Invoke(null, [arguments]));
+    private static Task RunAsync(Assembly program) =>
+        Task.Run(() => program.EntryPoint!.Invoke(null, [Array.Empty<string>()]));
 
-    private static string? OutputOf(Assembly program) => (string?)ConsoleField(program, "Output");
-
-    private static object? ConsoleField(Assembly program, string name) =>
-        program.GetType("Console")!.GetField(name)!.GetValue(null);
+    private static string? OutputOf(Assembly program) =>
+        (string?)program.GetType("Console")!.GetField("Output")!.GetValue(null);
 
     private static Assembly Compile(string program)
     {

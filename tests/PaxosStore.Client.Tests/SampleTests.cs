@@ -6,8 +6,6 @@ namespace PaxosStore.Client.Tests;
 
 public partial class SampleTests
 {
-    private static readonly string Configuration = new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name;
-
     /// <summary>Covers the guides of all samples. Only the indentation may differ.</summary>
     [Fact]
     public void The_guides_quote_the_samples()
@@ -30,7 +28,7 @@ public partial class SampleTests
     {
         var run = await Programs.RunAsync(
             "dotnet",
-            ["run", "--project", InRepository("samples/Client"), "--configuration", Configuration, "--no-build"],
+            ["run", "--project", InRepository("samples/Client"), "-c", Repository.Configuration, "--no-build"],
             timeout: Limit
         );
 
@@ -52,7 +50,7 @@ public partial class SampleTests
         var output = Path.Combine(project, "bin", "native");
         var publish = await Programs.RunAsync(
             "dotnet",
-            ["publish", project, "-c", Configuration, "--no-build", "--disable-build-servers", "--output", output],
+            ["publish", project, "-c", Repository.Configuration, "--no-build", "--disable-build-servers", "-o", output],
             timeout: TimeSpan.FromMinutes(10)
         );
         Assert.True(publish.ExitCode == 0, $"{publish}");

@@ -79,7 +79,12 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
             { Code: KvErrorCode.NoSpace or KvErrorCode.NoMemory } => (Status507InsufficientStorage, error.Message),
             _ => (Status503ServiceUnavailable, $"{error.Message} Try again, at another member if there is one."),
         };
-        return new HttpProblem(status, detail) { Code = error.Code, Outcome = error.Outcome, CompactRevision = error.CompactRevision };
+        return new HttpProblem(status, detail)
+        {
+            Code = error.Code,
+            Outcome = error.Outcome,
+            CompactRevision = error.CompactRevision,
+        };
     }
 
     /// <summary>Sends the problem as the reply. It is short, so no account can refuse its memory.</summary>

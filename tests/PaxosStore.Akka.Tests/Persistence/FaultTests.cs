@@ -57,7 +57,12 @@ public sealed class FaultTests : PersistenceTestKit
         var notebook = await Notebook.OpenAsync(App);
         var large = new string('x', size);
 
-        var rejections = await notebook.WriteBatchAsync([["a"], ["b", large], [new Unserializable()], ["c"]]);
+        var rejections = await notebook.WriteBatchAsync([
+            ["a"],
+            ["b", large],
+            [new Unserializable()],
+            ["c"],
+        ]);
         await notebook.SaveSnapshotAsync();
         var failure = await Assert.ThrowsAsync<PaxosStoreException>(() => notebook.SaveSnapshotAsync(large));
 

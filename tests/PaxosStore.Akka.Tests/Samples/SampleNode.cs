@@ -38,7 +38,7 @@ internal sealed class SampleNode(string sample, string name, string directory) :
 
     public static string AssemblyOf(string sample)
     {
-        var configuration = new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name;
+        var configuration = Repository.Configuration;
         return Path.Combine(Repository.Root, "samples", sample, "bin", configuration, "net10.0", $"{sample}.dll");
     }
 

@@ -77,7 +77,9 @@ public sealed class AccessTests : FacadeTest
     public async Task A_token_of_the_etcd_API_signs_in_and_names_the_author()
     {
         await AuthTestUsers.CreateAsync(Api.Client);
-        var signIn = await Api.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "both", Password = "both" });
+        var signIn = await Api.Client.Auth.AuthenticateAsync(
+            new AuthenticateRequest { Name = "both", Password = "both" }
+        );
         var authors = new List<Author?>();
         Api.Store.BeforeCommand = command => authors.Add(command.Caller?.Sign(command.Origin!));
 

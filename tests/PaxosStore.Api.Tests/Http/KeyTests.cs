@@ -96,7 +96,9 @@ public sealed class KeyTests : FacadeTest
         }
 
         using var malformed = new RawHttp(Api.Port);
-        await malformed.SendAsync("PUT /kv/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\nzz\r\n");
+        await malformed.SendAsync(
+            "PUT /kv/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\nzz\r\n"
+        );
         Assert.Equal("400", (await malformed.ReadHeadAsync()).Status);
 
         await Api.StopAsync();
@@ -159,7 +161,12 @@ public sealed class KeyTests : FacadeTest
     [InlineData("new", "*", null, false)]
     [InlineData("new", "\"0\"", null, false)]
     [InlineData("new", "\"3\"", null, false)]
-    public async Task A_write_happens_only_if_its_preconditions_hold(string key, string? match, string? none, bool holds)
+    public async Task A_write_happens_only_if_its_preconditions_hold(
+        string key,
+        string? match,
+        string? none,
+        bool holds
+    )
     {
         await PutAsync("/kv/k", "first");
         await PutAsync("/kv/k", "second");

@@ -44,7 +44,9 @@ public sealed class ListTests : FacadeTest
 
         Assert.Equal([2, 2, 2, 1], pages.Select(page => page.Length));
         Assert.Equal(keys, pages.SelectMany(page => page).Select(entry => entry.GetProperty("key").GetString()));
-        Assert.All(pages.SelectMany(page => page), entry => Assert.Equal("old", entry.GetProperty("value").GetString()));
+        Assert.All(pages.SelectMany(page => page), entry =>
+            Assert.Equal("old", entry.GetProperty("value").GetString())
+        );
     }
 
     [Fact]
@@ -60,7 +62,9 @@ public sealed class ListTests : FacadeTest
         var pages = await ListAsync("/kv?prefix=large/&limit=99999", between: () => Task.CompletedTask);
 
         Assert.Equal([2, 2, 1], pages.Select(page => page.Length));
-        Assert.All(pages.SelectMany(page => page), entry => Assert.Equal(value, entry.GetProperty("value").GetString()));
+        Assert.All(pages.SelectMany(page => page), entry =>
+            Assert.Equal(value, entry.GetProperty("value").GetString())
+        );
     }
 
     [Fact]

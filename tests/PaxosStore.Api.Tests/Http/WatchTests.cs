@@ -80,7 +80,9 @@ public sealed class WatchTests : FacadeTest
     {
         await AuthTestUsers.CreateAsync(Api.Client);
         await using var events = await WatchAsync("/watch?prefix=k/", Basic("reader"));
-        var root = await Api.Client.Auth.AuthenticateAsync(new AuthenticateRequest { Name = "root", Password = "root" });
+        var root = await Api.Client.Auth.AuthenticateAsync(
+            new AuthenticateRequest { Name = "root", Password = "root" }
+        );
 
         await Api.Client.Auth.UserRevokeRoleAsync(
             new AuthUserRevokeRoleRequest { Name = "reader", Role = "reader" },
@@ -127,7 +129,10 @@ public sealed class WatchTests : FacadeTest
         Assert.False(await events.MoveNextAsync());
     }
 
-    private static async Task<string> NextAsync(IAsyncEnumerator<SseItem<JsonElement>> events, bool skipsProgress = true)
+    private static async Task<string> NextAsync(
+        IAsyncEnumerator<SseItem<JsonElement>> events,
+        bool skipsProgress = true
+    )
     {
         do
         {

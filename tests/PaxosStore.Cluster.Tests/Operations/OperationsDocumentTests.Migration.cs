@@ -14,10 +14,7 @@ public partial class OperationsDocumentTests
     {
         await InstallEtcdAsync(runner);
         var patroni = new PatroniHosts(runner, N1, N3);
-        await Task.WhenAll(
-            patroni.StartAsync("etcd-pki/tls"),
-            runner.FollowAsync("install-beside-etcd")
-        );
+        await Task.WhenAll(patroni.StartAsync("etcd-pki/tls"), runner.FollowAsync("install-beside-etcd"));
         await SkipEtcdsCertificateAsync(runner);
 
         await runner.FollowAsync("migrate-etcd");

@@ -124,7 +124,11 @@ public class ClusterPageTests(Chromium chromium)
                     .Select(i =>
                         cluster
                             .Cluster.Clients[1 + (i / 4 % 2)]
-                            .Kv.PutAsync(new() { Key = StoreSetup.Bytes($"load/{i}") }, root, cancellationToken: default)
+                            .Kv.PutAsync(
+                                new() { Key = StoreSetup.Bytes($"load/{i}") },
+                                root,
+                                cancellationToken: default
+                            )
                             .ResponseAsync
                     ),
                 .. Enumerable.Range(0, random.Next(1, 6)).Select(i => cluster.PutAsync($"kv/load/{i}", $"{round}")),

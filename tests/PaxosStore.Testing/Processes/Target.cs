@@ -60,7 +60,7 @@ internal sealed record Target(string Name, string Executable)
 
     private static string GetBuiltPath(string project, string file)
     {
-        var configuration = new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name;
+        var configuration = Repository.Configuration;
         return Path.Combine(Repository.Root, "src", project, "bin", configuration, "net10.0", file);
     }
 }

@@ -228,8 +228,7 @@ internal sealed partial class ConsulCall
     /// same reason an agent's never does.
     /// </summary>
     private string? CertifiedUser() =>
-        Headers.Authorization == "Certificate"
-        && !Headers.ContainsKey(AgentSupport.AgentProtocol.NodeHeader)
+        Headers.Authorization == "Certificate" && !Headers.ContainsKey(AgentSupport.AgentProtocol.NodeHeader)
             ? Credentials.GetCertifiedUser(_http)
             : null;
 

@@ -60,7 +60,13 @@ internal sealed class HttpFacadeClient(ClusterAccess access, Random random) : IR
         using var limit = new CancellationTokenSource(ClusterAccess.Timeout);
         var body = value is null ? null : Encoding.UTF8.GetBytes(value);
         var url = $"{_member!.ClientUrl}/kv/{key}";
-        var reply = await _facade.SendAsync(method, url, body, [.. headers, .. access.Credentials.Headers], limit.Token);
+        var reply = await _facade.SendAsync(
+            method,
+            url,
+            body,
+            [.. headers, .. access.Credentials.Headers],
+            limit.Token
+        );
         _isMemberHealthy = reply.Status < 500;
         if (reply.Status < 300 || reply.Status == negative)
         {
