@@ -15,6 +15,7 @@ public sealed class Diagnosis
     private static readonly (string Name, Func<Diagnosis, IEnumerable<Finding>> Run)[] AllChecks =
     [
         (QuorumCheck, QuorumChecks.Check),
+        ("fencing", QuorumChecks.CheckFencing),
         ("lag", AgreementChecks.CheckLag),
         ("versions", AgreementChecks.CheckVersions),
         ("options", AgreementChecks.CheckOptions),
@@ -119,14 +120,15 @@ public sealed class Diagnosis
         Members.Where(member => member.Status is not null).Select(member => (member, member.Status!));
 
     /// <summary>
-    /// Returns the observation that knows the most about the cluster of the first started observer, or about its
-    /// successor if that answers too.
+    /// Returns the observation that knows the most about the cluster of the first started observer, or about the
+    /// latest generation of its store that answers.
     /// </summary>
     public static Observation ChooseReference(IReadOnlyList<Observation> observations)
     {
         var first = observations.FirstOrDefault(seen => seen.Own.HasStarted) ?? observations[0];
-        first = observations.Where(seen => Succeeds(seen.Own, first.Own)).MaxBy(seen => seen.Own.Lineage.Order)
-            ?? first;
+        first = observations.Aggregate(first, (latest, seen) =>
+            seen.Own.Generation.IsLaterThan(latest.Own.Generation) ? seen : latest
+        );
         return observations
             .Where(seen => seen.Own.ClusterId == first.Own.ClusterId)
             .MaxBy(seen => (seen.Own.HasStarted, seen.Own.LeaderId != 0, seen.Own.AppliedSlot))!;
@@ -146,9 +148,6 @@ public sealed class Diagnosis
             _ => new PeerLink(to, LinkState.Unknown),
         };
     }
-
-    internal static bool Succeeds(MemberStatus later, MemberStatus earlier) =>
-        later.Lineage.Root == earlier.Lineage.Root && later.Lineage.Order > earlier.Lineage.Order;
 
     internal static string Names(IEnumerable<MemberCondition> members) =>
         string.Join(", ", members.Select(member => member.Name));

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Reflection;
 using System.Text.Json;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Diagnostics;
 
@@ -16,8 +17,8 @@ public sealed record MemberStatus
     /// <summary>Gets the member's cluster, or 0 while it has none.</summary>
     public ulong ClusterId { get; init; }
 
-    /// <summary>Gets the origin of that cluster.</summary>
-    public LineageStatus Lineage { get; init; }
+    /// <summary>Gets the store and the generation of that cluster.</summary>
+    public Generation Generation { get; init; }
 
     /// <summary>Gets the member's ID, which is provisional while it has no cluster.</summary>
     public ulong Id { get; init; }
@@ -36,6 +37,13 @@ public sealed record MemberStatus
 
     /// <summary>Gets whether the member is a voter whose vote does not count yet.</summary>
     public bool LacksVote { get; init; }
+
+    /// <summary>Gets the names of the standbys that must answer before this voter runs for leader.</summary>
+    public IReadOnlyList<string> AwaitedStandbys
+    {
+        get => field ?? [];
+        init;
+    }
 
     /// <summary>Gets the leader that the member follows, or 0.</summary>
     public ulong LeaderId { get; init; }

@@ -148,12 +148,6 @@ public readonly record struct BucketStatus(TimeSpan Interval, TimeSpan? Age, str
     public BackupRetention Retention { get; init; }
 }
 
-/// <summary>Relates a cluster to those whose data it took over by a recovery or an offline restore.</summary>
-/// <param name="Root">The ID of the first cluster of the line.</param>
-/// <param name="Order">Higher for a later cluster of the line.</param>
-/// <param name="FormerUrls">The peer URLs of the cluster whose place this one has taken, or null.</param>
-public readonly record struct LineageStatus(ulong Root, long Order, IReadOnlyList<string>? FormerUrls = null);
-
 /// <summary>The purpose of a certificate.</summary>
 public enum CertificateKind
 {
@@ -240,6 +234,13 @@ public sealed record StateStatus
     /// <summary>Gets the APIs that serve callers without credentials.</summary>
     public required IReadOnlyList<ClientApi> OpenApis { get; init; }
 
+    /// <inheritdoc cref="ClusterMetadata.FormerMembers"/>
+    public IReadOnlyList<FormerMember> FormerMembers
+    {
+        get => field ?? [];
+        init;
+    }
+
     /// <summary>Gets whether the data is near the quota.</summary>
     public bool IsAlmostFull => QuotaBytes > 0 && Bytes > QuotaBytes * AlmostFull;
 
@@ -262,6 +263,7 @@ public sealed record StateStatus
             CompactableBytes = view.Cluster.Settings.Retention.IsAutomatic ? 0 : view.Used.Bytes - view.DataBytes,
             Alarms = [.. view.Alarms],
             Migration = view.Cluster.Migration,
+            FormerMembers = view.Cluster.FormerMembers,
             OpenApis = [.. Enum.GetValues<ClientApi>().Where(api => !view.Auth.Enabled || view.Auth.IsOpen(api))],
         };
 }

@@ -227,14 +227,18 @@ internal static partial class Log
 
     [LoggerMessage(
         185,
-        LogLevel.Error,
-        "this member serves nothing, because cluster={Cluster:x} at {PeerUrl} has replaced its cluster; it stops in a "
-            + "few seconds, unless its cluster has removed the member at that address"
+        LogLevel.Warning,
+        "this voter has just started, and does not run for leader until it hears from a leader or from the standby "
+            + "{Standby}, which may have taken over. Repair the link to the standby, or start it. If you are sure that "
+            + "it has not taken over, run on this host: paxosctl start-without-standby"
     )]
-    public static partial void Suspended(this ILogger log, ulong cluster, string peerUrl);
+    public static partial void AwaitingStandby(this ILogger log, string standby);
 
-    [LoggerMessage(186, LogLevel.Warning, "this member serves again: the other cluster runs at no member's address")]
-    public static partial void NoLongerSuspended(this ILogger log);
+    [LoggerMessage(186, LogLevel.Warning, "this voter runs for leader without the standby, as an operator has asked")]
+    public static partial void StartingWithoutStandby(this ILogger log);
+
+    [LoggerMessage(205, LogLevel.Information, "the former member name={Name} at {PeerUrl} is fenced")]
+    public static partial void FormerMemberFenced(this ILogger log, string name, string peerUrl);
 
     [LoggerMessage(66, LogLevel.Warning, "a connection to the peer port could not be accepted: {Reason}")]
     public static partial void NotAccepted(this ILogger log, string reason);

@@ -8,6 +8,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Fencing;
 using PaxosStore.Node.History;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Journal;
@@ -37,6 +38,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly HistoryWorker _history;
     private readonly ValueWorker _values;
     private readonly PeerTls? _tls;
+    private readonly SplitBrainGuard _guard;
     private readonly StatusBuilder _status;
     private readonly MemberContext _context;
     private readonly CancellationTokenSource _stopping = new();
@@ -71,6 +73,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _state.Files = directory.Values.Appender;
         _values = new ValueWorker(_context, directory.Values, log, ReplaceDamaged, Fail);
         _tls = PeerTls.Open(_settings, log, TimeProvider.System);
+        _guard = new SplitBrainGuard(_context, directory, _tls, log, Fail, _stopping.Token);
         _status = new StatusBuilder(_context, _store, directory.Space, _history, _values, _tls)
         {
             FoundingAdvice = start.WaitReason,
@@ -165,7 +168,7 @@ public sealed class PaxosMember : IAsyncDisposable
     public async Task HandOverAsync()
     {
         _context.Facts.Update(facts => facts with { IsStopping = true });
-        if (!_context.IsLeader || _context.Newest.Voters.Length == 1)
+        if (!_context.IsLeader || _context.Newest.Voters.Length == 1 || _context.Routes.IsClosed)
         {
             return;
         }
@@ -194,6 +197,7 @@ public sealed class PaxosMember : IAsyncDisposable
         }
 
         await HandOverAsync().ConfigureAwait(false);
+        await Task.WhenAny(_guard.Finished, Task.Delay(2 * StopTimeout)).ConfigureAwait(false);
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _housekeeping.ConfigureAwait(false);
 
@@ -211,22 +215,20 @@ public sealed class PaxosMember : IAsyncDisposable
     private void StartActors(ActorSystem system, MemberStart start)
     {
         _context.Routes.Connect(system);
-        var services = new MemberServices(_state, _store, _directory, start, _log, Fail, _stopping.Token)
+        var services = new MemberServices(_state, _store, _directory, start, _guard, _log, Fail, _stopping.Token)
         {
+            Tls = _tls,
             History = _history,
             Values = _values,
         };
         system.ActorOf(Props.Create(() => new MemberSupervisor(_context, services)), AkkaNames.RootActor);
-        system.ActorOf(
-            Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System), _context.Routes.IsVacated)),
-            "peer-links"
-        );
+        system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
         system.ActorOf(Props.Create(() => new StatusActor(_context, _status)), AkkaNames.StatusActor);
     }
 
     private ActorSystem CreateSystem()
     {
-        var links = new PeerLinks(_context, _log);
+        var links = new PeerLinks(_context, _log) { AnswerGreeting = _guard.Answer };
         _context.Routes.Links = links;
         try
         {

@@ -9,17 +9,17 @@ public static class DataFileNames
     /// <summary>The file that holds the directory's ID until a cluster names it.</summary>
     public const string Joining = "joining";
 
-    /// <summary>The file that keeps a member stopped after it has met another cluster. It holds the reason.</summary>
-    public const string Displaced = "displaced";
+    /// <summary>The file that keeps a member stopped after another cluster has fenced it. It holds the reason.</summary>
+    public const string Fenced = "fenced";
 
-    /// <summary>The copy of a backup written by <c>paxosctl offline restore</c>.</summary>
+    /// <summary>The copy of a backup written by <c>paxosctl offline restore</c> or <c>recover</c>.</summary>
     public const string Backup = "restore.snapshot";
 
-    /// <summary>The request file that <c>paxosctl offline restore</c> writes after the backup.</summary>
+    /// <summary>The <see cref="RestoreRequest"/>, which <c>paxosctl</c> writes after the backup.</summary>
     public const string Restore = "restore.json";
 
-    /// <summary>The request file written by <c>paxosctl offline recover</c>.</summary>
-    public const string Recover = "recover.json";
+    /// <summary>The request file of <c>paxosctl start-without-standby</c>. The running member deletes it.</summary>
+    public const string WithoutStandby = "start-without-standby";
 
     /// <summary>The request file written by <c>paxosctl offline found</c>.</summary>
     public const string Found = "found.json";

@@ -12,7 +12,11 @@ public static partial class Ownership
     /// Gives a new file or directory to the owner of its parent. Does nothing unless the process is root on Linux.
     /// </summary>
     /// <exception cref="IOException">The owner can't be read or changed.</exception>
-    public static void Inherit(string path)
+    public static void Inherit(string path) => Copy(Path.GetDirectoryName(path)!, path);
+
+    /// <summary>Gives a new file or directory to the owner of another, as <see cref="Inherit"/> does.</summary>
+    /// <exception cref="IOException">The owner can't be read or changed.</exception>
+    public static void Copy(string source, string path)
     {
         if (!OperatingSystem.IsLinux() || !Environment.IsPrivilegedProcess)
         {
@@ -20,14 +24,13 @@ public static partial class Ownership
         }
 
         // The owner of the parent may have put a link in the file's place, so the change must not follow one.
-        var parent = Path.GetDirectoryName(path)!;
         if (
-            GetStatus(WorkingDirectory, parent, 0, UserAndGroup, out var owner) != 0
+            GetStatus(WorkingDirectory, source, 0, UserAndGroup, out var owner) != 0
             || ChangeOwnerOfLink(path, owner.User, owner.Group) != 0
         )
         {
             throw new IOException(
-                $"can't give {path} to the owner of {parent} ({Marshal.GetLastPInvokeErrorMessage()}): run the "
+                $"can't give {path} to the owner of {source} ({Marshal.GetLastPInvokeErrorMessage()}): run the "
                     + "command as that user"
             );
         }

@@ -42,20 +42,16 @@ internal static class MemberCommands
                     + "'join' that nobody has added adds itself as with --learner."
             ),
             CtlCommand.Online("promote", "Promote a non-voting member to a voting member.", PromoteAsync, [Member]),
-            CtlCommand.Online(
-                "update",
-                "Change the peer URL of a member.",
-                UpdateAsync,
-                [Member, PeerUrl, LostHosts.AreOff]
-            ),
+            CtlCommand.Online("update", "Change the peer URL of a member.", UpdateAsync, [Member, PeerUrl]),
             CtlCommand.Online(
                 "remove",
                 "Remove a member; it then stops by itself.",
                 RemoveAsync,
-                [Member, LostHosts.AreOff],
+                [Member],
                 "Fails if too few running voting members would remain. The removed member's data directory cannot be "
                     + "reused."
-            )
+            ),
+            ForgetCommand.Create()
         );
 
     private static async Task<int> ListAsync(CommandContext context)
@@ -139,47 +135,16 @@ internal static class MemberCommands
     private static Task<int> UpdateAsync(CommandContext context) =>
         ChangeAsync(
             context,
-            async (members, id) =>
-            {
-                await ProtectAddressAsync(context, id);
-                await members.UpdateAsync(id, context.Get(PeerUrl)!, context.Cancellation);
-            },
+            (members, id) => members.UpdateAsync(id, context.Get(PeerUrl)!, context.Cancellation),
             name => $"member {name} now has the peer URL {context.Get(PeerUrl)}"
         );
 
     private static Task<int> RemoveAsync(CommandContext context) =>
         ChangeAsync(
             context,
-            async (members, id) =>
-            {
-                await ProtectAddressAsync(context, id);
-                await members.RemoveAsync(id, context.Cancellation);
-            },
+            (members, id) => members.RemoveAsync(id, context.Cancellation),
             name => $"removed member {name}; its data directory can be deleted"
         );
-
-    /// <exception cref="CtlException">Lost members need the member's address to find this cluster.</exception>
-    private static async Task ProtectAddressAsync(CommandContext context, ulong id)
-    {
-        if (context.Get(LostHosts.AreOff))
-        {
-            return;
-        }
-
-        // Only a successor needs the answers of all members. etcd has no such call.
-        var (seen, failure) = await HealthAnswer
-            .ReadAsync(context.Client, withNames: false, context.Cancellation)
-            .TryAsync();
-        if (seen is { Own.Lineage.FormerUrls: not null })
-        {
-            var answers = await HealthAnswer.AskAllMembersAsync(context);
-            LostHosts.RequireReachable(HealthAnswer.Diagnose(answers) ?? new([seen], ports: [], default), id);
-        }
-        else if (failure is not null && !HealthAnswer.IsMissingCall(failure))
-        {
-            throw failure;
-        }
-    }
 
     private static async Task<int> ChangeAsync(
         CommandContext context,

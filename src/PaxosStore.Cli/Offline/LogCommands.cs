@@ -4,6 +4,7 @@ using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Snapshots;
 using PaxosStore.Formats;
+using PaxosStore.Formats.Etcd;
 using PaxosStore.Node;
 using PaxosStore.Node.Startup;
 
@@ -43,7 +44,7 @@ internal static class LogCommands
 
     private static Task<int> List(CommandContext context)
     {
-        var log = Read(context);
+        using var log = Read(context);
         var rows = log
             .Entries.Select(entry => new LogRow(
                 entry.Slot,
@@ -70,7 +71,7 @@ internal static class LogCommands
             throw new CtlException($"{file} exists: choose another name");
         }
 
-        var log = Read(context);
+        using var log = Read(context);
         if (log.LastSlot == 0)
         {
             throw new CtlException("there is no log entry to export: restore a backup instead");
@@ -90,12 +91,57 @@ internal static class LogCommands
             );
         }
 
-        using var backup = TranslateErrors(() => log.Export(context.Cancellation));
+        using var backup = Export(context, log);
+        await SaveAsync(backup, file, context.Cancellation);
+        context.Output.Result(
+            $"{file}: saved the state at slot {log.LastSlot}; restore it with 'paxosctl offline restore'",
+            new JsonObject { ["file"] = file, ["slot"] = log.LastSlot }
+        );
+        return Ctl.Success;
+    }
+
+    /// <summary>Reads the log of a stopped member, and warns of damage.</summary>
+    /// <exception cref="CtlException">The member runs, or its log can't be read.</exception>
+    internal static OfflineLog Open(
+        CommandContext context,
+        MemberSettings member,
+        long through = long.MaxValue,
+        bool skipsMissing = false
+    )
+    {
+        var log = TranslateErrors(() => OfflineLog.Read(member, through, skipsMissing));
+        if (log.Damage is { } damage)
+        {
+            context.Output.Warn($"warning: the journal is damaged, and its intact records are read: {damage}");
+        }
+
+        return log;
+    }
+
+    /// <summary>Applies the log, and warns of what is lost.</summary>
+    /// <exception cref="CtlException">An entry can't be applied.</exception>
+    internal static KvBackup Export(CommandContext context, OfflineLog log)
+    {
+        var backup = TranslateErrors(() => log.Export(context.Cancellation));
+        if (log.Generation is null)
+        {
+            context.Output.Warn(
+                "warning: the file 'identity' is lost. If this cluster came from a recovery or a restore, a new one "
+                    + "can't fence its members: make sure that they stay stopped"
+            );
+        }
+
         if (log.Loss is { } loss)
         {
             context.Output.Warn($"warning: {loss}");
         }
 
+        return backup;
+    }
+
+    /// <summary>Writes a backup durably, and verifies it.</summary>
+    internal static async Task SaveAsync(KvBackup backup, string file, CancellationToken cancellation)
+    {
         var part = file + ".part";
         try
         {
@@ -103,7 +149,7 @@ internal static class LogCommands
             {
                 foreach (var chunk in backup.Chunks())
                 {
-                    await target.WriteAsync(chunk, context.Cancellation);
+                    await target.WriteAsync(chunk, cancellation);
                 }
 
                 Durable.Flush(target);
@@ -117,24 +163,12 @@ internal static class LogCommands
         {
             File.Delete(part);
         }
-
-        context.Output.Result(
-            $"{file}: saved the state at slot {log.LastSlot}; restore it with 'paxosctl offline restore'",
-            new JsonObject { ["file"] = file, ["slot"] = log.LastSlot }
-        );
-        return Ctl.Success;
     }
 
     private static OfflineLog Read(CommandContext context)
     {
-        var directory = MemberDirectory.Find(context);
         var through = context.Get(Slot) ?? long.MaxValue;
-        var log = TranslateErrors(() => OfflineLog.Read(directory.Path, through, context.Get(SkipMissing)));
-        if (log.Damage is { } damage)
-        {
-            context.Output.Warn($"warning: the journal is damaged, and its intact records are read: {damage}");
-        }
-
+        var log = Open(context, MemberDirectory.Find(context).ReadSettings(context), through, context.Get(SkipMissing));
         if (log.MissingSlot is { } missing && missing <= through)
         {
             context.Output.Warn(

@@ -2,13 +2,19 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Setup;
+using PaxosStore.Cli.Snapshots;
+using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Cli.Offline;
 
-/// <summary>Marks a directory for a new cluster, after the loss of a majority.</summary>
+/// <summary>
+/// Makes a cluster from one survivor: it exports the survivor's data, and prepares a replacing restore of that export
+/// in a new directory. No file of the old directory changes, so the operator can take the recovery back.
+/// </summary>
 internal static class RecoverCommand
 {
     private const string Confirmation = "accept";
+    private const string Unfinished = ".recovering";
 
     private static readonly Option<bool> AcceptDataLoss = Symbols.Switch(
         "--i-accept-data-loss",
@@ -23,21 +29,110 @@ internal static class RecoverCommand
         RestoreCommand.MaxRevisionBump
     );
 
+    private static readonly Option<string> NewDirectory = Symbols.Text(
+        "--new-data-dir",
+        "DIR",
+        "Write the new directory here and rename nothing, as is needed if the old one is a mount point."
+    );
+
     internal static CtlCommand Create() =>
         CtlCommand.Offline(
             "recover",
             "Create a single-member cluster from a surviving member after quorum is lost.",
             RunAsync,
-            [.. MemberDirectory.Options, RevisionBump, AcceptDataLoss],
+            [.. MemberDirectory.Options, NewDirectory, RevisionBump, AcceptDataLoss, Replacement.Force],
             "Use this only if you cannot restart a majority of the members. Writes that did not reach the surviving "
-                + "member are lost. Stop all members first, and choose the member with the highest applied slot. A "
-                + "member that returns with its old data stops when it reaches the survivor at its old peer URL."
+                + "member are lost, so choose the member with the highest applied slot. The command refuses while the "
+                + "old members have a leader. It renames the data directory to DIR.before-recovery-N, and writes a new "
+                + "one in its place. The new cluster fences each old member that it reaches."
         );
 
     private static async Task<int> RunAsync(CommandContext context)
     {
-        var directory = MemberDirectory.FindExisting(context);
+        UndoInterruptedSwap(context, FollowLink(MemberDirectory.Find(context)).Path);
+        var old = FollowLink(MemberDirectory.FindExisting(context));
+        RequireRecoverable(old);
+        context.Output.Warn(FormatWarning(old.Path));
+        if (!context.Get(AcceptDataLoss))
+        {
+            await ConfirmAsync(context);
+        }
+
+        var given = context.Get(NewDirectory) is { } path ? MemberDirectory.GetFullPath(path) : null;
+        var kept = given is null ? FindFreePath($"{old.Path}.before-recovery-") : old.Path;
+        var target = new MemberDirectory(given ?? old.Path + Unfinished, Config: null);
+        var member = old.ReadSettings(context);
+        using var log = LogCommands.Open(context, member);
+        using var directoryLock = old.Lock();
+        RequireComplete(log, old.Path);
+        using var backup = LogCommands.Export(context, log);
+        await Replacement.AskOldMembersAsync(context, log.Origin!, member, "Start this member again, and it rejoins");
+
+        var request = new RestoreRequest(context.Get(RevisionBump), Replaces: true)
+        {
+            IsForced = context.Get(Replacement.Force),
+            RecoveredFrom = kept,
+        };
+        try
+        {
+            if (!Path.Exists(target.Path))
+            {
+                Durable.CreateDirectory(target.Path);
+                Ownership.Copy(old.Path, target.Path);
+            }
+
+            await RestoredDirectory.WriteAsync(
+                target,
+                request,
+                file => LogCommands.SaveAsync(backup, file, context.Cancellation)
+            );
+            if (given is null)
+            {
+                Swap(old.Path, kept);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException && given is null && Path.Exists(old.Path))
+        {
+            DeleteUnfinished(old.Path);
+            throw new CtlException(
+                $"can't put a new directory in the place of {old.Path} ({e.Message}), so nothing was changed: name "
+                    + $"an empty directory with enough free space in {NewDirectory.Name}"
+            );
+        }
+
+        var created = given is null ? old : target;
+        context.Output.Result(
+            FormatNextSteps(created, kept, log.LastSlot),
+            new JsonObject
+            {
+                ["data_dir"] = created.Path,
+                ["old_data_dir"] = kept,
+                ["slot"] = log.LastSlot,
+            }
+        );
+        return Ctl.Success;
+    }
+
+    /// <summary>The new directory belongs on the disk of the old one, and not beside a link to it.</summary>
+    private static MemberDirectory FollowLink(MemberDirectory directory) =>
+        new DirectoryInfo(directory.Path) is { LinkTarget: not null } link
+            ? directory with
+            {
+                Path = MemberDirectory.GetFullPath(link.ResolveLinkTarget(returnFinalTarget: true)!.FullName),
+            }
+            : directory;
+
+    private static void RequireRecoverable(MemberDirectory directory)
+    {
         string[] dataFiles = ["identity", "journal", "snapshots"];
+        if (File.Exists(directory.PathOf(DataFileNames.Restore)))
+        {
+            throw new CtlException(
+                $"{directory.Path} is already prepared for a new cluster: {directory.HowToStart}. To take a recovery "
+                    + $"back, delete that directory, and put {directory.Path}.before-recovery-N in its place"
+            );
+        }
+
         if (!dataFiles.Any(name => Path.Exists(directory.PathOf(name))))
         {
             throw new CtlException(
@@ -46,28 +141,75 @@ internal static class RecoverCommand
             );
         }
 
-        using var directoryLock = directory.Lock();
-        var displaced = directory.PathOf(DataFileNames.Displaced);
-        if (File.Exists(displaced))
+        directory.Lock()?.Dispose();
+        var fenced = directory.PathOf(DataFileNames.Fenced);
+        if (File.Exists(fenced))
         {
             throw new CtlException(
                 $"another cluster has taken this member's place, and {directory.Path} lacks all its writes. Recover a "
-                    + $"member of that cluster, or restore its backup. If none is left, delete {displaced}, which says: "
-                    + (await File.ReadAllTextAsync(displaced, context.Cancellation)).Trim()
+                    + $"member of that cluster, or restore its backup. If none is left, delete {fenced}, which says: "
+                    + File.ReadAllText(fenced).Trim()
             );
         }
+    }
 
-        context.Output.Warn(FormatWarning(directory.Path));
-        if (!context.Get(AcceptDataLoss))
+    /// <summary>The new cluster keeps no promise of the old one, so damage matters only where it hides data.</summary>
+    private static void RequireComplete(OfflineLog log, string directory)
+    {
+        var obstacle = log switch
         {
-            await ConfirmAsync(context);
+            { MissingSlot: { } slot } =>
+                $"its journal lacks slot {slot}, and only 'paxosctl offline export' can save a part",
+            { LastSlot: 0 } => "it has never received the cluster's data",
+            { HasJournal: false } => "its journal is missing, and only 'paxosctl offline export' can save a part",
+            _ => null,
+        };
+        if (obstacle is not null)
+        {
+            throw new CtlException(
+                $"{directory} can't become a new cluster, because {obstacle}: recover another member that survived, or "
+                    + "restore a backup"
+            );
+        }
+    }
+
+    private static void Swap(string directory, string kept)
+    {
+        Directory.Move(directory, kept);
+        Directory.Move(directory + Unfinished, directory);
+        Durable.FlushDirectory(Path.GetDirectoryName(directory)!);
+    }
+
+    /// <summary>
+    /// Cleans up after a command that was killed. If that happened between its two renames, the old directory gets its
+    /// name back.
+    /// </summary>
+    private static void UndoInterruptedSwap(CommandContext context, string directory)
+    {
+        var request = Path.Combine(directory + Unfinished, DataFileNames.Restore);
+        if (!Path.Exists(directory) && File.Exists(request))
+        {
+            var kept = RestoreRequest.Parse(File.ReadAllText(request)).RecoveredFrom!;
+            context.Output.Warn($"warning: an earlier recovery was interrupted, so this one begins again from {kept}");
+            Directory.Move(kept, directory);
         }
 
-        var request = new JsonObject { ["revisionBump"] = context.Get(RevisionBump) };
-        var marker = directory.WriteMarker(DataFileNames.Recover, request.ToJsonString());
-        context.Output.Result(FormatNextSteps(directory, marker), new JsonObject { ["marker"] = marker });
-        return Ctl.Success;
+        DeleteUnfinished(directory);
     }
+
+    /// <summary>Deletes only the files that this command writes.</summary>
+    private static void DeleteUnfinished(string directory)
+    {
+        var unfinished = directory + Unfinished;
+        if (Directory.Exists(unfinished) && !File.Exists(Path.Combine(unfinished, DataFileNames.Lock)))
+        {
+            Array.ForEach(Directory.GetFiles(unfinished, "restore.*"), File.Delete);
+            Directory.Delete(unfinished);
+        }
+    }
+
+    private static string FindFreePath(string prefix) =>
+        Enumerable.InfiniteSequence(1, 1).Select(number => $"{prefix}{number}").First(path => !Path.Exists(path));
 
     private static string FormatWarning(string directory) =>
         $"""
@@ -77,10 +219,9 @@ internal static class RecoverCommand
               * Acknowledged writes that did not reach this member ARE LOST.
               * Writes that were reported as failed may take effect.
               * All leases and sessions end, and their keys and locks are released.
-              * The old members stop for good when they reach this one at its peer URL. Until then, an old majority
-                that returns serves as a second cluster: stop those members where you can.
+              * The old members are fenced when the new cluster reaches them. Until then, an old majority that
+                is only cut off, or that returns, serves as a second cluster: stop those members where you can.
               * If a majority of the members or their disks can be restored, do that instead.
-              * Copy {directory} to a safe place first.
 
             """;
 
@@ -98,16 +239,16 @@ internal static class RecoverCommand
         }
     }
 
-    private static string FormatNextSteps(MemberDirectory directory, string marker) =>
+    private static string FormatNextSteps(MemberDirectory created, string kept, long slot) =>
         $"""
-            {directory.Path} is marked. Now {directory.HowToStart}.
-            The member forms a cluster of its own, with a new cluster ID. It keeps the old journal and snapshots
-            as *.replaced-N; delete them once the new cluster has a backup.
+            {created.Path} holds the data up to slot {slot}. Now {created.HowToStart}.
+            The member asks the old members once more, and then bootstraps a cluster of its own.
 
             Then bring back the other members, one at a time. Run 'paxosctl member add PEER-URL', and start the
             member with an empty data directory. Its configuration must name a running member, in 'initial-cluster'
-            or in 'join'.
+            or in 'join'. 'paxosctl doctor' lists the old members that are not fenced yet.
 
-            To cancel the recovery before the member starts, delete {marker}.
+            The old data is unchanged in {kept}. To take the recovery back, stop the member, delete the new
+            directory, and start the member on the old data. Delete the old data once the new cluster has a backup.
             """;
 }

@@ -4,6 +4,7 @@ using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Restores;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Snapshots;
+using PaxosStore.Formats.Etcd;
 
 namespace PaxosStore.Cli.Offline;
 
@@ -28,21 +29,47 @@ internal static class RestoreCommand
         "Discard writes that are in etcd's WAL but not in its database."
     );
 
+    private static readonly Option<bool> Replace = Symbols.Switch(
+        "--replace",
+        "Take the place of the cluster that wrote the backup. Its members are fenced when they meet the new ones."
+    );
+    private static readonly Option<bool> Copy = Symbols.Switch(
+        "--copy",
+        "Make another store, as for a restore drill. It and the original never disturb each other."
+    );
+
     internal static CtlCommand Create() =>
         CtlCommand.Offline(
             "restore",
             "Create a data directory for a new cluster from a backup or from etcd data.",
             RunAsync,
-            [Source, .. BackupSource.Options, .. MemberDirectory.Options, RevisionBump, IgnoreLog, AccessChange.Allow],
+            [
+                Source,
+                Replace,
+                Copy,
+                Replacement.Force,
+                .. BackupSource.Options,
+                .. MemberDirectory.Options,
+                RevisionBump,
+                IgnoreLog,
+                AccessChange.Allow,
+            ],
             "Run the command on every host, with the same BACKUP and a new directory. Each member loads the data when "
-                + "it first starts. etcd data keeps its revisions and history. For a PaxosStore backup, the revision "
-                + "jumps to a number that follows the clock and has up to 14 digits, so no fencing token repeats. The "
-                + "history is compacted, and all leases and sessions end. --revision-bump keeps revisions shorter, but "
-                + "must exceed the number of writes since the backup. With 0, revisions, history and leases stay."
+                + "it first starts. A PaxosStore backup needs --replace or --copy, and a replacement is refused while "
+                + "the old members have a leader. etcd data keeps its revisions and history. For a PaxosStore backup, "
+                + "the revision jumps to a number that follows the clock and has up to 14 digits, so no fencing token "
+                + "repeats. The history is compacted, and all leases and sessions end. --revision-bump keeps revisions "
+                + "shorter, but must exceed the number of writes since the backup. With 0, revisions, history and "
+                + "leases stay."
         );
 
     private static async Task<int> RunAsync(CommandContext context)
     {
+        if (context.Get(Copy) && (context.Get(Replace) || context.Get(Replacement.Force)))
+        {
+            throw new UsageException("a copy replaces no cluster: use --copy alone, or --replace");
+        }
+
         var directory = MemberDirectory.Find(context);
         if (directory.Config is { } config && config.Get("join") is not null)
         {
@@ -57,6 +84,8 @@ internal static class RestoreCommand
         {
             snapshot.CheckLog();
         }
+
+        var replaced = ChooseReplaced(context, snapshot.Use(reader => reader.Origin));
 
         // A migration from etcd needs no revision bump, because its clients stop writing first. A backup is restored
         // after data loss, when clients may have seen later revisions.
@@ -85,7 +114,17 @@ internal static class RestoreCommand
         }
 
         AccessChange.RequireClosed(context, view, directory.Config);
-        await RestoredDirectory.WriteAsync(directory, snapshot, bump, context.Cancellation);
+        if (replaced is not null)
+        {
+            const string advice = "To give it the backup's data, run 'paxosctl restore'. For a drill, use --copy";
+            await Replacement.AskOldMembersAsync(context, replaced, directory.ReadSettings(context), advice);
+        }
+
+        var request = new RestoreRequest(bump, Replaces: replaced is not null)
+        {
+            IsForced = context.Get(Replacement.Force),
+        };
+        await RestoredDirectory.WriteAsync(directory, request, path => snapshot.CopyAsync(path, context.Cancellation));
         var summary = bump switch
         {
             null => $"{directory.Path} holds the backup at revision {view.Revision}; the restored member starts at a "
@@ -96,21 +135,45 @@ internal static class RestoreCommand
                 + $"revision {view.Revision + bump}",
         };
         var members = directory.Config?.Get("initial-cluster") is { } list ? $" ({list})" : "";
+        var relation = replaced is null
+            ? "It is a store of its own, and stops no other cluster."
+            : $"It replaces cluster {replaced.Generation.ClusterId:x}, and fences its members when it reaches them.";
         context.Output.Result(
             $"""
             {summary}
 
             The new cluster has the members in initial-cluster{members}.
-            Stop every member of the old cluster, restore the same file for each new one, and {directory.HowToStart}.
-            An old cluster that finds the new one at the peer URL of one of its members stops for good.
+            {relation}
+            Restore the same file with the same options for each member, and {directory.HowToStart}.
             """,
             new JsonObject
             {
                 ["data_dir"] = directory.Path,
                 ["revision"] = view.Revision,
                 ["revision_bump"] = bump,
+                ["replaces"] = request.Replaces,
             }
         );
         return Ctl.Success;
+    }
+
+    /// <summary>Returns the cluster that the restore replaces, or null. No address can tell what is meant.</summary>
+    private static BackupOrigin? ChooseReplaced(CommandContext context, BackupOrigin? origin)
+    {
+        if (origin is null && context.Get(Replace))
+        {
+            context.Output.Warn("warning: this data names no PaxosStore cluster, so --replace fences nobody");
+        }
+
+        if (origin is not null && !context.Get(Replace) && !context.Get(Copy))
+        {
+            throw new UsageException(
+                $"say what the restore is for. With --replace, it takes the place of cluster "
+                    + $"{origin.Generation.ClusterId:x} ({string.Join(", ", origin.Members.Select(m => m.Name))}), whose "
+                    + "members then stop for good. With --copy, it makes another store, as for a drill"
+            );
+        }
+
+        return context.Get(Replace) ? origin : null;
     }
 }

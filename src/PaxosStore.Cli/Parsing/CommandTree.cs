@@ -61,6 +61,7 @@ internal static class CommandTree
             TopCommand.Create(),
             MemberCommands.Create(),
             MoveLeaderCommand.Create(),
+            WithoutStandbyCommand.Create(),
             UserCommands.Create(),
             RoleCommands.Create(),
             AuthCommands.Create(),

@@ -48,7 +48,7 @@ internal static class OnlineRestoreCommand
             "The members stay, and serve the present data until the backup has reached them and passed its checks. "
                 + "Then they replace the data of all APIs, and the users, in one step. Leases, sessions and sign-ins "
                 + "end, and all connections close, as in a restart. A closed API stays closed. An interruption changes "
-                + "nothing. Without a majority of the members, use 'paxosctl offline restore'."
+                + "nothing. Without a majority of the members, use 'paxosctl offline restore --replace'."
         );
 
     private static async Task<int> RunAsync(CommandContext context)

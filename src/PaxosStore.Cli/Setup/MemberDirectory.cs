@@ -1,6 +1,10 @@
 using System.CommandLine;
+using System.Runtime.CompilerServices;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats;
+using PaxosStore.Node;
+using PaxosStore.Platform.Options;
+using PaxosStore.Sql;
 
 namespace PaxosStore.Cli.Setup;
 
@@ -17,6 +21,17 @@ internal sealed record MemberDirectory(string Path, ConfigFile? Config)
         DataFileNames.Joining,
         "fixtures",
         DataFileNames.Found,
+    ];
+
+    private static readonly string[] OfflineOptions =
+    [
+        "storage-connection",
+        "storage-provider",
+        "peer-cert-file",
+        "peer-key-file",
+        "peer-trusted-ca-file",
+        "election-timeout",
+        "heartbeat-interval",
     ];
 
     private static readonly Option<string> DataDirectory = Symbols.Text(
@@ -69,6 +84,35 @@ internal sealed record MemberDirectory(string Path, ConfigFile? Config)
             );
     }
 
+    /// <summary>
+    /// Reads the member's database and its certificates for the peer port, from the variables and the file that the
+    /// member reads. Those of the file count also if --data-dir names the directory.
+    /// </summary>
+    /// <exception cref="CtlException">An option is invalid.</exception>
+    internal MemberSettings ReadSettings(CommandContext context)
+    {
+        var config = Config ?? (context.Get(ServerFile) is { } file ? ConfigFile.Read(file, "paxosstore") : null);
+        try
+        {
+            var values = new OptionValues();
+            values.Set(OptionKeys.DataDir, Path);
+            foreach (var name in OfflineOptions)
+            {
+                var variable = $"PAXOSSTORE_{name.Replace('-', '_').ToUpperInvariant()}";
+                if ((context.GetVariable(variable) ?? config?.Get(name)) is { } text)
+                {
+                    values.Read(name, text);
+                }
+            }
+
+            return MemberSettings.From(values, OpenDatabase);
+        }
+        catch (MemberStartupException e)
+        {
+            throw new CtlException(e.Message);
+        }
+    }
+
     /// <summary>Keeps a member from starting. Returns null if no member has used the directory.</summary>
     /// <exception cref="CtlException">A member is running.</exception>
     internal FileStream? Lock()
@@ -86,6 +130,20 @@ internal sealed record MemberDirectory(string Path, ConfigFile? Config)
         catch (IOException e)
         {
             throw new CtlException($"{Path} is in use by a running member ({e.Message}): stop it first");
+        }
+    }
+
+    /// <summary>Returns whether a member runs on the directory.</summary>
+    internal bool IsInUse()
+    {
+        try
+        {
+            Lock()?.Dispose();
+            return false;
+        }
+        catch (CtlException)
+        {
+            return true;
         }
     }
 
@@ -125,6 +183,13 @@ internal sealed record MemberDirectory(string Path, ConfigFile? Config)
 
     internal string PathOf(string name) => System.IO.Path.Combine(Path, name);
 
+    private static IJournalDatabase OpenDatabase(string provider, string connection) =>
+        RuntimeFeature.IsDynamicCodeSupported
+            ? SqlStorage.Create(provider, connection)
+            : throw new MemberStartupException(
+                "the native executable has no SQL storage: run this command with the .NET tool PaxosStore.Cli"
+            );
+
     private static void Create(string path)
     {
         if (!Directory.Exists(path))
@@ -135,6 +200,6 @@ internal sealed record MemberDirectory(string Path, ConfigFile? Config)
         }
     }
 
-    private static string GetFullPath(string path) =>
+    internal static string GetFullPath(string path) =>
         System.IO.Path.TrimEndingDirectorySeparator(System.IO.Path.GetFullPath(path));
 }

@@ -1,4 +1,3 @@
-using System.Text.Json.Nodes;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Formats;
 
@@ -11,13 +10,11 @@ namespace PaxosStore.Cli.Snapshots;
 internal static class RestoredDirectory
 {
     /// <summary>Creates the directory. A new one belongs to the owner of its parent.</summary>
+    /// <param name="target">The directory.</param>
+    /// <param name="request">What the member makes of the backup.</param>
+    /// <param name="writeBackup">Writes the backup durably to a path.</param>
     /// <exception cref="CtlException">The directory is not empty.</exception>
-    internal static async Task WriteAsync(
-        MemberDirectory target,
-        SnapshotFile snapshot,
-        long? revisionBump,
-        CancellationToken cancellation
-    )
+    internal static async Task WriteAsync(MemberDirectory target, RestoreRequest request, Func<string, Task> writeBackup)
     {
         var directory = target.Path;
         using var directoryLock = target.LockEmpty(
@@ -25,13 +22,10 @@ internal static class RestoredDirectory
         );
         try
         {
-            await snapshot.CopyAsync(target.PathOf(DataFileNames.Backup), cancellation);
+            await writeBackup(target.PathOf(DataFileNames.Backup));
             Ownership.Inherit(target.PathOf(DataFileNames.Backup));
             Durable.FlushDirectory(directory);
-            target.WriteMarker(
-                DataFileNames.Restore,
-                new JsonObject { ["revisionBump"] = revisionBump }.ToJsonString()
-            );
+            target.WriteMarker(DataFileNames.Restore, request.ToJson());
         }
         catch
         {

@@ -105,16 +105,6 @@ internal sealed class CertificateAuthority(string directory)
                 });
     }
 
-    /// <summary>Returns whether a holder has, or has had, a member's certificate.</summary>
-    /// <exception cref="CtlException">The name is unknown.</exception>
-    internal bool HasBeenMember(string name)
-    {
-        var certificates = LoadHistory(name);
-        var isMember = certificates.Exists(certificate => ListHosts(certificate).Contains(MemberHost));
-        certificates.ForEach(certificate => certificate.Dispose());
-        return isMember;
-    }
-
     /// <summary>Returns whether a holder's port shows a certificate from another copy of this directory.</summary>
     internal bool HasMissed(string name, TlsStatus port) =>
         Files.Has($"{name}.crt")

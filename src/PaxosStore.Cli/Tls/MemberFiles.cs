@@ -74,19 +74,6 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         return members;
     }
 
-    /// <summary>Refuses to end the certificates of lost members, unless the operator has switched those off.</summary>
-    /// <param name="names">The holders whose certificates would end.</param>
-    /// <exception cref="CtlException">One of them could return as a part of a second cluster.</exception>
-    internal async Task ProtectLostMembersAsync(IEnumerable<string> names)
-    {
-        var holders = names.Where(authority.HasBeenMember).ToList();
-        if (holders.Count > 0 && !context.Get(LostHosts.AreOff))
-        {
-            var (cluster, _) = await DiagnoseAsync();
-            LostHosts.RequireAdmitted(cluster, holders);
-        }
-    }
-
     /// <summary>Warns that the command does not reach the certificates of etcd's CA.</summary>
     internal void WarnOfEtcdAuthority()
     {

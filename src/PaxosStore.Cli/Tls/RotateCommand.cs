@@ -23,7 +23,7 @@ internal static class RotateCommand
             "rotate-ca",
             "Replace the CA and all certificates and keys, without interrupting a client.",
             RunAsync,
-            [TlsCommands.Folder, TlsCommands.Days, MemberFiles.NoCopy, Force, LostHosts.AreOff],
+            [TlsCommands.Folder, TlsCommands.Days, MemberFiles.NoCopy, Force],
             "Run the command twice. The first run makes the members trust a new CA too, and gives each user a new "
                 + "certificate, which you then bring to its application. The second run checks that all clients use "
                 + "theirs, gives the members new certificates, and ends the trust in the old CA. Each phase copies "
@@ -56,7 +56,6 @@ internal static class RotateCommand
                     context.Output.Result(DescribeNextSteps(authority), new JsonObject { ["done"] = false });
                     return Ctl.Success;
                 case RotationPhase.Users or RotationPhase.Members:
-                    await members.ProtectLostMembersAsync(authority.ListIssued().Select(issued => issued.Name));
                     if (phase == RotationPhase.Users && !context.Get(Force))
                     {
                         await RequireClientsMovedAsync(context, authority, await members.CheckAsync());

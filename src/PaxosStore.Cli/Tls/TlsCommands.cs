@@ -89,7 +89,7 @@ internal static class TlsCommands
                 "revoke",
                 "End the certificates of users or members on all members, with their open connections.",
                 RevokeAsync,
-                [Holders, Gone, LostHosts.AreOff, Folder, Days, MemberFiles.NoCopy],
+                [Holders, Gone, Folder, Days, MemberFiles.NoCopy],
                 "The command revokes every certificate that the holder has had, and continues as 'tls deploy'. The "
                     + "user root and members get new keys and certificates. For another user, run 'tls issue' again."
             ),
@@ -151,7 +151,6 @@ internal static class TlsCommands
         var authority = Open(context);
         var files = new MemberFiles(context, authority);
         await files.CheckAsync();
-        await files.ProtectLostMembersAsync(names);
         foreach (var replaced in authority.Revoke(names, GetDays(context), keepsMembers: !context.Get(Gone)))
         {
             context.Output.Warn($"{replaced.Name} has a new key and certificate: {replaced.Certificate}");

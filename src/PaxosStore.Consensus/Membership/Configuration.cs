@@ -16,9 +16,12 @@ public enum MemberKind
     Candidate,
 
     /// <summary>
-    /// A non-voting member that the host never promotes. The protocol treats it like <see cref="NonVoting"/>.
+    /// A non-voting member that is meant to stay one. The protocol treats it like <see cref="NonVoting"/>.
     /// </summary>
     ReadReplica,
+
+    /// <summary>A read replica that may take over. The host's voters ask it before their first election.</summary>
+    Standby,
 }
 
 /// <summary>One member of a configuration.</summary>
@@ -31,6 +34,9 @@ public enum MemberKind
 /// </param>
 public sealed record Member(MemberId Id, MemberKind Kind, string Address = "", ulong? Directory = null)
 {
+    /// <summary>Gets whether the member is a read replica, which a standby is too.</summary>
+    public bool IsReplica => Kind is MemberKind.ReadReplica or MemberKind.Standby;
+
     /// <summary>Gets the voter that this member has replaced, or null. This library does not interpret it.</summary>
     public MemberId? Replaces { get; init; }
 }

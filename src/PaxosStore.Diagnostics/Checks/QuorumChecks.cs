@@ -25,6 +25,29 @@ internal static class QuorumChecks
             .DefaultIfEmpty(Ok($"{voters}; the cluster tolerates {Units.Count(cluster.Tolerance, "failure")}"));
     }
 
+    /// <summary>Lists the members of earlier generations that may still serve.</summary>
+    public static IEnumerable<Finding> CheckFencing(Diagnosis cluster)
+    {
+        if (cluster.State is not { FormerMembers: var former })
+        {
+            return [Unknown("not checked: no member has caught up", mayPass: true)];
+        }
+
+        if (former.Count == 0)
+        {
+            return [Ok("no member of an earlier generation is left")];
+        }
+
+        var problem = Problem(
+            $"{Units.Count(former.Count, "former member")} may still serve old data: {string.Join(", ", former)}",
+            "This cluster has replaced theirs by a recovery or a restore. It keeps calling them, and fences each one "
+                + "that answers. Keep their clients away until then. Once you are sure that a member can't start "
+                + "again with its data, strike it off."
+        );
+        var names = string.Join(' ', former.Select(member => member.Name).Distinct());
+        return [problem with { Command = cluster.HasQuorum ? $"paxosctl member forget {names}" : null }];
+    }
+
     private static Finding? CheckClusters(Diagnosis cluster)
     {
         var asked = cluster.Observations.Select(seen => seen.Own).Where(own => own.HasStarted).ToList();
@@ -42,12 +65,12 @@ internal static class QuorumChecks
         }
 
         var reference = cluster.Reference.Own;
-        var replaced = asked.Where(own => Diagnosis.Succeeds(reference, own)).Select(own => own.Name).Distinct();
-        var advice = string.Join(", ", replaced) is { Length: > 0 } names
+        var replaced = asked.Where(own => reference.Generation.IsLaterThan(own.Generation)).Select(own => own.Name);
+        var advice = string.Join(", ", replaced.Distinct()) is { Length: > 0 } names
             ? $"{reference.ClusterId:x} has replaced the cluster of {names} by a recovery or a restore. Stop those "
                 + "members now, and keep their directories (docs/operate/recovery.md)."
-            : "Check the endpoints and each member's --initial-cluster. If one cluster was founded by mistake, stop "
-                + "its members, and keep their directories.";
+            : "Check the endpoints and each member's --initial-cluster. If one cluster was bootstrapped by mistake, "
+                + "stop its members, and keep their directories.";
         var problem = Problem(
             $"{clusters.Count} different clusters answer: {string.Join("; ", clusters)}",
             $"Clients that reach both see different data. {advice}"
@@ -81,12 +104,31 @@ internal static class QuorumChecks
             );
         }
 
-        var problem = Problem(
-            "the cluster has no quorum",
-            "Start the stopped members with their data, and check the network between their peer ports."
-                + AdviseOnRecovery(cluster)
-        );
+        var problem = ExplainColdStart(cluster)
+            ?? Problem(
+                "the cluster has no quorum",
+                "Start the stopped members with their data, unless their logs say that they are fenced. Check the "
+                    + $"network between their peer ports.{AdviseOnRecovery(cluster)}"
+            );
         return problem with { StopsWrites = true, MayPass = true };
+    }
+
+    private static Finding? ExplainColdStart(Diagnosis cluster)
+    {
+        var waiting = cluster.Reporting.Where(found => found.Status.AwaitedStandbys.Count > 0).ToList();
+        if (waiting.Count < cluster.Quorum)
+        {
+            return null;
+        }
+
+        var standbys = string.Join(", ", waiting.SelectMany(found => found.Status.AwaitedStandbys).Distinct());
+        var problem = Problem(
+            $"the voters have just started, and elect no leader until the standby {standbys} answers",
+            "The standby may have taken over while they were down, so repair the link to it, or start it. If you are "
+                + $"sure that it has not taken over, run this as root on the host of {waiting[0].Member.Name}.",
+            waiting.Select(found => found.Member)
+        );
+        return problem with { Command = "paxosctl start-without-standby" };
     }
 
     /// <summary>A recovery beside a majority that is only cut off would make two clusters.</summary>

@@ -37,12 +37,8 @@ internal static class EtcdBuckets
     public const string ScheduledCompaction = "scheduledCompactRev";
     public const string FinishedCompaction = "finishedCompactRev";
 
-    /// <summary>PaxosStore-specific meta keys for the <see cref="Lineage"/> of the cluster (64 bits each).</summary>
-    public const string LineageRoot = "paxosstoreLineageRoot";
-    public const string LineageOrder = "paxosstoreLineageOrder";
-
-    /// <summary>A PaxosStore-specific meta key for the peer URLs of the members, separated by commas.</summary>
-    public const string PeerUrls = "paxosstorePeerUrls";
+    /// <summary>A PaxosStore-specific meta key for the <see cref="BackupOrigin"/>.</summary>
+    public const string Origin = "paxosstoreOrigin";
 
     /// <summary>A PaxosStore-specific meta key for the revision's lead over the clock (64 bits).</summary>
     public const string ClockLead = "paxosstoreClockLead";

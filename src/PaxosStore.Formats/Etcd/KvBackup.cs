@@ -52,9 +52,9 @@ public sealed class KvBackup : IStoreBackup
 
     /// <summary>Creates a backup, and scans all entries once to compute its length. Values are not copied.</summary>
     /// <param name="pin">Keeps the history until the backup is disposed.</param>
-    /// <param name="lineage">That of the cluster, or null for a state that belongs to none.</param>
+    /// <param name="origin">The cluster of the state, or null if it belongs to none.</param>
     /// <exception cref="KvException">The member has no memory for the backup. The pin is disposed.</exception>
-    public KvBackup(KvPin pin, Lineage? lineage = null)
+    public KvBackup(KvPin pin, BackupOrigin? origin = null)
     {
         ArgumentNullException.ThrowIfNull(pin);
         _pin = pin;
@@ -76,7 +76,7 @@ public sealed class KvBackup : IStoreBackup
             new BoltBucket(EtcdBuckets.Keys, Versions(view, older, userKeys: true)),
             .. others.Entries.Any() ? [others] : Array.Empty<BoltBucket>(),
             .. view.Authors.IsEmpty ? Array.Empty<BoltBucket>() : [new BoltBucket(EtcdBuckets.Authors, Authors(view))],
-            Small(EtcdBuckets.Meta, Meta(view, lineage)),
+            Small(EtcdBuckets.Meta, Meta(view, origin)),
             Small(EtcdBuckets.Leases, view.Leases.Values.Select(Entry)),
             Small(EtcdBuckets.Auth, Auth(view.Auth, view.Cluster.LastIncarnation)),
             Small(EtcdBuckets.Users, view.Auth.Users.Values.Select(Entry)),
@@ -180,16 +180,13 @@ public sealed class KvBackup : IStoreBackup
         }
     }
 
-    private static IEnumerable<BoltEntry> Meta(KvView view, Lineage? lineage)
+    private static IEnumerable<BoltEntry> Meta(KvView view, BackupOrigin? origin)
     {
         yield return new BoltEntry(Name(EtcdBuckets.LogIndex), EtcdBuckets.Number(view.AppliedSlot));
         yield return new BoltEntry(Name(EtcdBuckets.Term), EtcdBuckets.Number((long)view.Term));
-        if (lineage is var (root, order, _))
+        if (origin is not null)
         {
-            yield return new BoltEntry(Name(EtcdBuckets.LineageRoot), EtcdBuckets.Number((long)root));
-            yield return new BoltEntry(Name(EtcdBuckets.LineageOrder), EtcdBuckets.Number(order));
-            var peerUrls = view.Members.Values.Select(member => member.PeerUrl).Distinct();
-            yield return new BoltEntry(Name(EtcdBuckets.PeerUrls), Name(string.Join(',', peerUrls)));
+            yield return new BoltEntry(Name(EtcdBuckets.Origin), origin.Encode());
         }
 
         if (view.Cluster.ClockLead > 0)

@@ -43,17 +43,10 @@ public sealed class KvBackupReader
     /// <summary>Gets the index of the last log entry that was applied to the database.</summary>
     public long LogIndex => Number(EtcdBuckets.Meta, EtcdBuckets.LogIndex);
 
-    /// <summary>Gets the lineage of the cluster that wrote the backup, or null for the data of etcd.</summary>
-    public Lineage? Lineage =>
-        Find(EtcdBuckets.Meta, EtcdBuckets.LineageRoot) is { } root
-            ? new Lineage((ulong)ReadBigEndian(root.Span), Number(EtcdBuckets.Meta, EtcdBuckets.LineageOrder))
-            : null;
-
-    /// <summary>Gets the peer URLs of the cluster that wrote the backup; none for the data of etcd.</summary>
-    public ImmutableArray<string> PeerUrls =>
-        Find(EtcdBuckets.Meta, EtcdBuckets.PeerUrls) is { } urls
-            ? [.. Encoding.UTF8.GetString(urls.Span).Split(',', StringSplitOptions.RemoveEmptyEntries)]
-            : [];
+    /// <summary>Gets the cluster that wrote the backup, or null for the data of etcd.</summary>
+    /// <exception cref="FormatException">The file is damaged.</exception>
+    public BackupOrigin? Origin =>
+        Find(EtcdBuckets.Meta, EtcdBuckets.Origin) is { } origin ? BackupOrigin.Decode(origin) : null;
 
     /// <summary>Number of members of the etcd cluster that used the database; 0 in a backup of this store.</summary>
     public int EtcdMembers => _file.Entries(EtcdBuckets.Members).Count();

@@ -72,7 +72,9 @@ public sealed record RecordPromotionCommand(ulong MemberId) : KvCommand
     }
 }
 
-/// <summary>Deletes the name, URLs and settings of a member that was removed from the cluster.</summary>
+/// <summary>
+/// Deletes the name, URLs and settings of a member that was removed from the cluster, or a <see cref="FormerMember"/>.
+/// </summary>
 public sealed record ForgetMemberCommand(ulong MemberId) : KvCommand
 {
     internal const byte Tag = 52;
@@ -87,6 +89,7 @@ public sealed record ForgetMemberCommand(ulong MemberId) : KvCommand
     {
         state.Members = state.Members.Remove(MemberId);
         state.Cluster = state.Cluster with { Published = state.Cluster.Published.Remove(MemberId) };
+        state.Cluster = state.Cluster.Without(former => former.Id == MemberId);
         return new DoneResult();
     }
 }

@@ -120,6 +120,9 @@ public sealed record ClusterMetadata
     /// <summary>The newest membership changes, restores and alarms, oldest first.</summary>
     public ImmutableArray<ClusterEvent> Timeline { get; internal init; } = [];
 
+    /// <summary>The members of earlier generations that are not known to be fenced.</summary>
+    public ImmutableArray<FormerMember> FormerMembers { get; internal init; } = [];
+
     /// <summary>The settings in effect.</summary>
     public ClusterSettings Settings { get; internal init; } = new() { FeatureLevel = FeatureLevel.Initial };
 
@@ -154,6 +157,7 @@ public sealed record ClusterMetadata
         && !AwaitsRevisionJump
         && ClockLead == 0
         && Timeline.IsEmpty
+        && FormerMembers.IsEmpty
         && (RestoreId, IndexFloor, HistoryStart, ErasedAtSlot, Migration) is (0, 0, 0, 0, MigrationPhase.None);
 
     /// <summary>Returns the highest feature level that all <paramref name="members"/> understand.</summary>
@@ -189,6 +193,13 @@ public sealed record ClusterMetadata
         {
             Settings = new() { FeatureLevel = Settings.FeatureLevel },
             ClockLead = ClockLead,
+        };
+
+    /// <summary>Returns the metadata without some of the <see cref="FormerMembers"/>.</summary>
+    internal ClusterMetadata Without(Predicate<FormerMember> isGone) =>
+        this with
+        {
+            FormerMembers = FormerMembers.RemoveAll(isGone),
         };
 
     /// <summary>Returns the metadata after a restore into the running store, with a new incarnation.</summary>
@@ -229,6 +240,7 @@ public sealed record ClusterMetadata
             HistoryStart = reader.Signed(),
             ErasedAtSlot = reader.Signed(),
             Timeline = reader.List(ClusterEvent.Read),
+            FormerMembers = reader.List(FormerMember.Read),
             Settings = settings,
             RequiredFree = requiredFree,
             Published = published,
@@ -253,6 +265,7 @@ public sealed record ClusterMetadata
             .Byte((byte)Migration);
         writer.Signed(HistoryStart).Signed(ErasedAtSlot);
         writer.List(Timeline, static (writer, happened) => happened.Write(writer));
+        writer.List(FormerMembers, FormerMember.Write);
     }
 
     private int CommonLevel(IEnumerable<ulong> members, Func<PublishedSettings, int> level)

@@ -199,6 +199,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             {
                 MigratedFrom = keepsSignedTokens ? Cluster.LastIncarnation : 0,
                 AwaitsRevisionJump = options.RevisionBump is null,
+                FormerMembers = options.FormerMembers,
                 IndexFloor = bump > 0 ? Store.Revision : 0,
                 HistoryStart = Math.Max(0, Store.CompactRevision),
             },

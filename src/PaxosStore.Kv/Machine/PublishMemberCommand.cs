@@ -28,6 +28,9 @@ public sealed record PublishMemberCommand(
     internal override KvResult Apply(KvState state)
     {
         state.Members = state.Members.SetItem(MemberId, new MemberAttributes(Name, ClientUrls, PeerUrl));
+
+        // The former member can't run at an address that this one has taken.
+        state.Cluster = state.Cluster.Without(former => former.PeerUrl == PeerUrl);
         return new DoneResult();
     }
 }

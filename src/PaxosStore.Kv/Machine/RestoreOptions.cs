@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
@@ -15,6 +17,9 @@ public sealed record RestoreOptions(long? RevisionBump = null, long? Slot = null
 {
     /// <summary>Gets the options for a <see cref="StagedRestore"/>, whose cluster chooses the revision.</summary>
     public static RestoreOptions ForRunningCluster { get; } = new(RevisionBump: 1);
+
+    /// <summary>Gets the members that the new cluster must fence.</summary>
+    public ImmutableArray<FormerMember> FormerMembers { get; init; } = [];
 
     /// <summary>Returns the amount that a state at this revision gets at once.</summary>
     internal long GetBump(long revision) => RevisionBump ?? RevisionClock.GetFirstBump(revision);

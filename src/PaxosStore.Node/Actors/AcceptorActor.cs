@@ -79,7 +79,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             case PeerMessage m when _roles is not null && _context.Routes.Accepts(m):
                 Dispatch(_roles.Step(Role.Acceptor, m.From, m.Message, _context.Now));
                 break;
-            case PeerMessage m when _roles is not null && !_hasWarnedOfOtherCluster:
+            case PeerMessage m when _roles is not null && m.ClusterId != _context.ClusterId && !_hasWarnedOfOtherCluster:
                 _hasWarnedOfOtherCluster = true;
                 _log.OtherCluster(m.From.Value, m.ClusterId, _context.ClusterId);
                 break;

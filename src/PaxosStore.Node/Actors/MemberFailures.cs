@@ -1,6 +1,4 @@
-using PaxosStore.Node.Meeting;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Actors;
 
@@ -32,27 +30,6 @@ internal static class MemberFailures
                             + "delete the directory"
                 )
         );
-
-    public static MemberFailure Displaced(MemberContext context, Displaced verdict)
-    {
-        var directory = context.Settings.DataDirectory;
-        var marker = Path.Combine(directory, DataFileNames.Displaced);
-        var url = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
-        var other = $"cluster {verdict.ClusterId:x} at {verdict.PeerUrl}";
-        return new(
-            verdict.Cause == Displacement.Superseded
-                ? $"{other} has replaced this member's cluster {context.ClusterId:x} by a recovery or an offline "
-                    + $"restore, so '{context.Settings.Name}' stops and keeps its data. To rejoin, run 'paxosctl "
-                    + $"member add {url}' in that cluster unless it lists this address, move {directory} away, and "
-                    + $"start the member with --join {verdict.PeerUrl}. To take the recovery back instead, stop all "
-                    + $"members of that cluster and move their directories away, then delete {marker} on each old "
-                    + "member"
-                : $"'{context.Settings.Name}' has founded cluster {context.ClusterId:x}, but {other} has a member with "
-                    + "the same name and address, so this member stops and keeps its data. To return to that cluster, "
-                    + $"move {directory} away, and start the member with --join {verdict.PeerUrl}. If that cluster "
-                    + $"is obsolete, stop its members or remove this one from it, then delete {marker}"
-        );
-    }
 
     public static MemberFailure Corrupt(MemberContext context, long slot) =>
         new(

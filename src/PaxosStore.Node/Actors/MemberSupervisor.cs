@@ -7,11 +7,13 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Fencing;
 using PaxosStore.Node.History;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
+using PaxosStore.Node.Tls;
 using PaxosStore.Node.Values;
 using PaxosStore.Node.Wire;
 
@@ -139,6 +141,7 @@ internal sealed class MemberSupervisor : UntypedActor
                     _context,
                     system,
                     joined,
+                    _services.Tls,
                     _services.History,
                     _services.Values,
                     _services.Stopping
@@ -203,6 +206,7 @@ internal sealed class MemberSupervisor : UntypedActor
         }
 
         _context.SetConfigurations(acceptor.Configurations);
+        _services.Guard.Start(members);
         _acceptor = Context.ActorOf(
             Props.Create(() => new AcceptorActor(_context, self, _services.Directory.Space, _services.Log)),
             Routes.GetActorName(Role.Acceptor)
@@ -250,7 +254,6 @@ internal sealed class MemberSupervisor : UntypedActor
                 )
             )
         );
-        Context.ActorOf(Props.Create(() => new MeetingActor(_context, _services, members)), MeetingActor.Name);
         _responder = new JoinResponder(_context, log);
         _context.Facts.Update(facts => facts with { HasStarted = true });
     }
@@ -300,11 +303,15 @@ internal sealed record MemberServices(
     PaxosKvStore Store,
     DataDirectory Directory,
     MemberStart Start,
+    SplitBrainGuard Guard,
     ILogger Log,
     Action<string> Fail,
     CancellationToken Stopping
 )
 {
+    /// <summary>The certificates of the peer port, or null.</summary>
+    public PeerTls? Tls { get; init; }
+
     /// <summary>Keeps the compacted history.</summary>
     public HistoryWorker? History { get; init; }
 

@@ -2,7 +2,6 @@ using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Joining;
-using PaxosStore.Node.Meeting;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Wire;
 
@@ -21,7 +20,6 @@ internal sealed class ProposerActor : UntypedActor
     private readonly IActorRef _facade;
     private readonly ILogger _log;
     private readonly LogTimeTrigger _logTimeTrigger = new();
-    private readonly FirstClaims _firstClaims;
     private readonly ITimer _deadlineTimer;
     private MemberId? _leader;
     private ProposerPhase _phase;
@@ -36,7 +34,6 @@ internal sealed class ProposerActor : UntypedActor
         _roles = roles;
         _facade = facade;
         _log = log;
-        _firstClaims = new FirstClaims(context.Settings.Paxos, peer => roles.Introduce(peer) is null);
         _deadlineTimer = context.CreateTickTimer(Self);
         Proposer.MayPromote = member => Promotion.FindObstacle(context.View, context.Newest, member) is null;
     }
@@ -53,9 +50,6 @@ internal sealed class ProposerActor : UntypedActor
                 var now = _context.Now;
                 Dispatch(_roles.Step(Role.Proposer, m.From, m.Message, now), now);
                 break;
-            case PeerConnected m:
-                _firstClaims.OnConnected(m, _context.Elapsed);
-                break;
             case Tick:
                 OnTick();
                 break;
@@ -66,7 +60,10 @@ internal sealed class ProposerActor : UntypedActor
     {
         var now = _context.Now;
         _tickDeadline = TimeSpan.MaxValue;
-        if (_phase != ProposerPhase.Preparing && _firstClaims.DelaysElection(now.Elapsed))
+
+        // Only a tick begins an election. The member still votes, so a voter that has had a leader can be elected.
+        var awaitsStandby = _context.Facts.Value is { HasHadLeader: false, AwaitedStandbys.IsEmpty: false };
+        if (awaitsStandby && _phase != ProposerPhase.Preparing)
         {
             return;
         }
@@ -121,10 +118,9 @@ internal sealed class ProposerActor : UntypedActor
         }
 
         _leader = Proposer.Leader;
-        _context.Facts.Update(facts => facts with { Leader = _leader?.Value ?? 0 });
+        _context.Facts.Update(facts => facts with { Leader = _leader?.Value ?? 0, HasHadLeader = true });
         if (_leader is not null)
         {
-            _firstClaims.OnLeader();
             _context.Metrics.LeaderChanges.Add(1);
         }
 

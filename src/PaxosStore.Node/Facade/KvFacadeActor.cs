@@ -22,7 +22,6 @@ internal sealed class KvFacadeActor : UntypedActor
     private readonly ChangeTracker _changes;
     private MemberId? _leader;
     private bool _mayServe;
-    private bool _isSuspended;
 
     public KvFacadeActor(MemberContext context, PaxosKvStore store, HistoryWorker? history)
     {
@@ -87,10 +86,6 @@ internal sealed class KvFacadeActor : UntypedActor
                 _mayServe = m.MayServe;
                 UpdateLeader(now);
                 break;
-            case SuspensionChange m:
-                _isSuspended = m.IsSuspended;
-                UpdateLeader(now);
-                break;
             case Tick:
                 _requests.Tick(now);
                 _changes.Tick(now, _context.Newest);
@@ -103,13 +98,10 @@ internal sealed class KvFacadeActor : UntypedActor
         Send(_changes.Outbox);
     }
 
-    /// <summary>
-    /// Hides the leader while this member's log may differ from the others', or another cluster may have replaced its
-    /// own. Requests then wait.
-    /// </summary>
+    /// <summary>Hides the leader while this member's log may differ from the others'. Requests then wait.</summary>
     private void UpdateLeader(TimeSpan now)
     {
-        var leader = _mayServe && !_isSuspended ? _leader : null;
+        var leader = _mayServe ? _leader : null;
         _requests.OnLeaderChanged(leader, now);
         _changes.OnLeaderChanged(leader, now);
     }

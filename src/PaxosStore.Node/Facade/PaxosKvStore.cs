@@ -109,7 +109,7 @@ internal sealed class PaxosKvStore : IKvStore
                 Members: [.. configuration.Members.Select(m => Describe(m, view, facts))]
             )
             {
-                IsReplica = configuration.Find(_context.Self)?.Kind == MemberKind.ReadReplica,
+                IsReplica = configuration.Find(_context.Self)?.IsReplica == true,
                 IsDatabaseDown = facts.IsDatabaseDown,
                 RefusesData = facts.QuorumDiskLevel >= DiskLevel.RefusesData,
                 StuckSlot = _context.Watchdog.FindStuckSlot(_context.Elapsed),
@@ -279,7 +279,7 @@ internal sealed class PaxosKvStore : IKvStore
             member.Kind != MemberKind.Voter
         )
         {
-            IsReplica = member.Kind == MemberKind.ReadReplica,
+            IsReplica = member.IsReplica,
             IsUnreachable = peer.IsUnreachable,
             IsDiskFull = (member.Id == _context.Self ? facts.DiskLevel : peer.DiskLevel) == DiskLevel.Full,
         };

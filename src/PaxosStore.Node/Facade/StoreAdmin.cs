@@ -1,6 +1,7 @@
 using PaxosStore.Consensus;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Joining;
@@ -77,7 +78,21 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
         };
     }
 
-    public ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null)
+    public async ValueTask RemoveMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null)
+    {
+        var view = await store.ReadAsync(ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
+        if (view.Cluster.FormerMembers.Any(former => former.Id == id))
+        {
+            var forget = new ForgetMemberCommand(id) { Caller = Caller.Member };
+            await store.ExecuteAsync(forget, cancellationToken).ConfigureAwait(false);
+        }
+        else
+        {
+            await RemoveListedAsync(id, author, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private ValueTask RemoveListedAsync(ulong id, Author? author, CancellationToken cancellationToken)
     {
         Member? removed = null;
         return ChangeAsync(
@@ -220,7 +235,11 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
             .Applied.WaitAsync(applied => !applied.View.HoldsCompacted, SnapshotTimeout, cancellationToken)
             .ConfigureAwait(false);
 
-    public IStoreBackup OpenBackup() => new KvBackup(store.Pin(), context.Lineage);
+    public IStoreBackup OpenBackup()
+    {
+        var pin = store.Pin();
+        return new KvBackup(pin, context.GetOrigin(pin.View));
+    }
 
     public void RequestBackup() => context.Facts.Update(facts => facts with { BackupRequestedAt = context.Elapsed });
 

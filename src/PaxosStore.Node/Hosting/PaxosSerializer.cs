@@ -16,8 +16,6 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
     private const string JournalManifest = "J";
     private const string JoinRequestManifest = "JQ";
     private const string JoinAnswerManifest = "JR";
-    private const string ClaimManifest = "MC";
-    private const string SupersededManifest = "MS";
 
     private readonly MemberMetrics? _metrics = system.Settings.Setup.Get<MemberSetup>().Value?.Metrics;
 
@@ -30,8 +28,6 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
             JournalBatch => JournalManifest,
             JoinRequest => JoinRequestManifest,
             JoinAnswer => JoinAnswerManifest,
-            AddressClaim => ClaimManifest,
-            Superseded => SupersededManifest,
             _ => throw new ArgumentException($"no manifest for {o.GetType()}", nameof(o)),
         };
 
@@ -42,8 +38,6 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
             JournalBatch b => JournalCodec.Encode(b),
             JoinRequest r => JoinCodec.ToWire(r).ToByteArray(),
             JoinAnswer r => JoinCodec.ToWire(r).ToByteArray(),
-            AddressClaim m => MeetingCodec.ToWire(m).ToByteArray(),
-            Superseded m => MeetingCodec.ToWire(m).ToByteArray(),
             _ => throw new ArgumentException($"cannot serialize {obj.GetType()}", nameof(obj)),
         };
 
@@ -54,8 +48,6 @@ internal sealed class PaxosSerializer(ExtendedActorSystem system) : SerializerWi
             JournalManifest => DecodeBatch(bytes),
             JoinRequestManifest => JoinCodec.FromWire(WireJoinRequest.Parser.ParseFrom(bytes)),
             JoinAnswerManifest => JoinCodec.FromWire(WireJoinAnswer.Parser.ParseFrom(bytes)),
-            ClaimManifest => MeetingCodec.FromWire(WireAddressClaim.Parser.ParseFrom(bytes)),
-            SupersededManifest => MeetingCodec.FromWire(WireSuperseded.Parser.ParseFrom(bytes)),
             _ => throw new ArgumentException(
                 $"unknown manifest '{manifest}': is a newer member talking to an older one?",
                 nameof(manifest)

@@ -186,7 +186,9 @@ internal sealed class JoinAttempt
             .Where(a => IsRecent(a, now))
             .Select(a =>
                 Restores && a.Cluster is not null
-                    ? $"{a.PeerUrl} still runs its old cluster: restore the backup on all members"
+                    ? $"{a.PeerUrl} is a member of the running cluster {a.Cluster.Id:x}, and a restore needs all "
+                        + "members. If that cluster works, it needs no backup: empty this member's directory, and the "
+                        + "member replaces itself"
                     : a.Reason
             );
         var silent = _answers.Where(peer => peer.Value is null || !IsRecent(peer.Value, now)).Select(peer => peer.Key);

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Wire;
@@ -22,9 +22,7 @@ internal sealed record JoinChange(Configuration Next, Member? Previous);
 /// </summary>
 internal sealed record JoinPolicy
 {
-    public required ulong ClusterId { get; init; }
-
-    public Lineage Lineage { get; init; }
+    public required Generation Generation { get; init; }
 
     public required MemberId Self { get; init; }
 
@@ -71,10 +69,7 @@ internal sealed record JoinPolicy
         var (verdict, reason) = Judge(request);
         return new JoinAnswer(request.Run, request.SentAt, PeerUrl, verdict, reason)
         {
-            Cluster = new ClusterOutline(ClusterId, Self, new LogBase(Slot.Zero, default, ActiveConfigurations))
-            {
-                Lineage = Lineage,
-            },
+            Cluster = new ClusterOutline(Generation, Self, new LogBase(Slot.Zero, default, ActiveConfigurations)),
         };
     }
 
@@ -214,6 +209,7 @@ internal sealed record JoinPolicy
             var kind = old.Kind switch
             {
                 MemberKind.ReadReplica => "--replica ",
+                MemberKind.Standby => "--standby ",
                 MemberKind.NonVoting => "--learner ",
                 _ => "",
             };

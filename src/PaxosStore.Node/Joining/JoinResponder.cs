@@ -45,8 +45,7 @@ internal sealed class JoinResponder(MemberContext context, ILogger log)
     private JoinPolicy CreatePolicy() =>
         new()
         {
-            ClusterId = context.ClusterId,
-            Lineage = context.Lineage,
+            Generation = context.Generation!.Value,
             Self = context.Self,
             Name = context.Settings.Name,
             PeerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl),

@@ -190,7 +190,7 @@ internal sealed partial class BackupScheduler
     {
         using var pin = _store.Pin();
         var (revision, incarnation) = (pin.View.Revision, pin.View.Cluster.Incarnation);
-        var backup = new KvBackup(pin, _context.Lineage);
+        var backup = new KvBackup(pin, _context.GetOrigin(pin.View));
         var file = Files.Write(backup, time, stopping);
         RecordBackup(startedAt);
         LogWritten(_log, file.Path, revision, backup.Length);

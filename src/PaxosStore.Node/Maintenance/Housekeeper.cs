@@ -95,7 +95,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
     private void CheckFounders()
     {
         var peers = context
-            .Newest.Members.Where(member => member.Id != context.Self && member.Kind != MemberKind.ReadReplica)
+            .Newest.Members.Where(member => member.Id != context.Self && !member.IsReplica)
             .Select(member => member.Address);
         var remedy = Founders.FindRemedy(context.Settings.FounderUrls, [.. peers]);
         if (remedy is not null && remedy != _loggedRemedy)
@@ -191,6 +191,11 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
         if (voters.Contains(self) && view.Cluster.Combine(voters) != view.Cluster.Settings)
         {
             return new ConfigureCommand(voters);
+        }
+
+        if (view.Cluster.FormerMembers.FirstOrDefault(context.Facts.Value.Fenced.Contains) is { } fenced)
+        {
+            return new ForgetMemberCommand(fenced.Id);
         }
 
         if (context.IsLeader)

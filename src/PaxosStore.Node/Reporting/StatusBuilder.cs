@@ -96,7 +96,8 @@ internal sealed class StatusBuilder(
         var sample = TakeSample();
         var status = Identify() with
         {
-            Lineage = facts.HasStarted ? DescribeLineage() : default,
+            Generation = facts.Generation ?? default,
+            AwaitedStandbys = facts.AwaitedStandbys,
             LacksVote = store.LacksVote,
             LeaderId = facts.Leader,
             Term = applied.View.Term,
@@ -126,9 +127,6 @@ internal sealed class StatusBuilder(
         };
         return _describeApis?.Invoke(status, users) ?? status;
     }
-
-    private LineageStatus DescribeLineage() =>
-        new(context.Lineage.Root, context.Lineage.Order, context.Lineage.Predecessor?.PeerUrls);
 
     private StorageStatus DescribeStorage(MemberFacts facts, Sample sample) =>
         new()

@@ -51,7 +51,7 @@ internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
                 }
             )
             + " Otherwise save the state before it with 'paxosctl offline export FILE --data-dir "
-            + $"DIR --slot {batch.Slot - 1}' and give FILE to 'paxosctl offline restore'",
+            + $"DIR --slot {batch.Slot - 1}' and give FILE to 'paxosctl offline restore --replace'",
         cause
     )
 {

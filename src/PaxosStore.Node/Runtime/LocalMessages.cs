@@ -30,9 +30,3 @@ internal sealed record Tick : INoSerializationVerificationNeeded
 
 /// <summary>The known leader has changed. A null value means that there is no leader.</summary>
 internal sealed record LeaderChange(MemberId? Leader) : INoSerializationVerificationNeeded;
-
-/// <summary>The facade must hold back all requests, or may serve them again.</summary>
-internal sealed record SuspensionChange(bool IsSuspended) : INoSerializationVerificationNeeded;
-
-/// <summary>The process at a peer's address has accepted a connection, which took about one round trip.</summary>
-internal sealed record PeerConnected(MemberId Peer, TimeSpan RoundTrip) : INoSerializationVerificationNeeded;

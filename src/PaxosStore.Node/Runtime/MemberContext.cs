@@ -3,7 +3,7 @@ using System.Diagnostics.Metrics;
 using System.Runtime.InteropServices;
 using Akka.Actor;
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
+using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 
@@ -58,8 +58,8 @@ internal sealed class MemberContext
 
     public ulong ClusterId => Identity.ClusterId;
 
-    /// <summary>Relates the cluster to its predecessors. Startup sets it before any role runs.</summary>
-    public Lineage Lineage { get; set; }
+    /// <summary>The cluster, or null until the identity file names it. Startup sets it before any role runs.</summary>
+    public Generation? Generation => Facts.Value.Generation;
 
     /// <summary>The changes of snapshot files that were in progress when their actor stopped.</summary>
     public Task SnapshotWork { get; set; } = Task.CompletedTask;
@@ -123,6 +123,9 @@ internal sealed class MemberContext
         var never = Timeout.InfiniteTimeSpan;
         return _time.CreateTimer(_ => actor.Tell(Tick.Instance, ActorRefs.NoSender), null, never, never);
     }
+
+    /// <summary>Returns what a backup of a view records about this cluster.</summary>
+    public BackupOrigin? GetOrigin(KvView view) => Generation is { } own ? Origins.Of(own, Newest.Members, view) : null;
 
     /// <summary>Returns whether an active configuration lists a member.</summary>
     public bool IsMember(MemberId member) => ActiveConfigurations.MemberIds().Contains(member);

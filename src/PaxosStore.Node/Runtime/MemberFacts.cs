@@ -17,6 +17,9 @@ internal sealed record MemberFacts
     /// <summary>Whether the identity is final. Until then the process must not use its member ID.</summary>
     public bool HasStarted { get; init; }
 
+    /// <inheritdoc cref="MemberContext.Generation"/>
+    public Generation? Generation { get; init; }
+
     /// <summary>What a member without a place in a cluster waits for, or null.</summary>
     public string? JoinProgress { get; init; }
 
@@ -49,6 +52,15 @@ internal sealed record MemberFacts
 
     /// <summary>The ID of the leader, or 0.</summary>
     public ulong Leader { get; init; }
+
+    /// <summary>Whether the process has known a leader since its start.</summary>
+    public bool HasHadLeader { get; init; }
+
+    /// <inheritdoc cref="MemberStatus.AwaitedStandbys"/>
+    public ImmutableArray<string> AwaitedStandbys { get; init; } = [];
+
+    /// <summary>The former members that have confirmed to this process that they are fenced.</summary>
+    public ImmutableHashSet<FormerMember> Fenced { get; init; } = [];
 
     /// <summary>When this member last led or heard from a leader.</summary>
     public TimeSpan LeaderContactAt { get; init; }

@@ -20,6 +20,7 @@ internal sealed class Routes(MemberContext context)
     private readonly IActorRef?[] _local = new IActorRef?[4];
     private readonly Lock _gate = new();
     private volatile ImmutableDictionary<MemberId, Route> _peers = ImmutableDictionary<MemberId, Route>.Empty;
+    private volatile bool _isClosed;
     private IActorRefProvider? _provider;
 
     public IPeerLinks? Links { get; set; }
@@ -30,6 +31,9 @@ internal sealed class Routes(MemberContext context)
         get => Volatile.Read(ref field);
         set => Volatile.Write(ref field, value);
     } = [];
+
+    /// <summary>Whether <see cref="Close"/> was called.</summary>
+    public bool IsClosed => _isClosed;
 
     private MemberId Self => context.Self;
 
@@ -131,21 +135,8 @@ internal sealed class Routes(MemberContext context)
         }
     }
 
-    /// <summary>Tells the proposer that the process at an address has accepted a connection.</summary>
-    public void OnPeerConnected(Address address, TimeSpan roundTrip)
-    {
-        foreach (var peer in FindPeersAt(address))
-        {
-            Forward(new PeerConnected(peer, roundTrip), Role.Proposer);
-        }
-    }
-
-    /// <summary>Returns whether only the cluster's predecessor had a member at an address.</summary>
-    public bool IsVacated(Address address) =>
-        !FindPeersAt(address).Any(context.IsMember)
-        && (context.Lineage.Predecessor?.PeerUrls ?? [])
-            .Select(OptionValue.ParseUrl)
-            .Any(url => (url?.Host, url?.Port) == (address.Host, address.Port));
+    /// <summary>Makes all roles ignore every later message of the protocol, also those of this member.</summary>
+    public void Close() => _isClosed = true;
 
     /// <summary>Forwards a message to another role of this member.</summary>
     public void Forward(object message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
@@ -156,7 +147,7 @@ internal sealed class Routes(MemberContext context)
     /// </summary>
     public bool Accepts(PeerMessage message)
     {
-        if (message.ClusterId != context.ClusterId)
+        if (message.ClusterId != context.ClusterId || _isClosed)
         {
             return false;
         }
@@ -190,7 +181,7 @@ internal sealed class Routes(MemberContext context)
     }
 
     /// <summary>Returns where a member runs. A change of its listed address ends the override.</summary>
-    private string AddressOf(Member member) => Moved.GetValueOrDefault((member.Id, member.Address), member.Address);
+    public string AddressOf(Member member) => Moved.GetValueOrDefault((member.Id, member.Address), member.Address);
 
     private IEnumerable<MemberId> FindPeersAt(Address address) =>
         _peers

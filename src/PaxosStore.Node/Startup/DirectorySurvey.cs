@@ -1,5 +1,4 @@
 using System.Data.Common;
-using System.Text.Json;
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using Microsoft.Win32.SafeHandles;
@@ -25,9 +24,6 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
     /// </summary>
     public SafeFileHandle? BackupFile { get; private init; }
 
-    /// <summary>The options of the requested recovery, or null if there is none.</summary>
-    public RestoreOptions? Recovery { get; private init; }
-
     /// <summary>Reads the directory and the journal.</summary>
     public static DirectorySurvey Read(DataDirectory directory, MemberSettings settings, StartFlags flags, ILogger log)
     {
@@ -38,19 +34,14 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             Foreign = FindForeignStore(directory.Path),
             NestedStore = FindNestedStore(directory.Path),
             HasSnapshotFiles = files.PathsExcept([]).Count > 0,
-            Displacement = directory.ReadDisplacement(),
+            FenceReason = directory.ReadFence(),
             FoundingRequested = directory.Has(DataFileNames.Found),
-            RecoverRequested = directory.Has(DataFileNames.Recover),
         };
-        directory.Values.IsRescuing = facts.RecoverRequested;
         directory.Values.Open();
         var snapshots = SnapshotSurvey.None;
-        RestoreOptions? recovery = null;
-        var reading = DataFileNames.Recover;
+        var reading = "the identity file";
         try
         {
-            recovery = facts.RecoverRequested ? ReadRequest(directory, DataFileNames.Recover) : null;
-            reading = "the identity file";
             facts = facts with { Identity = directory.ReadIdentity(), Joining = directory.ReadJoining() };
             if (facts.Identity?.FeatureLevel > flags.MaxFeatureLevel)
             {
@@ -82,7 +73,6 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
                 snapshots = SnapshotSurvey.Read(files, files.List(), owner.DirectoryId, log);
             }
 
-            snapshots = facts.RecoverRequested ? snapshots.ForRescue(files, facts.Journal.Summary) : snapshots;
             facts = facts with { Snapshot = snapshots.LatestSnapshot?.Base };
         }
         catch (FormatException e)
@@ -90,7 +80,24 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             facts = facts with { UnsupportedFormat = $"{reading}: {e.Message}" };
         }
 
-        return new DirectorySurvey(facts, snapshots) { Recovery = recovery }.WithBackup(directory);
+        return new DirectorySurvey(facts, snapshots).WithBackup(directory);
+    }
+
+    /// <summary>Starts an ActorSystem that reads a database. Returns null for a file that does not exist.</summary>
+    /// <exception cref="MemberStartupException">The database does not answer.</exception>
+    public static ActorSystem? OpenDatabase(MemberSettings settings, IJournalDatabase database)
+    {
+        if (database.IsMissing(settings.DataDirectory))
+        {
+            return null;
+        }
+
+        return database.FindErrorAsync().GetAwaiter().GetResult() is { } error
+            ? throw new MemberStartupException(
+                $"the journal's database can't be used ({error}): check the database and --storage-connection, then "
+                    + "try again"
+            )
+            : AkkaConfig.StartLocal(settings, database);
     }
 
     private static ForeignStore FindForeignStore(string directory)
@@ -129,21 +136,13 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             return (inFiles, []);
         }
 
-        if (settings.Sql.IsMissing(settings.DataDirectory))
+        // The member's ActorSystem depends on the startup decision, so read the database with a temporary one.
+        using var system = OpenDatabase(settings, settings.Sql);
+        if (system is null)
         {
             return (new JournalContents(), []);
         }
 
-        if (settings.Sql.FindErrorAsync().GetAwaiter().GetResult() is { } error)
-        {
-            throw new MemberStartupException(
-                $"the journal's database can't be used ({error}): check the database and --storage-connection, then "
-                    + "start the member again"
-            );
-        }
-
-        // The member's ActorSystem depends on the startup decision, so read the database with a temporary one.
-        using var system = AkkaConfig.StartLocal(settings, settings.Sql);
         return ReadDatabaseAsync(system, settings, identity.Owner).GetAwaiter().GetResult();
     }
 
@@ -173,46 +172,24 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         }
     }
 
-    /// <summary>Reads the marker file of a restore or a recovery.</summary>
-    /// <exception cref="FormatException">The file is invalid.</exception>
-    private static RestoreOptions ReadRequest(DataDirectory directory, string name)
-    {
-        try
-        {
-            using var request = JsonDocument.Parse(File.ReadAllBytes(directory.PathOf(name)));
-            var value = request.RootElement.GetProperty("revisionBump");
-            long? bump = value.ValueKind == JsonValueKind.Null ? null : value.GetInt64();
-
-            // A recovery without a bump would keep locks that the lost members have given to others.
-            return bump < (name == DataFileNames.Recover ? 1 : 0)
-                ? throw new FormatException("the revision bump is too small")
-                : new RestoreOptions(bump);
-        }
-        catch (Exception e) when (e is JsonException or KeyNotFoundException or InvalidOperationException)
-        {
-            throw new FormatException(e.Message, e);
-        }
-    }
-
-    private static (KvStateMachine State, BackupPosition Position) ReadBackup(
+    private static (KvStateMachine State, PendingRestore Restore) ReadBackup(
         DataDirectory directory,
         SafeFileHandle file
     )
     {
-        var options = ReadRequest(directory, DataFileNames.Restore);
+        var request = RestoreRequest.Parse(File.ReadAllText(directory.PathOf(DataFileNames.Restore)));
         ReadAt read = (offset, into) => FileReads.ReadExactly(file, into, offset);
         var length = RandomAccess.GetLength(file);
         KvBackupReader.CheckHash(read, length);
         var reader = new KvBackupReader(read, length);
-        var state = reader.Restore(options);
+        var replaced = request.Replaces ? reader.Origin : null;
+        var state = reader.Restore(new RestoreOptions(request.RevisionBump) { FormerMembers = replaced?.Members ?? [] });
         var view = state.View;
-        var position = new BackupPosition(new Slot(view.AppliedSlot), view.LogTime, view.Revision, view.Term)
+        var restore = new PendingRestore(request, new Slot(view.AppliedSlot), view.LogTime, view.Revision, view.Term)
         {
-            FollowsClock = options.RevisionBump is null,
-            Lineage = reader.Lineage,
-            PeerUrls = reader.PeerUrls,
+            Replaced = replaced,
         };
-        return (state, position);
+        return (state, restore);
     }
 
     private DirectorySurvey WithBackup(DataDirectory directory)
@@ -226,8 +203,8 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         try
         {
             file = File.OpenHandle(directory.PathOf(DataFileNames.Backup));
-            var (backup, position) = ReadBackup(directory, file);
-            return this with { Facts = Facts with { Backup = position }, Backup = backup, BackupFile = file };
+            var (backup, restore) = ReadBackup(directory, file);
+            return this with { Facts = Facts with { Backup = restore }, Backup = backup, BackupFile = file };
         }
         catch (Exception e) when (e is FormatException or IOException or InvalidOperationException)
         {

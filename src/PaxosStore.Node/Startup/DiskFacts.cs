@@ -1,6 +1,5 @@
-using System.Collections.Immutable;
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
+using PaxosStore.Formats.Etcd;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Storage;
 
@@ -15,17 +14,16 @@ internal enum ForeignStore
     ZooKeeper,
 }
 
-/// <summary>The position of the state in a backup. It is equal on all members that restore that backup.</summary>
-internal sealed record BackupPosition(Slot Slot, TimeSpan LogTime, long Revision, ulong Term)
+/// <summary>A backup that waits to become a cluster. Its position is equal on all members that restore it.</summary>
+/// <param name="Request">What the operator has asked for.</param>
+/// <param name="Slot">The slot of its state.</param>
+/// <param name="LogTime">The log time of its state.</param>
+/// <param name="Revision">The revision of its state, after a bump that does not follow the clock.</param>
+/// <param name="Term">The ballot round of its state.</param>
+internal sealed record PendingRestore(RestoreRequest Request, Slot Slot, TimeSpan LogTime, long Revision, ulong Term)
 {
-    /// <summary>Whether the revision has yet to jump to the clock. A member that disagrees would diverge.</summary>
-    public bool FollowsClock { get; init; }
-
-    /// <summary>The lineage of the cluster that wrote the backup, or null for the data of etcd.</summary>
-    public Lineage? Lineage { get; init; }
-
-    /// <summary>The peer URLs of that cluster.</summary>
-    public ImmutableArray<string> PeerUrls { get; init; } = [];
+    /// <summary>The cluster that the new one replaces; null for a copy, and for the data of etcd.</summary>
+    public BackupOrigin? Replaced { get; init; }
 }
 
 /// <summary>The state of the data directory and the journal at startup.</summary>
@@ -66,18 +64,15 @@ internal sealed record DiskFacts
     /// <summary>The part of the log that the newest usable snapshot replaces.</summary>
     public LogBase? Snapshot { get; init; }
 
-    /// <summary>The backup that <c>paxosctl offline restore</c> left, if it is usable.</summary>
-    public BackupPosition? Backup { get; init; }
+    /// <summary>The backup that <c>paxosctl offline restore</c> or <c>recover</c> left, if it is usable.</summary>
+    public PendingRestore? Backup { get; init; }
 
     /// <summary>Why the files that <c>paxosctl offline restore</c> left are unusable.</summary>
     public string? BackupError { get; init; }
 
-    /// <summary>Why the member stopped for good when it met another cluster, or null.</summary>
-    public string? Displacement { get; init; }
+    /// <summary>Why another cluster has fenced the member, or null.</summary>
+    public string? FenceReason { get; init; }
 
     /// <summary>Whether <c>paxosctl offline found</c> asks for a new, empty cluster.</summary>
     public bool FoundingRequested { get; init; }
-
-    /// <summary>Whether <c>paxosctl offline recover</c> asks for a new cluster.</summary>
-    public bool RecoverRequested { get; init; }
 }

@@ -13,13 +13,12 @@ internal static class FormerJournals
     /// <summary>Returns the plan of a new member with those journals in its identity.</summary>
     public static StartPlan TakeOver(StartPlan plan, DiskFacts disk)
     {
-        var recovered = plan.Action == StartAction.Recover ? disk.Journal.Owners : [];
-
         // An equal token and peer URL prove nothing about another cluster: two test clusters on one database may both
         // use localhost. So that cluster's journal counts only if this cluster has taken its place.
-        var succeeds = plan.Identity.Lineage.Predecessor?.PeerUrls.Contains(plan.PeerUrl) == true;
+        var replaced = plan.Backup?.Replaced;
+        var succeeds = replaced?.Members.Any(member => member.PeerUrl == plan.PeerUrl) == true;
         var journals = disk
-            .Rows.Where(row => IsOwnCluster(plan, row) || succeeds || recovered.Contains(row.Owner))
+            .Rows.Where(row => IsOwnCluster(plan, row) || succeeds || row.Owner?.ClusterId == replaced?.Generation.ClusterId)
             .ToImmutableDictionary(row => row.PersistenceId, row => row.LastWrite);
         return plan with { Identity = plan.Identity with { FormerJournals = journals } };
     }

@@ -6,11 +6,13 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
+using PaxosStore.Node.Fencing;
 using PaxosStore.Node.History;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
+using PaxosStore.Node.Tls;
 using PaxosStore.Node.Values;
 using PaxosStore.Node.Wire;
 
@@ -39,7 +41,7 @@ internal sealed class MemberStart
     private const string EmptyDirectory =
         "the data directory is empty and --auto-found is off, so this member waits for a running cluster. If its "
         + "cluster runs, check the network, and name a running member in --join unless --initial-cluster does. If the "
-        + "cluster is lost, restore a backup (paxosctl offline restore). Only for a new, empty cluster, run "
+        + "cluster is lost, restore a backup (paxosctl offline restore --replace). Only for a new, empty cluster, run "
         + "'install.sh --new-cluster' on each founder's host, or stop each founder and run 'paxosctl offline found'";
 
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
@@ -77,11 +79,6 @@ internal sealed class MemberStart
         else if (survey.Facts.Journal.HasUnreadableTail)
         {
             log.LastWriteUnreadable();
-        }
-
-        if (plan.IgnoredDamage is { } ignored)
-        {
-            log.RecoveringDespiteDamage(ignored);
         }
 
         if (plan.LacksFoundingRequest)
@@ -149,7 +146,8 @@ internal sealed class MemberStart
             AllowsChange = Settings.AutoJoin,
             WantsToBeAdded = Settings.JoinUrls.Count > 0,
         };
-        var peers = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(MemberSettings.FormatUrl);
+        var named = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(MemberSettings.FormatUrl);
+        var peers = plan.Backup?.Request.RecoveredFrom is null ? named : [];
         return new JoinAttempt(request, peers.Concat(plan.FormerPeers), Settings.Paxos)
         {
             ListenTime = Settings.ListenTime,
@@ -161,6 +159,7 @@ internal sealed class MemberStart
     /// <param name="context">The context, which receives the final identity.</param>
     /// <param name="system">The member's ActorSystem, which reads a journal in a database.</param>
     /// <param name="joined">The last step of the member's <see cref="JoinAttempt"/>, or null if it needed none.</param>
+    /// <param name="tls">The certificates with which a replacement asks the old members, or null.</param>
     /// <param name="history">Gets the history that the replay compacts.</param>
     /// <param name="values">Gets the large values of the replay.</param>
     /// <param name="cancellation">Ends the start.</param>
@@ -168,6 +167,7 @@ internal sealed class MemberStart
         MemberContext context,
         ActorSystem system,
         JoinStep? joined,
+        PeerTls? tls,
         HistoryWorker? history,
         ValueWorker? values,
         CancellationToken cancellation
@@ -176,16 +176,11 @@ internal sealed class MemberStart
         var (plan, survey) = _pending ?? throw new InvalidOperationException("The member has started before.");
         _pending = null;
         using var backupFile = survey.BackupFile;
-        if (joined is JoinStep.Found founding)
-        {
-            joined = StartDecision.Found(plan, founding, MemberIdentity.CreateRandomId(), context.Now.WallClock);
-        }
-
-        if (joined is JoinStep.Enter place)
-        {
-            plan = StartDecision.Enter(plan, place);
-            _log.Joining($"this is the new member {place.Member} of cluster {place.Cluster.Id:x}");
-        }
+        var clusterId = MemberIdentity.CreateRandomId();
+        var place = joined is JoinStep.Found founding
+            ? StartDecision.Found(plan, founding, Generation.First(clusterId, unixMs: 0))
+            : joined as JoinStep.Enter;
+        plan = place is null ? plan : StartDecision.Enter(plan, place);
 
         var rows = survey.Facts.Rows;
         if (plan.Action != StartAction.Resume)
@@ -204,48 +199,36 @@ internal sealed class MemberStart
         var source = survey.Facts.Journal is { Segments.Count: 0, Owners: [var owner] }
             ? JournalReader.Open(system, owner)
             : JournalContents.OpenFiles(DataDirectory.GetJournalPath(_directory.Path));
-        var newState = CreateNewState(plan, survey, source);
-        if (plan.Action == StartAction.Recover)
+        Files.DeleteUnfinished();
+        if (survey.Backup is { } backup)
         {
-            var recovered = plan.Identity.Start with { Clock = new LogClock(newState!.View.LogTime) };
-            plan = plan with { Identity = plan.Identity with { Start = recovered } };
+            snapshots = await SaveBackupAsync(backup, plan, survey, cancellation).ConfigureAwait(false);
         }
 
-        Files.Values.IsRescuing = false;
-        Files.DeleteUnfinished();
-        if (newState is not null)
+        // The identity file makes the new cluster real, so the old members are asked after all slow work.
+        if (joined is JoinStep.Found)
         {
-            backupFile?.Dispose();
-            var manifest = await OwnThread
-                .RunAsync(
-                    () => Files.Write(newState.View, plan.Identity.Start, _directory.Space, cancellation),
-                    cancellation
-                )
-                .ConfigureAwait(false);
-            snapshots = new SnapshotSurvey(newState, [manifest]);
-            var what = plan.Backup is not null
-                ? "starting a new cluster from a backup"
-                : "recovered as a new single-member cluster";
-            _log.NewCluster(
-                $"{what}: id={plan.Identity.Owner.ClusterId:x} slot={manifest.Slot} revision={newState.View.Revision}"
-            );
+            var answers = await AskOldMembersAsync(plan.Backup, tls, cancellation).ConfigureAwait(false);
+            var replaced = plan.Backup?.Replaced?.Generation;
+            var generation = new SplitBrainRules().CreateGeneration(replaced, answers, clusterId, context.Now.WallClock);
+            plan = plan with { Identity = plan.Identity with { Generation = generation } };
         }
 
         cancellation.ThrowIfCancellationRequested();
         _directory.WriteIdentity(plan.Identity);
+        LogEntry(plan, snapshots, hasEntered: place is not null);
         SetAsideUnused(plan, survey.Facts, snapshots);
         FormerJournals.SetAside(plan, rows, _directory, _log);
         _directory.DeleteMarkerFiles(
-            DataFileNames.Displaced,
             DataFileNames.Restore,
             DataFileNames.Backup,
-            DataFileNames.Recover,
+            DataFileNames.WithoutStandby,
             DataFileNames.Found,
             DataFileNames.Joining
         );
 
         context.SetIdentity(plan.Identity.Owner);
-        context.Lineage = plan.Identity.Lineage;
+        context.Facts.Update(facts => facts with { Generation = plan.Identity.Generation });
         var start = plan.ToRolesStart(snapshots.LatestSnapshot?.Base) with
         {
             UsedRound = (long)(snapshots.State?.View.Term ?? 0),
@@ -320,11 +303,7 @@ internal sealed class MemberStart
             Token = settings.ClusterToken,
             InitialCluster = settings.InitialCluster,
         };
-        return new StartFlags(
-            Path.TrimEndingDirectorySeparator(settings.DataDirectory),
-            founder,
-            MemberIdentity.CreateRandomId()
-        )
+        return new StartFlags(Path.TrimEndingDirectorySeparator(settings.DataDirectory), founder)
         {
             Founding = settings.Founding,
             AutoFound = settings.AutoFound,
@@ -334,7 +313,6 @@ internal sealed class MemberStart
             HasPeers = settings.InitialCluster.Count > 1 || settings.JoinUrls.Any(u => u != settings.AdvertisePeerUrl),
             MembersMoved = settings.MembersMoved,
             MaxFeatureLevel = settings.MaxFeatureLevel,
-            UnixMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(),
             PeerUrl = MemberSettings.FormatUrl(settings.AdvertisePeerUrl),
             PeerUrlIsGiven = !settings.AdvertisePeerUrlIsDefault,
         };
@@ -365,16 +343,63 @@ internal sealed class MemberStart
     }
 
     /// <summary>
-    /// Returns the state of a restore or a recovery, or null for any other start. A failed attempt must leave its room
-    /// on the disk to the next one.
+    /// Returns what the members of a replaced cluster answer. A refusal stays in the request file. Otherwise a service
+    /// manager would keep restarting this member, and it would take over in the next outage with its outdated data.
     /// </summary>
-    private KvStateMachine? CreateNewState(StartPlan plan, DirectorySurvey survey, JournalSource source)
+    /// <exception cref="MemberStartupException">They have a leader.</exception>
+    private async Task<IEnumerable<Greeting>> AskOldMembersAsync(
+        PendingRestore? restore,
+        PeerTls? tls,
+        CancellationToken cancellation
+    )
     {
-        if (plan.Action != StartAction.Recover && survey.Backup is null)
+        if (restore is not { Replaced: { } origin, Request: var request })
         {
-            return null;
+            return [];
         }
 
+        var old = await OldMembers.AskAsync(origin, Settings, tls, cancellation).ConfigureAwait(false);
+        if (old.Objection is { } objection && !request.IsForced)
+        {
+            var reason = Refusals.StillRuns(_directory.Path, request, objection).Reason;
+            _directory.WriteMarkerFile(DataFileNames.Restore, (request with { Refusal = reason }).ToJson());
+            throw new MemberStartupException(reason);
+        }
+
+        return old.TrustedAnswers;
+    }
+
+    private void LogEntry(StartPlan plan, SnapshotSurvey snapshots, bool hasEntered)
+    {
+        var (owner, generation) = (plan.Identity.Owner, plan.Identity.Generation);
+        if (hasEntered)
+        {
+            _log.Joining($"this is the new member {owner.Self} of cluster {owner.ClusterId:x}");
+        }
+
+        if (plan.Backup is { } backup)
+        {
+            var what = backup.Request.RecoveredFrom is null
+                ? "starting a new cluster from a backup"
+                : "recovered as a new single-member cluster";
+            _log.NewCluster(
+                $"{what}: id={owner.ClusterId:x} store={generation.StoreId:x} generation={generation.Number} "
+                    + $"slot={backup.Slot.Number} revision={snapshots.State!.View.Revision}"
+            );
+        }
+    }
+
+    /// <summary>
+    /// Writes the state of a backup as the first snapshot. A failed attempt must leave its space on the disk to the
+    /// next one.
+    /// </summary>
+    private async Task<SnapshotSurvey> SaveBackupAsync(
+        KvStateMachine backup,
+        StartPlan plan,
+        DirectorySurvey survey,
+        CancellationToken cancellation
+    )
+    {
         // A damaged snapshot may name more files, which are set aside with it.
         var kept = GetValueFiles(survey.Snapshots);
         if (Files.PathsExcept(survey.Snapshots.Usable).Count == 0)
@@ -382,62 +407,28 @@ internal sealed class MemberStart
             Files.Values.All.Where(file => !kept.Contains(file.Number)).ToList().ForEach(Files.Values.Delete);
         }
 
+        KvStateMachine state;
         try
         {
-            return plan.Action == StartAction.Recover
-                ? RecoverState(survey, plan.Identity.Start, source)
-                : CopyValues(survey.Backup!, options: null);
+            state = CopyValues(backup);
         }
         finally
         {
             Files.Values.FindUnused(kept).ForEach(Files.Values.Delete);
         }
+
+        survey.BackupFile?.Dispose();
+        var manifest = await OwnThread
+            .RunAsync(() => Files.Write(state.View, plan.Identity.Start, _directory.Space, cancellation), cancellation)
+            .ConfigureAwait(false);
+        return new SnapshotSurvey(state, [manifest]);
     }
 
     private static HashSet<int> GetValueFiles(SnapshotSurvey snapshots) =>
         [.. snapshots.Usable.SelectMany(snapshot => snapshot.Places.Files)];
 
-    /// <summary>
-    /// Applies all values that the member voted for, chosen or not. The revision jumps ahead, because the lost members
-    /// may have shown clients later ones.
-    /// </summary>
-    private KvStateMachine RecoverState(DirectorySurvey survey, LogBase start, JournalSource source)
-    {
-        var state = survey.Snapshots.State ?? new KvStateMachine();
-        var replayed = Files.Values.CreateAppender(erasedAtSlot: 0);
-        state.Files = replayed;
-        var log = new LogOutline(
-            start with
-            {
-                Through = Slot.Zero,
-            },
-            survey.Facts.Journal.Summary,
-            survey.Facts.Snapshot
-        );
-        try
-        {
-            foreach (var batch in log.ReadBatches(log.End, source))
-            {
-                survey.Snapshots.Replay(state, batch);
-            }
-
-            if (OfflineLog.EndRescue(state, Files.Values) is { } loss)
-            {
-                _log.ValuesLost(loss);
-            }
-
-            return CopyValues(state, survey.Recovery! with { Slot = start.Through.Number });
-        }
-        finally
-        {
-            replayed.Discard();
-        }
-    }
-
     /// <summary>Returns a state whose large values are durable in new files, so that it needs no older ones.</summary>
-    /// <param name="state">The state to copy.</param>
-    /// <param name="options">Makes it the state of a new cluster; null if it is one already.</param>
-    private KvStateMachine CopyValues(KvStateMachine state, RestoreOptions? options)
+    private KvStateMachine CopyValues(KvStateMachine state)
     {
         var appender = Files.Values.CreateAppender(erasedAtSlot: 0);
         try
@@ -450,7 +441,7 @@ internal sealed class MemberStart
 
             appender.Flush();
             appender.Close();
-            return options is null ? reader.Complete() : reader.Complete(options);
+            return reader.Complete();
         }
         finally
         {
@@ -478,11 +469,9 @@ internal sealed class MemberStart
     /// </summary>
     private void SetAsideUnused(StartPlan plan, DiskFacts facts, SnapshotSurvey snapshots)
     {
-        var beginsJournal = plan.Journal is null;
-        var isDamaged = !(beginsJournal && plan.Identity.Recovered);
-        if (beginsJournal && facts.Journal.Segments.Count > 0)
+        if (plan.Journal is null && facts.Journal.Segments.Count > 0)
         {
-            var aside = _directory.SetAside(DataDirectory.GetJournalPath(_directory.Path), isDamaged);
+            var aside = _directory.SetAside(DataDirectory.GetJournalPath(_directory.Path));
             _log.SetAside(aside);
         }
 
@@ -492,14 +481,14 @@ internal sealed class MemberStart
         var unusedValues = Files.Values.All.Where(file => !kept.Contains(file.Number)).ToList();
         if (unusedSnapshots.Count > 0 && unusedValues.Count > 0)
         {
-            _log.SetAside(_directory.SetAside(unusedValues, isDamaged));
+            _log.SetAside(_directory.SetAside(unusedValues));
         }
 
         // Otherwise they hold the values after the last snapshot, which the replay writes again.
         unusedValues.ForEach(Files.Values.Delete);
         foreach (var file in unusedSnapshots)
         {
-            var aside = _directory.SetAside(file, isDamaged);
+            var aside = _directory.SetAside(file);
             _log.SetAside(aside);
         }
     }

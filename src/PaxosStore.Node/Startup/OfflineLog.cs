@@ -1,9 +1,11 @@
+using System.Runtime.CompilerServices;
 using System.Text;
+using Akka.Actor;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
@@ -13,28 +15,23 @@ using PaxosStore.Node.Values;
 namespace PaxosStore.Node.Startup;
 
 /// <summary>The log of a stopped member, from a snapshot on. Damage matters only where it hides a slot.</summary>
-public sealed class OfflineLog
+public sealed class OfflineLog : IDisposable
 {
     private const int MaxNamedKeys = 100;
 
     private readonly SnapshotSurvey _snapshots;
     private readonly KvStateMachine _state;
     private readonly ValueFiles _values;
-    private readonly Lineage _lineage;
+    private readonly Member[] _members;
 
-    private OfflineLog(
-        SnapshotSurvey snapshots,
-        ValueFiles values,
-        Lineage lineage,
-        LogOutline log,
-        long lastSlot,
-        JournalSource source
-    )
+    private OfflineLog(SnapshotSurvey snapshots, ValueFiles values, LogOutline log, long lastSlot, JournalSource source)
     {
         _snapshots = snapshots;
         _state = snapshots.State ?? new KvStateMachine();
         _values = values;
-        _lineage = lineage;
+
+        // A change that this member has only voted for may have been chosen.
+        _members = [.. log.LatestSeen.Members, .. log.Members.Members];
         Entries = log.ReadBatches(new Slot(lastSlot), source);
         LastSlot = lastSlot;
         ChosenSlot = Math.Max(log.Chosen.Number, _state.View.AppliedSlot);
@@ -56,33 +53,87 @@ public sealed class OfflineLog
     /// <summary>Describes damage to the journal; null if none was found.</summary>
     public string? Damage { get; private init; }
 
+    /// <summary>Whether the journal has any record.</summary>
+    public bool HasJournal { get; private init; }
+
+    /// <summary>The cluster, as the identity file names it; null if that file is lost.</summary>
+    public Generation? Generation { get; private init; }
+
+    /// <summary>The cluster and its members, as <see cref="Export"/> has written them into the backup.</summary>
+    public BackupOrigin? Origin { get; private set; }
+
     /// <summary>Describes what <see cref="Export"/> has left out for damaged values; null if nothing.</summary>
     public string? Loss { get; private set; }
 
+    private ulong ClusterId { get; init; }
+
+    private ActorSystem? Database { get; init; }
+
     /// <summary>Reads a data directory up to a slot. Modifies no file.</summary>
-    /// <param name="path">The directory.</param>
+    /// <param name="settings">The directory, and the database of its journal.</param>
     /// <param name="through">The last slot to read.</param>
     /// <param name="skipsMissing">Whether the log goes on after <see cref="MissingSlot"/>.</param>
     /// <exception cref="MemberStartupException">
     /// The directory is in use, or has no state at or before the slot.
     /// </exception>
     /// <exception cref="FormatException">A file has a valid checksum but an unsupported format.</exception>
-    public static OfflineLog Read(string path, long through, bool skipsMissing = false) =>
-        Read(path, through, maxSnapshot: through, skipsMissing);
+    public static OfflineLog Read(MemberSettings settings, long through, bool skipsMissing = false) =>
+        Read(settings.DataDirectory, through, maxSnapshot: through, skipsMissing, settings);
+
+    /// <summary>Closes the connection to the journal's database.</summary>
+    public void Dispose() => Database?.Dispose();
 
     /// <summary>Reads a data directory up to a slot, starting from a snapshot no newer than another slot.</summary>
-    internal static OfflineLog Read(string path, long through, long maxSnapshot, bool skipsMissing = false)
+    internal static OfflineLog Read(
+        string path,
+        long through,
+        long maxSnapshot = long.MaxValue,
+        bool skipsMissing = false,
+        MemberSettings? settings = null
+    )
     {
         using var directory = DataDirectory.Open(path);
         var identity = directory.ReadIdentity();
-        if (identity is { Storage: not JournalKind.Files })
+        var database = identity?.Storage == JournalKind.Sql ? OpenDatabase(settings) : null;
+        try
         {
-            throw new MemberStartupException(
-                "this command can't read a journal in a database: restore a backup instead"
-            );
+            return Read(directory, identity, database, through, Math.Min(through, maxSnapshot), skipsMissing);
         }
+        catch
+        {
+            database?.Dispose();
+            throw;
+        }
+    }
 
-        var journal = JournalContents.ReadFiles(DataDirectory.GetJournalPath(path));
+    // A native executable has no SQL storage, and the first condition keeps an ActorSystem out of it.
+    private static ActorSystem? OpenDatabase(MemberSettings? settings) =>
+        RuntimeFeature.IsDynamicCodeSupported && settings?.Sql is { } sql
+            ? DirectorySurvey.OpenDatabase(settings, sql)
+            : throw new MemberStartupException(
+                "this member keeps its journal in a database: name the member's configuration in --config-file, or set "
+                    + "PAXOSSTORE_STORAGE_CONNECTION and PAXOSSTORE_STORAGE_PROVIDER as for the member"
+            );
+
+    private static (JournalContents, JournalSource) OpenJournal(string path, ActorSystem? database, MemberIdentity? owner)
+    {
+        var files = DataDirectory.GetJournalPath(path);
+        return RuntimeFeature.IsDynamicCodeSupported && database is not null
+            ? (JournalReader.ReadAsync(database, owner!).GetAwaiter().GetResult(), JournalReader.Open(database, owner!))
+            : (JournalContents.ReadFiles(files), JournalContents.OpenFiles(files));
+    }
+
+    private static OfflineLog Read(
+        DataDirectory directory,
+        DirectoryIdentity? identity,
+        ActorSystem? database,
+        long through,
+        long maxSnapshot,
+        bool skipsMissing
+    )
+    {
+        var path = directory.Path;
+        var (journal, source) = OpenJournal(path, database, identity?.Owner);
         var member = identity?.Owner
             ?? (journal.Owners is [var only] ? only : null)
             ?? throw new MemberStartupException(
@@ -124,16 +175,14 @@ public sealed class OfflineLog
             journal.Summary.LastWrite == 0 ? "the journal is missing"
             : identity is null ? null
             : StartDecision.FindLoss(journal, identity);
-        return new OfflineLog(
-            snapshots,
-            values,
-            identity?.Lineage ?? new Lineage(member.ClusterId),
-            log,
-            Math.Min(through, (skipsMissing ? log.LastIntact : log.End).Number),
-            JournalContents.OpenFiles(DataDirectory.GetJournalPath(path))
-        )
+        var lastSlot = Math.Min(through, (skipsMissing ? log.LastIntact : log.End).Number);
+        return new OfflineLog(snapshots, values, log, lastSlot, source)
         {
             Damage = journal.Damage ?? loss,
+            HasJournal = journal.Summary.LastWrite > 0,
+            Generation = identity?.Generation,
+            ClusterId = member.ClusterId,
+            Database = database,
         };
     }
 
@@ -145,11 +194,15 @@ public sealed class OfflineLog
     {
         var state = Replay(cancellation);
         Loss = EndRescue(state, _values);
-        return new KvBackup(state.PinView(), _lineage);
+
+        // Without its identity file, the directory knows only its cluster, which is taken for a first generation.
+        var generation = Generation ?? Kv.Machine.Generation.First(ClusterId, unixMs: 0);
+        Origin = Origins.Of(generation, _members, state.View);
+        return new KvBackup(state.PinView(), Origin);
     }
 
     /// <summary>Removes the damaged values from a replayed state. Returns a description of the loss, or null.</summary>
-    internal static string? EndRescue(KvStateMachine state, ValueFiles values)
+    private static string? EndRescue(KvStateMachine state, ValueFiles values)
     {
         var (keys, hasLostHistory) = state.DropDamaged();
         values.IsRescuing = false;

@@ -1,4 +1,3 @@
-using PaxosStore.Node.Meeting;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
@@ -9,7 +8,7 @@ internal static class Refusals
     private const string Replace =
         "If the other members are a majority, move the directory away and start this member again: it replaces itself.";
 
-    private const string Restore = "restore a backup into an empty directory (paxosctl offline restore)";
+    private const string Restore = "restore a backup into an empty directory (paxosctl offline restore --replace)";
     private const string ReplaceOrRestore = $"{Replace} Otherwise {Restore}";
 
     public static StartRefusal NoPeerToJoin { get; } =
@@ -40,8 +39,22 @@ internal static class Refusals
                 + $"({what}): start the version that wrote it, or a newer one. No file was changed"
         );
 
-    public static StartRefusal Displaced(StartFlags flags, string reason) =>
-        new($"the file '{DataFileNames.Displaced}' in {flags.Directory} keeps this member stopped: {reason}");
+    public static StartRefusal Fenced(StartFlags flags, string reason) =>
+        new($"the file '{DataFileNames.Fenced}' in {flags.Directory} keeps this member stopped: {reason}");
+
+    public static StartRefusal StillRuns(string directory, RestoreRequest request, string objection) =>
+        new(
+            $"{objection}, so this member does not replace it, and has changed no data. "
+                + (
+                    request.RecoveredFrom is { } old
+                        ? $"To return to that cluster, delete {directory} and start the member on the data in {old}. "
+                            + "To fence that cluster and lose its later writes, run 'paxosctl offline recover "
+                            + "--force' on that data"
+                        : $"To keep that cluster, empty {directory}. To give it the backup's data, run 'paxosctl "
+                            + "restore'. To fence it, empty the directory, and run 'paxosctl offline restore --replace "
+                            + "--force'"
+                )
+        );
 
     public static StartRefusal OtherStorage(StartFlags flags, DirectoryIdentity identity) =>
         new(
@@ -105,12 +118,6 @@ internal static class Refusals
         new(
             $"{flags.Directory} holds both a member's data and a backup to restore: move restore.json and "
                 + $"restore.snapshot away to keep the data, or {Restore}"
-        );
-
-    public static StartRefusal CannotRecover(StartFlags flags, string why) =>
-        new(
-            $"{flags.Directory} can't become a new cluster, because {why}: delete recover.json there, and run "
-                + $"'paxosctl offline recover' on another member that survived, or {Restore}"
         );
 
     public static StartRefusal NestedStore(StartFlags flags, string nested) =>

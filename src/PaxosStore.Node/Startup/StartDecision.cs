@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Storage;
@@ -13,8 +13,6 @@ namespace PaxosStore.Node.Startup;
 /// <summary>Decides how a member starts. The decision is a pure function without I/O or randomness.</summary>
 internal static class StartDecision
 {
-    // Large enough that no membership change from the old cluster can pass as the next version.
-    private const int RecoveredVersionJump = 1_000;
     private const string SnapshotsLost = "its snapshots are damaged or missing";
 
     /// <summary>Returns a plan or a refusal for the given disk state and flags.</summary>
@@ -31,9 +29,9 @@ internal static class StartDecision
             return Refusals.UnsupportedFormat(flags, what);
         }
 
-        if (disk.Displacement is { } reason && !disk.RecoverRequested)
+        if (disk.FenceReason is { } reason)
         {
-            return Refusals.Displaced(flags, reason);
+            return Refusals.Fenced(flags, reason);
         }
 
         if (identity is null)
@@ -73,11 +71,6 @@ internal static class StartDecision
 
         var log = new LogOutline(identity.Start, journal.Summary, disk.Snapshot);
         var damage = FindDamage(journal, log) ?? FindLoss(journal, identity);
-        if (disk.RecoverRequested)
-        {
-            return Recover(log, damage, disk, flags);
-        }
-
         if (disk.Joining is { IsOutdated: true } joining && joining.DirectoryId != identity.Owner.DirectoryId)
         {
             damage ??= "it is older than another member remembers, or has a damaged value";
@@ -93,7 +86,7 @@ internal static class StartDecision
     }
 
     /// <summary>Returns the place of the first founder in the cluster that it founds.</summary>
-    public static JoinStep.Enter Found(StartPlan plan, JoinStep.Found founding, ulong clusterId, long unixMs)
+    public static JoinStep.Enter Found(StartPlan plan, JoinStep.Found founding, Generation generation)
     {
         var listed = plan.Identity.Start.Configurations[^1].Configuration;
         var members = listed.Members.Select(member => member with { Directory = founding.Directories[member.Address] });
@@ -102,14 +95,7 @@ internal static class StartDecision
             new Configuration(listed.Version, listed.Alpha, members)
         );
         var self = plan.Identity.Owner.Self;
-        var own = new Lineage(clusterId, FoundedAtUnixMs: unixMs);
-        var cluster = new ClusterOutline(clusterId, self, new LogBase(Slot.Zero, default, [first]))
-        {
-            Lineage = plan.Backup is { } backup
-                ? (backup.Lineage ?? own).Next(unixMs, backup.PeerUrls, founding.Directories.Keys)
-                : own,
-        };
-        return new JoinStep.Enter(cluster, self);
+        return new JoinStep.Enter(new ClusterOutline(generation, self, new LogBase(Slot.Zero, default, [first])), self);
     }
 
     /// <summary>Completes the plan of a member that has got its place in a cluster.</summary>
@@ -128,7 +114,8 @@ internal static class StartDecision
                         Clock = new LogClock(backup.LogTime),
                     }
                     : start,
-                Lineage = place.Cluster.Lineage,
+                Generation = place.Cluster.Generation,
+                IsAutoBootstrapped = plan.MayAutoBootstrap && place.Member == plan.Identity.Owner.Self,
                 JoinedAt = place.Cluster.Newest.Version,
             },
         };
@@ -138,12 +125,6 @@ internal static class StartDecision
     {
         var founder = flags.Founder;
         var log = new LogOutline(founder.Start, disk.Journal.Summary, disk.Snapshot);
-        if (disk.RecoverRequested)
-        {
-            return disk.Journal.Owners is [_]
-                ? Recover(log, FindDamage(disk.Journal, log), disk, flags)
-                : Refusals.CannotRecover(flags, "it holds no journal that belongs to exactly one member");
-        }
 
         // An interrupted restore may have left its snapshot.
         var hasBackup = disk.Backup is not null || disk.BackupError is not null;
@@ -168,15 +149,7 @@ internal static class StartDecision
 
         if (disk.Backup is { } backup)
         {
-            var isAlone = founder.Start.Configurations[^1].Configuration.Members.Length == 1;
-            var revision = $"{backup.Revision}{(backup.FollowsClock ? "+clock" : "")}";
-            var founding = DeriveId($"{flags.Founding} {backup.Slot.Number} {revision} {backup.Term}");
-            return flags.JoinsByUrl || (flags.Joins && isAlone)
-                ? Refusals.RestoreWhileJoining(flags)
-                : Join(founding, disk, flags) with
-                {
-                    Backup = backup,
-                };
+            return Restore(backup, disk, flags);
         }
 
         if (disk.NestedStore is { } nested)
@@ -211,10 +184,38 @@ internal static class StartDecision
 
         if (!flags.Joins)
         {
-            return Join(flags.Founding, disk, flags);
+            return Join(flags.Founding, disk, flags) with { MayAutoBootstrap = !disk.FoundingRequested };
         }
 
         return flags.HasPeers ? Join(founding: null, disk, flags) : Refusals.NoPeerToJoin;
+    }
+
+    /// <summary>Plans the bootstrap of a cluster from a backup.</summary>
+    private static StartOutcome Restore(PendingRestore backup, DiskFacts disk, StartFlags flags)
+    {
+        var request = backup.Request;
+        if (request.Refusal is { } reason)
+        {
+            return new StartRefusal(reason);
+        }
+
+        var founder = flags.Founder;
+        var listed = founder.Start.Configurations[^1].Configuration;
+        if (request.RecoveredFrom is not null)
+        {
+            var alone = new Configuration(listed.Version, listed.Alpha, [listed.Find(founder.Owner.Self)!]);
+            flags = flags with { Founder = founder with { Start = LogBase.Initial(alone) } };
+        }
+        else if (flags.JoinsByUrl || (flags.Joins && listed.Members.Length == 1))
+        {
+            return Refusals.RestoreWhileJoining(flags);
+        }
+
+        // Members that disagree on any of these would begin with different states.
+        var revision = $"{backup.Revision}{(request.RevisionBump is null ? "+clock" : "")}";
+        var replaced = string.Join(',', backup.Replaced?.Members ?? []);
+        var founding = DeriveId($"{flags.Founding} {backup.Slot.Number} {revision} {backup.Term} {replaced}");
+        return Join(founding, disk, flags) with { Backup = backup };
     }
 
     /// <summary>
@@ -222,14 +223,9 @@ internal static class StartDecision
     /// </summary>
     private static StartOutcome Finish(DirectoryIdentity identity, DiskFacts disk, StartFlags flags)
     {
-        if (!identity.Recovered && disk.Journal.Owners is [var otherOwner, ..])
+        if (disk.Journal.Owners is [var otherOwner, ..])
         {
             return Refusals.ForeignJournal(flags, identity, otherOwner);
-        }
-
-        if (disk.RecoverRequested && !identity.Recovered)
-        {
-            return Refusals.CannotRecover(flags, "it holds no journal");
         }
 
         var log = new LogOutline(identity.Start, null, disk.Snapshot);
@@ -390,55 +386,6 @@ internal static class StartDecision
         }
 
         return Refusals.OtherMember(flags, identity, address);
-    }
-
-    /// <summary>
-    /// The new cluster keeps no promise of the old one, so damage matters only where it hides data. The clock of the
-    /// plan is that of the snapshot, until the log has been replayed.
-    /// </summary>
-    private static StartOutcome Recover(LogOutline log, string? damage, DiskFacts disk, StartFlags flags)
-    {
-        if (
-            log.LacksState
-            || log.MissingSlot is not null
-            || (damage is not null && disk.Journal.Summary.LastWrite == 0)
-        )
-        {
-            return Refusals.CannotRecover(
-                flags,
-                $"it is damaged ({damage}), and only 'paxosctl offline export' can save a part"
-            );
-        }
-
-        var through = log.End;
-        var logTime = disk.Snapshot?.Clock.Time ?? TimeSpan.Zero;
-        if (through == Slot.Zero)
-        {
-            return Refusals.CannotRecover(flags, "it has never received the cluster's data");
-        }
-
-        // Use a new slot, so that the new snapshot does not overwrite an old one.
-        through = through.Next;
-        var founder = flags.Founder;
-        var id = new MemberId(DeriveId($"member {flags.RandomId}"));
-        var self = new Member(id, MemberKind.Voter, flags.PeerUrl, founder.Owner.DirectoryId);
-        var alone = new Configuration(log.Members.Version + RecoveredVersionJump, Configuration.DefaultAlpha, [self]);
-        var clusterId = DeriveId($"cluster {flags.RandomId}");
-
-        // Without its identity file, the directory knows only its own cluster.
-        var lineage = disk.Identity?.Lineage ?? new Lineage(disk.Journal.Owners[0].ClusterId);
-        var peerUrls = log
-            .Members.Members.Where(member => member.Directory is not null)
-            .Select(member => member.Address);
-        var identity = founder with
-        {
-            Owner = founder.Owner with { ClusterId = clusterId, Self = self.Id },
-            Start = new LogBase(through, new LogClock(logTime), [new EffectiveConfiguration(through.Next, alone)]),
-            FeatureLevel = (disk.Identity ?? founder).FeatureLevel,
-            Lineage = lineage.Next(flags.UnixMs, [.. peerUrls], [flags.PeerUrl]),
-            Recovered = true,
-        };
-        return new StartPlan(StartAction.Recover, identity, flags.PeerUrl) { IgnoredDamage = damage };
     }
 
     private static ulong DeriveId(FormattableString source)

@@ -3,11 +3,10 @@ using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;
 
-/// <summary>The flags and random numbers that the startup decision uses.</summary>
+/// <summary>The flags that the startup decision uses.</summary>
 /// <param name="Directory">The data directory, for messages.</param>
 /// <param name="Founder">The identity that follows from the flags, with a new directory ID and no cluster ID.</param>
-/// <param name="RandomId">A new random number, from which a recovered cluster takes its id.</param>
-internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, ulong RandomId)
+internal sealed record StartFlags(string Directory, DirectoryIdentity Founder)
 {
     /// <summary>A digest of the flags that founders must agree on.</summary>
     public ulong Founding { get; init; }
@@ -33,9 +32,6 @@ internal sealed record StartFlags(string Directory, DirectoryIdentity Founder, u
     /// <summary>The highest feature level that the program understands.</summary>
     public int MaxFeatureLevel { get; init; } = 1;
 
-    /// <summary>The wall clock in Unix milliseconds; see <see cref="Formats.Lineage.Next"/>.</summary>
-    public long UnixMs { get; init; }
-
     /// <summary>The peer URL that follows from the flags.</summary>
     public string PeerUrl { get; init; } = "";
 
@@ -51,9 +47,6 @@ internal enum StartAction
 
     /// <summary>Continues from the journal and the newest usable snapshot.</summary>
     Resume,
-
-    /// <summary>Forms a new cluster of one from this member's data.</summary>
-    Recover,
 }
 
 /// <summary>The result of <see cref="StartDecision.Decide"/>.</summary>
@@ -75,8 +68,11 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
     /// <summary>What a joining member stores before it asks its peers.</summary>
     public JoiningDirectory? Joining { get; init; }
 
-    /// <summary>The position of the backup from which the member founds a cluster, or null.</summary>
-    public BackupPosition? Backup { get; init; }
+    /// <summary>The backup from which the member bootstraps a cluster, or null.</summary>
+    public PendingRestore? Backup { get; init; }
+
+    /// <summary>Whether the member may bootstrap an empty cluster because of its flags alone.</summary>
+    public bool MayAutoBootstrap { get; init; }
 
     /// <summary>Whether the member would found a cluster, had <c>paxosctl offline found</c> asked for one.</summary>
     public bool LacksFoundingRequest { get; init; }
@@ -86,9 +82,6 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
 
     /// <summary>Why the member sets its data aside once it has a new place, or null.</summary>
     public string? Damage { get; init; }
-
-    /// <summary>The damage that a recovery passes over, or null.</summary>
-    public string? IgnoredDamage { get; init; }
 
     /// <summary>The peer URLs that the damaged data lists.</summary>
     public IReadOnlyList<string> FormerPeers { get; init; } = [];

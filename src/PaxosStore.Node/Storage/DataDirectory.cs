@@ -106,36 +106,25 @@ internal sealed class DataDirectory : IDisposable
         Has(DataFileNames.Joining) ? IdentityFile.DecodeJoining(File.ReadAllText(PathOf(DataFileNames.Joining))) : null;
 
     /// <summary>Replaces the file <see cref="DataFileNames.Joining"/> durably.</summary>
-    public void WriteJoining(JoiningDirectory joining)
-    {
-        lock (_gate)
-        {
-            ObjectDisposedException.ThrowIf(_lock is null, this);
-            Durable.WriteFile(PathOf(DataFileNames.Joining), IdentityFile.Encode(joining));
-        }
-    }
+    public void WriteJoining(JoiningDirectory joining) =>
+        WriteMarkerFile(DataFileNames.Joining, IdentityFile.Encode(joining));
 
     /// <summary>Durably records that the next start must replace the member.</summary>
     public void MarkAsLost() => WriteJoining(new JoiningDirectory(MemberIdentity.CreateRandomId(), IsOutdated: true));
 
-    /// <summary>Reads the file <see cref="DataFileNames.Displaced"/>. Returns null if it is missing.</summary>
-    public string? ReadDisplacement() =>
-        Has(DataFileNames.Displaced) ? File.ReadAllText(PathOf(DataFileNames.Displaced)).Trim() : null;
+    /// <summary>Reads the file <see cref="DataFileNames.Fenced"/>. Returns null if it is missing.</summary>
+    public string? ReadFence() => Has(DataFileNames.Fenced) ? File.ReadAllText(PathOf(DataFileNames.Fenced)).Trim() : null;
 
-    /// <summary>Durably writes <see cref="DataFileNames.Displaced"/>, or deletes it if there is no reason.</summary>
-    public void SetDisplacement(string? reason)
+    /// <summary>Durably records why the member must not start again.</summary>
+    public void WriteFence(string reason) => WriteMarkerFile(DataFileNames.Fenced, reason + "\n");
+
+    /// <summary>Replaces a small file durably.</summary>
+    public void WriteMarkerFile(string name, string text)
     {
         lock (_gate)
         {
             ObjectDisposedException.ThrowIf(_lock is null, this);
-            if (reason is null)
-            {
-                DeleteMarkerFiles(DataFileNames.Displaced);
-            }
-            else
-            {
-                Durable.WriteFile(PathOf(DataFileNames.Displaced), reason + "\n");
-            }
+            Durable.WriteFile(PathOf(name), text);
         }
     }
 
@@ -185,18 +174,18 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>
     /// Moves a journal or a snapshot to a name that the member never deletes, and returns the new path.
     /// </summary>
-    public string SetAside(string path, bool isDamaged)
+    public string SetAside(string path)
     {
-        var target = FindFreePath(System.IO.Path.GetFileName(path) + (isDamaged ? Damaged : Replaced));
+        var target = FindFreePath(System.IO.Path.GetFileName(path) + Damaged);
         Directory.Move(path, target);
         Durable.FlushDirectory(Path);
         return target;
     }
 
     /// <summary>Moves value files into a directory that the member never deletes, and returns its path.</summary>
-    public string SetAside(IEnumerable<ValueFile> files, bool isDamaged)
+    public string SetAside(IEnumerable<ValueFile> files)
     {
-        var target = FindFreePath(ValuesName + (isDamaged ? Damaged : Replaced));
+        var target = FindFreePath(ValuesName + Damaged);
         Durable.CreateDirectory(target);
         foreach (var file in files)
         {

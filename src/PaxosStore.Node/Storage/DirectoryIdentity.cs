@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.Storage;
 
@@ -35,8 +35,8 @@ internal sealed record DirectoryIdentity(MemberIdentity Owner, string Name, LogB
     /// <summary>The minimum extent of the journal.</summary>
     public JournalExtent Extent { get; init; }
 
-    /// <summary>Relates the cluster to its predecessors.</summary>
-    public Lineage Lineage { get; init; }
+    /// <summary>The store and the generation of the cluster.</summary>
+    public Generation Generation { get; init; }
 
     /// <summary>The cluster token of the first start.</summary>
     public string Token { get; init; } = "";
@@ -47,8 +47,8 @@ internal sealed record DirectoryIdentity(MemberIdentity Owner, string Name, LogB
     /// <summary>The version of the configuration with which the member entered its cluster.</summary>
     public long JoinedAt { get; init; }
 
-    /// <summary>Whether <c>paxosctl offline recover</c> created a new cluster from this member's data.</summary>
-    public bool Recovered { get; init; }
+    /// <summary>Whether the member bootstrapped an empty cluster because of its options alone.</summary>
+    public bool IsAutoBootstrapped { get; init; }
 
     /// <summary>
     /// The journals in the database whose directories this one has replaced: the last write of each, by persistence ID.

@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Text;
 using Google.Protobuf;
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Wire;
 
@@ -30,15 +30,14 @@ internal static class IdentityFile
             format={Format}
             feature-level={identity.FeatureLevel}
             cluster={identity.Owner.ClusterId:x}
-            lineage-root={identity.Lineage.Root:x}
-            lineage-order={identity.Lineage.Order}
-            founded-at={identity.Lineage.FoundedAtUnixMs}
+            store={identity.Generation.StoreId:x}
+            generation={identity.Generation.Number}
             member={identity.Owner.Self.Value:x}
             name={Uri.EscapeDataString(identity.Name)}
             directory={identity.Owner.DirectoryId:x}
             storage={identity.Storage}
             address={identity.Owner.AddressId:x}
-            recovered={identity.Recovered}
+            auto-bootstrapped={identity.IsAutoBootstrapped}
             last-write={identity.Extent.LastWrite}
             deleted-through={identity.Extent.DeletedThrough}
             segment={identity.Extent.Segment}
@@ -50,13 +49,6 @@ internal static class IdentityFile
 
             """
         );
-        if (identity.Lineage.Predecessor is var (order, peerUrls))
-        {
-            body += FormattableString.Invariant(
-                $"predecessor={order}\npredecessor-urls={string.Join(',', peerUrls)}\n"
-            );
-        }
-
         if (identity.FormerJournals.Count > 0)
         {
             var journals = identity.FormerJournals.Select(journal =>
@@ -137,14 +129,9 @@ internal static class IdentityFile
             ),
             Token = Uri.UnescapeDataString(fields["token"]),
             InitialCluster = new SortedDictionary<string, Uri>(peers, StringComparer.Ordinal),
-            Lineage = new Lineage(Id("lineage-root"), Number("lineage-order"), Number("founded-at"))
-            {
-                Predecessor = fields.TryGetValue("predecessor-urls", out var urls)
-                    ? new Predecessor(Number("predecessor"), [.. urls.Split(',')])
-                    : null,
-            },
+            Generation = new Generation(Id("store"), Number("generation"), owner.ClusterId),
             JoinedAt = Number("joined-at"),
-            Recovered = bool.Parse(fields["recovered"]),
+            IsAutoBootstrapped = bool.Parse(fields["auto-bootstrapped"]),
             FormerJournals = Pairs(fields.GetValueOrDefault("former-journals", ""), ',')
                 .ToImmutableDictionary(pair => pair.Key, pair => long.Parse(pair.Value, CultureInfo.InvariantCulture)),
         };

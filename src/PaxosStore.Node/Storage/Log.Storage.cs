@@ -37,16 +37,6 @@ internal static partial class Log
     [LoggerMessage(163, LogLevel.Information, "replaying the journal slot={Slot} of {Chosen}")]
     public static partial void Replaying(this ILogger log, long slot, long chosen);
 
-    [LoggerMessage(
-        164,
-        LogLevel.Warning,
-        "the directory is damaged ({Reason}); the recovery uses all of its log, but may lack the newest writes"
-    )]
-    public static partial void RecoveringDespiteDamage(this ILogger log, string reason);
-
-    [LoggerMessage(165, LogLevel.Warning, "the recovery loses data: {Loss}")]
-    public static partial void ValuesLost(this ILogger log, string loss);
-
     [LoggerMessage(166, LogLevel.Warning, "the value files can't be cleaned, and keep their garbage for now: {Reason}")]
     public static partial void CleaningFailed(this ILogger log, string reason);
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
@@ -42,6 +43,47 @@ internal sealed class PeerTls : IDisposable
         }
 
         return new PeerTls(TlsFiles.Open(tls, log, time), settings.PeerTls.IsSelfSigned, log, time);
+    }
+
+    /// <summary>Reads the files for a process that only makes calls. Returns null if the settings name none.</summary>
+    /// <exception cref="MemberStartupException">A file is missing or invalid.</exception>
+    public static PeerTls? OpenFiles(TlsSettings settings, ILogger log, TimeProvider time) =>
+        settings.HasFiles ? new PeerTls(TlsFiles.Open(settings, log, time), acceptsAnyPeer: false, log, time) : null;
+
+    /// <summary>
+    /// Secures a connection whatever certificate the other side shows, and tells whether a member would accept it.
+    /// </summary>
+    [SuppressMessage("Security", "CA5359", Justification = "The caller gets the result of the check.")]
+    public static async Task<(Stream Stream, bool IsTrusted)> SecureGreetingAsync(
+        PeerTls? tls,
+        Stream connection,
+        string host,
+        CancellationToken cancellation
+    )
+    {
+        var isTrusted = false;
+        var options = new SslClientAuthenticationOptions
+        {
+            TargetHost = host,
+            ClientCertificateContext = tls?._files.Current.Context,
+            RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
+            {
+                var shown = certificate as X509Certificate2;
+                isTrusted = tls is not null && tls.Verify(shown, chain, host, CertificateUse.Server).Refusal is null;
+                return true;
+            },
+        };
+        var stream = new SslStream(connection);
+        try
+        {
+            await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
+            return (stream, isTrusted);
+        }
+        catch
+        {
+            await stream.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
     }
 
     public CertificateExpiry[] DescribeCertificates() =>
@@ -112,35 +154,39 @@ internal sealed class PeerTls : IDisposable
         out AcceptedChain? accepted
     )
     {
-        accepted = null;
-        if (_acceptsAnyPeer || (use == CertificateUse.Client && !_files.Settings.IsMutual))
-        {
-            return true;
-        }
-
-        (accepted, var refusal) = certificate is null
-            ? (null, "the peer sent no certificate")
-            : CertificateCheck.Verify(_files.Settings, _files.Current, certificate, chain?.ChainPolicy.ExtraStore, use);
-        if (
-            refusal is null
-            && use == CertificateUse.Server
-            && !certificate!.MatchesHostname(peer, allowWildcards: true, allowCommonName: false)
-        )
-        {
-            refusal = $"it is not valid for {peer} (subjectAltName)";
-        }
-
-        if (refusal is null)
-        {
-            return true;
-        }
-
-        if (_logThrottle.ShouldLog(refusal))
+        (accepted, var refusal) = Verify(certificate, chain, peer, use);
+        if (refusal is not null && _logThrottle.ShouldLog(refusal))
         {
             _log.CertificateRefused(peer, certificate?.Subject ?? "", refusal);
         }
 
-        return false;
+        return refusal is null;
+    }
+
+    private (AcceptedChain? Chain, string? Refusal) Verify(
+        X509Certificate2? certificate,
+        X509Chain? chain,
+        string peer,
+        CertificateUse use
+    )
+    {
+        if (_acceptsAnyPeer || (use == CertificateUse.Client && !_files.Settings.IsMutual))
+        {
+            return (null, null);
+        }
+
+        if (certificate is null)
+        {
+            return (null, "the peer sent no certificate");
+        }
+
+        var presented = chain?.ChainPolicy.ExtraStore;
+        var result = CertificateCheck.Verify(_files.Settings, _files.Current, certificate, presented, use);
+        var isOtherHost =
+            result.Refusal is null
+            && use == CertificateUse.Server
+            && !certificate.MatchesHostname(peer, allowWildcards: true, allowCommonName: false);
+        return isOtherHost ? (null, $"it is not valid for {peer} (subjectAltName)") : result;
     }
 
     /// <summary>A connection that ends when the files no longer admit its peer.</summary>

@@ -16,8 +16,7 @@ internal sealed class PeerLinkLog : ReceiveActor
 
     /// <param name="log">The member's log.</param>
     /// <param name="logThrottle">Limits the reports of failed attempts.</param>
-    /// <param name="isVacated">Returns whether nobody is expected to answer at an address.</param>
-    public PeerLinkLog(ILogger log, LogThrottle logThrottle, Func<Address, bool> isVacated)
+    public PeerLinkLog(ILogger log, LogThrottle logThrottle)
     {
         // This member sends only on outbound connections, so inbound ones do not show that a peer is reachable.
         Receive<AssociatedEvent>(
@@ -32,7 +31,7 @@ internal sealed class PeerLinkLog : ReceiveActor
         {
             var address = At(e.RemoteAddress);
             var reason = e.Cause.GetBaseException().Message;
-            if (!e.IsInbound && !isVacated(e.RemoteAddress) && logThrottle.ShouldLog($"{address} {reason}"))
+            if (!e.IsInbound && logThrottle.ShouldLog($"{address} {reason}"))
             {
                 log.PeerUnreachable(address, reason);
             }

@@ -29,6 +29,9 @@ internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
     /// <inheritdoc/>
     public IEnumerable<string> Callers => _callers.Keys;
 
+    /// <summary>Returns the answer to a caller's greeting.</summary>
+    public Func<Greeting?, Greeting?> AnswerGreeting { get; init; } = _ => null;
+
     public void AddCaller(string peerUrl)
     {
         if (_callers.Count < MaxCallers)
@@ -82,9 +85,6 @@ internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
 
     /// <summary>Reports a peer that has closed its connection and accepts no new one.</summary>
     public void OnPeerDown(Address peer) => context.Routes.OnPeerDown(peer);
-
-    /// <summary>Reports a peer that has accepted a connection, before any handshake.</summary>
-    public void OnPeerConnected(Address peer, TimeSpan roundTrip) => context.Routes.OnPeerConnected(peer, roundTrip);
 
     /// <inheritdoc/>
     public void OnOtherAddress(Member member, string senderUrl)

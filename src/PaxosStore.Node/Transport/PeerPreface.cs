@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Transport;
 
@@ -10,6 +11,7 @@ internal static class PeerPreface
 {
     private static readonly byte[] Association = "PaxosStore/1"u8.ToArray();
     private static readonly byte[] LivenessCheck = "PaxosStore/?"u8.ToArray();
+    private static readonly byte[] Greetings = "PaxosStore/G"u8.ToArray();
 
     /// <summary>Asks for an association.</summary>
     /// <param name="stream">The connection.</param>
@@ -28,15 +30,38 @@ internal static class PeerPreface
         return BinaryPrimitives.ReadUInt64LittleEndian(process);
     }
 
-    /// <summary>Returns the process that wants an association. Answers a liveness check and returns null.</summary>
+    /// <summary>Sends a greeting, and returns that of the other side.</summary>
+    /// <exception cref="IOException">The connection ended without a valid answer.</exception>
+    public static async Task<Greeting?> GreetAsync(Stream stream, Greeting? own, CancellationToken cancellationToken)
+    {
+        await stream.WriteAsync((byte[])[.. Greetings, .. Encode(own)], cancellationToken).ConfigureAwait(false);
+        var length = new byte[sizeof(ushort)];
+        await stream.ReadExactlyAsync(length, cancellationToken).ConfigureAwait(false);
+        var answer = new byte[BinaryPrimitives.ReadUInt16LittleEndian(length)];
+        await stream.ReadExactlyAsync(answer, cancellationToken).ConfigureAwait(false);
+        return Greeting.Decode(answer);
+    }
+
+    /// <summary>
+    /// Returns the process that wants an association. Answers a liveness check or a greeting, and returns null.
+    /// </summary>
     /// <exception cref="IOException">The caller sent something else.</exception>
-    public static ulong? Read(Stream stream, ulong ownProcess)
+    public static ulong? Read(Stream stream, ulong ownProcess, Func<Greeting?, Greeting?> answerGreeting)
     {
         var received = new byte[Association.Length];
         stream.ReadExactly(received);
         if (received.AsSpan().SequenceEqual(LivenessCheck))
         {
             stream.Write(Encode(ownProcess));
+            return null;
+        }
+
+        if (received.AsSpan().SequenceEqual(Greetings))
+        {
+            stream.ReadExactly(received, 0, sizeof(ushort));
+            var greeting = new byte[BinaryPrimitives.ReadUInt16LittleEndian(received)];
+            stream.ReadExactly(greeting);
+            stream.Write(Encode(answerGreeting(Greeting.Decode(greeting))));
             return null;
         }
 
@@ -47,6 +72,13 @@ internal static class PeerPreface
 
         stream.ReadExactly(received, 0, sizeof(ulong));
         return BinaryPrimitives.ReadUInt64LittleEndian(received);
+    }
+
+    private static byte[] Encode(Greeting? greeting)
+    {
+        byte[] bytes = [0, 0, .. Greeting.Encode(greeting)];
+        BinaryPrimitives.WriteUInt16LittleEndian(bytes, checked((ushort)(bytes.Length - sizeof(ushort))));
+        return bytes;
     }
 
     private static byte[] Encode(ulong process)

@@ -68,11 +68,9 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
             limit.CancelAfter(MaxWait);
-            var dialedAt = TimeProvider.System.GetTimestamp();
             socket = await Dialer
                 .ConnectAsync(remoteAddress.Host, remoteAddress.Port!.Value, limit.Token)
                 .ConfigureAwait(false);
-            _links?.OnPeerConnected(remoteAddress, TimeProvider.System.GetElapsedTime(dialedAt));
             var stream = await SecureAsync(socket, remoteAddress, limit.Token).ConfigureAwait(false);
             await PeerPreface.WriteAsync(stream, _process, limit.Token).ConfigureAwait(false);
             var connection = Open(socket, stream, remoteAddress, OnOutboundClosed);
@@ -138,7 +136,8 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         throw new SocketException((int)SocketError.AddressNotAvailable);
     }
 
-    private static string Describe(Exception connectError) =>
+    /// <summary>Tells an operator why a connection to a peer has failed.</summary>
+    internal static string Describe(Exception connectError) =>
         connectError switch
         {
             OperationCanceledException => "it did not answer in time",
@@ -332,7 +331,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             {
                 var stream = new NetworkStream(socket, ownsSocket: true);
                 secured = _tls is null ? stream : _tls.SecureInbound(stream, caller.ToString());
-                process = PeerPreface.Read(secured, _process);
+                process = PeerPreface.Read(secured, _process, heard => _links?.AnswerGreeting(heard));
                 if (process is null)
                 {
                     secured.Dispose();

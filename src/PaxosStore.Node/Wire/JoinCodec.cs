@@ -1,5 +1,5 @@
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.Wire;
 
@@ -54,11 +54,8 @@ internal static class JoinCodec
             Verdict = (int)m.Verdict,
             Reason = m.Reason,
             Cluster = m.Cluster?.Id ?? 0,
-            LineageRoot = m.Cluster?.Lineage.Root ?? 0,
-            LineageOrder = m.Cluster?.Lineage.Order ?? 0,
-            FoundedAtUnixMs = m.Cluster?.Lineage.FoundedAtUnixMs ?? 0,
-            PredecessorOrder = m.Cluster?.Lineage.Predecessor?.Order ?? 0,
-            PredecessorUrls = { m.Cluster?.Lineage.Predecessor?.PeerUrls ?? [] },
+            Store = m.Cluster?.Generation.StoreId ?? 0,
+            Generation = m.Cluster?.Generation.Number ?? 0,
             Sender = m.Cluster?.Sender.Value ?? 0,
             Start = m.Cluster is null ? null : WireCodec.ToWire(m.Cluster.Start),
         };
@@ -76,15 +73,10 @@ internal static class JoinCodec
             FounderDirectory = m.HasFounderDirectory ? m.FounderDirectory : null,
             Cluster = m.Start is null
                 ? null
-                : new ClusterOutline(m.Cluster, new MemberId(m.Sender), WireCodec.FromWire(m.Start))
-                {
-                    Lineage = new Lineage(m.LineageRoot, m.LineageOrder, m.FoundedAtUnixMs)
-                    {
-                        Predecessor =
-                            m.PredecessorUrls.Count > 0
-                                ? new Predecessor(m.PredecessorOrder, [.. m.PredecessorUrls])
-                                : null,
-                    },
-                },
+                : new ClusterOutline(
+                    new Generation(m.Store, m.Generation, m.Cluster),
+                    new MemberId(m.Sender),
+                    WireCodec.FromWire(m.Start)
+                ),
         };
 }

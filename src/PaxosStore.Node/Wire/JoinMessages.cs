@@ -1,5 +1,5 @@
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.Wire;
 
@@ -71,13 +71,12 @@ internal sealed record JoinAnswer(ulong Run, TimeSpan SentAt, string PeerUrl, Jo
 }
 
 /// <summary>A cluster as one of its members knows it.</summary>
-/// <param name="Id">The ID of the cluster.</param>
+/// <param name="Generation">The cluster.</param>
 /// <param name="Sender">That member.</param>
 /// <param name="Start">The chosen configurations that govern now, as the beginning of a new member's log.</param>
-internal sealed record ClusterOutline(ulong Id, MemberId Sender, LogBase Start)
+internal sealed record ClusterOutline(Generation Generation, MemberId Sender, LogBase Start)
 {
-    /// <summary>Relates the cluster to its predecessors.</summary>
-    public Lineage Lineage { get; init; }
+    public ulong Id => Generation.ClusterId;
 
     public Configuration Newest => Start.Configurations[^1].Configuration;
 }

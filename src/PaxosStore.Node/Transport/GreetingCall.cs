@@ -1,0 +1,77 @@
+using System.Net.Sockets;
+using System.Security.Authentication;
+using PaxosStore.Node.Tls;
+using PaxosStore.Node.Wire;
+using PaxosStore.Platform.Options;
+
+namespace PaxosStore.Node.Transport;
+
+/// <summary>
+/// One exchange of greetings, on a connection of its own. It does not use Akka.Remote, which would need a connection in
+/// each direction, and valid certificates on both sides.
+/// </summary>
+/// <param name="PeerUrl">The called address.</param>
+internal sealed record GreetingCall(string PeerUrl)
+{
+    // The kernel waits ever longer before it repeats a connection attempt. A new call finds a repaired link sooner.
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>The answer; null if there was none, or if the process there has no cluster.</summary>
+    public Greeting? Answer { get; init; }
+
+    /// <summary>Whether the callee has proved as much as this side demands of a peer.</summary>
+    public bool IsTrusted { get; init; }
+
+    /// <summary>Why the call has failed, or null.</summary>
+    public string? Error { get; init; }
+
+    /// <summary>The answer, if it can be believed.</summary>
+    public Greeting? TrustedAnswer => IsTrusted ? Answer : null;
+
+    /// <summary>
+    /// Calls an address. It also greets a callee whose certificate is revoked or has expired, because the host of a
+    /// former member often has such a certificate. That callee does not learn the cluster's token.
+    /// </summary>
+    /// <param name="peerUrl">The address.</param>
+    /// <param name="greeting">The caller's greeting; null if it has no cluster.</param>
+    /// <param name="tls">The caller's certificates; null if it has none.</param>
+    /// <param name="cancellation">Ends the call with an exception.</param>
+    public static async Task<GreetingCall> MakeAsync(
+        string peerUrl,
+        Greeting? greeting,
+        PeerTls? tls,
+        CancellationToken cancellation
+    )
+    {
+        var call = new GreetingCall(peerUrl);
+        if (OptionValue.ParseUrl(peerUrl) is not { } url)
+        {
+            return call with { Error = "it is no valid URL" };
+        }
+
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        try
+        {
+            limit.CancelAfter(ConnectTimeout);
+            using var socket = await Dialer.ConnectAsync(url.DnsSafeHost, url.Port, limit.Token).ConfigureAwait(false);
+            limit.CancelAfter(AnswerTimeout);
+            await using var connection = new NetworkStream(socket);
+            var (stream, isTrusted) = MemberSettings.IsTls(url)
+                ? await PeerTls.SecureGreetingAsync(tls, connection, url.DnsSafeHost, limit.Token).ConfigureAwait(false)
+                : (connection, tls is null);
+            await using (stream.ConfigureAwait(false))
+            {
+                var sent = isTrusted || greeting is null ? greeting : greeting with { Callee = null };
+                var answer = await PeerPreface.GreetAsync(stream, sent, limit.Token).ConfigureAwait(false);
+                return call with { Answer = answer, IsTrusted = isTrusted };
+            }
+        }
+        catch (Exception e)
+            when (e is SocketException or IOException or AuthenticationException or OperationCanceledException)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            return call with { Error = PeerTransport.Describe(e) };
+        }
+    }
+}

@@ -1,0 +1,48 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+
+namespace PaxosStore.Platform;
+
+/// <summary>The content of <see cref="DataFileNames.Restore"/>: how a member turns the backup into a cluster.</summary>
+/// <param name="RevisionBump">The amount to add to the revision; null to follow the clock.</param>
+/// <param name="Replaces">Whether the cluster is a later generation of the backup's store, or else another store.</param>
+public sealed partial record RestoreRequest(long? RevisionBump, bool Replaces)
+{
+    /// <summary>Gets whether the replacement takes effect although the old members have a leader.</summary>
+    public bool IsForced { get; init; }
+
+    /// <summary>
+    /// Gets where a recovery has left the old data directory, or null for a restore. A recovered member bootstraps
+    /// alone, whichever peers its options name.
+    /// </summary>
+    public string? RecoveredFrom { get; init; }
+
+    /// <summary>Gets why the member has refused the request for good, or null.</summary>
+    public string? Refusal { get; init; }
+
+    /// <summary>Reads a request.</summary>
+    /// <exception cref="FormatException">The text is invalid.</exception>
+    public static RestoreRequest Parse(string json)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(json, Json.Default.RestoreRequest) is { RevisionBump: not < 0 } request
+                ? request
+                : throw new FormatException("the request is empty, or its revision bump is negative");
+        }
+        catch (JsonException e)
+        {
+            throw new FormatException(e.Message, e);
+        }
+    }
+
+    /// <summary>Returns the text of the file.</summary>
+    public string ToJson() => JsonSerializer.Serialize(this, Json.Default.RestoreRequest);
+
+    [JsonSourceGenerationOptions(
+        PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+        RespectRequiredConstructorParameters = true
+    )]
+    [JsonSerializable(typeof(RestoreRequest))]
+    private sealed partial class Json : JsonSerializerContext;
+}
