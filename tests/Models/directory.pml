@@ -9,7 +9,7 @@
  * While only a minority is wiped, at most one cluster chooses a value, and every member's cluster can get a quorum.
  *
  * The founder gets an answer at once or never, but may act on it at any later time. A restart only loses answers, and
- * a set-aside is a wipe that allows less, so neither is a step. A replacement is one step; see handover.pml.
+ * a set-aside is a wipe that allows less, so neither is a step. A replacement is one step.
  *
  * WEAK_MAJORITY_FOUNDS    the answers of a majority are enough to found
  * WEAK_ENTERS_BY_ADDRESS  a directory enters a cluster that names its address, with any directory ID

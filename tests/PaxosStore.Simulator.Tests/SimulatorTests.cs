@@ -42,14 +42,14 @@ public class SimulatorTests
     }
 
     [Fact]
-    public void Of_two_clusters_that_meet_one_stops()
+    public void An_old_image_of_the_first_member_serves_nothing()
     {
-        var batch = new Batch(MeetingPlans.First, 200, 2);
+        var batch = new Batch(OldImagePlans.First, 60, 2);
         batch.Run();
 
         Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));
         var totals = batch.Totals();
-        Assert.True(totals.Displaced > totals.Seeds / 8 && totals.Outdated > 0, $"too tame a run:\n{totals}");
+        Assert.True(totals.Outdated > totals.Seeds / 4, $"too tame a run:\n{totals}");
     }
 
     [Fact]

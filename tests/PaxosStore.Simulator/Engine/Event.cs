@@ -80,7 +80,6 @@ internal sealed class Counters
     public long TornWrites { get; set; }
     public long OldImages { get; set; }
     public long OldImagesUsed { get; set; }
-    public long Displaced { get; set; }
     public long WatchEvents { get; set; }
 
     public void Add(Counters o)
@@ -119,7 +118,6 @@ internal sealed class Counters
         TornWrites = TornWrites + o.TornWrites;
         OldImages = OldImages + o.OldImages;
         OldImagesUsed = OldImagesUsed + o.OldImagesUsed;
-        Displaced = Displaced + o.Displaced;
         QuorumsLost = QuorumsLost + o.QuorumsLost;
         WatchEvents = WatchEvents + o.WatchEvents;
         DroppedByBacklog = DroppedByBacklog + o.DroppedByBacklog;
@@ -134,7 +132,7 @@ internal sealed class Counters
             faults: crashes {Crashes:N0} (records lost {RecordsLost:N0}), pauses {Pauses:N0}, partitions {Partitions:N0}, disk {DiskFaults:N0}, clock {ClockFaults:N0}
             snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}, journal reads {JournalReads:N0}; storage: damaged {Damaged:N0}, torn {TornWrites:N0}, old images {OldImages:N0} (noticed {Outdated:N0}, voted unnoticed {OldImagesUsed:N0}), wiped {Wiped:N0}, quorums lost {QuorumsLost:N0}
             sized disks: snapshots failed {SnapshotsFailed:N0}, writes without room {WritesWithoutRoom:N0}
-            members: changes {Changes:N0}, joined {Joined:N0}, removed {Removed:N0}, displaced {Displaced:N0}
+            members: changes {Changes:N0}, joined {Joined:N0}, removed {Removed:N0}
             messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {DroppedByBacklog:N0}
             """;
 }

@@ -32,7 +32,7 @@ internal static class Runner
         IRun simulation =
             plan.StoresValues ? new Values.ValueRun(plan, defects, trace)
             : plan.Story == Story.None ? new Simulation(plan, defects, trace)
-            : new Meetings.MeetingRun(plan, defects, trace);
+            : new OldImages.OldImageRun(plan, defects, trace);
         try
         {
             simulation.Run();

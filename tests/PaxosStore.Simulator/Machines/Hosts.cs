@@ -177,7 +177,7 @@ internal sealed class Hosts(
     {
         var isFounder = host.Index < plan.Voters;
 
-        // A sole founder is an installed one, which founds once. MeetingPlans wipe those with plain flags.
+        // A sole founder is an installed one, which founds once. SplitBrainModel wipes one with plain flags.
         var mayFound = isFounder && host.FormerPeers is null && (plan.Voters > 1 || _clusterId == 0);
         var request = new JoinRequest("token", host.Name, host.Address, host.Directory, ++_runs)
         {

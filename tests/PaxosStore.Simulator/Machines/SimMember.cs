@@ -223,7 +223,7 @@ internal sealed class SimMember
             Snapshot = snapshot,
         };
         var address = identity.Start.Configurations[^1].Configuration.Find(Id)!.Address;
-        return StartDecision.Decide(disk, new StartFlags(file.Name, file, (ulong)Incarnation) { PeerUrl = address });
+        return StartDecision.Decide(disk, new StartFlags(file.Name, file) { PeerUrl = address });
     }
 
     public void Stop()

@@ -72,8 +72,8 @@ internal sealed record Defects
 
     // Membership.
 
-    /// <summary>Gets the bug injected into the meeting of two clusters or two histories.</summary>
-    public MeetingDefect Meeting { get; init; }
+    /// <summary>Gets the bug injected into the handling of an old image or a lost disk.</summary>
+    public OldImageDefect OldImage { get; init; }
 
     /// <summary>A node drops the messages of members that it has not heard of.</summary>
     public bool IgnoresUnknownMembers { get; init; }

@@ -258,7 +258,7 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
         .. OfDisks,
         .. OfValues,
         .. OfMembers,
-        .. OfMeetings,
+        .. OfOldImages,
         .. OfWholeStore,
     ];
 

@@ -76,9 +76,9 @@ internal sealed record Plan
             return DiskPlans.From(DrawUsual(seed));
         }
 
-        if (MeetingPlans.Includes(seed))
+        if (OldImagePlans.Includes(seed))
         {
-            return MeetingPlans.From(DrawUsual(seed));
+            return OldImagePlans.From(DrawUsual(seed));
         }
 
         if (SlowPlans.Includes(seed))

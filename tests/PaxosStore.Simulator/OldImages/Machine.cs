@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
@@ -8,7 +8,7 @@ using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
-namespace PaxosStore.Simulator.Meetings;
+namespace PaxosStore.Simulator.OldImages;
 
 /// <summary>
 /// A host with a name, an address, flags and a disk. It starts as the server does: <see cref="StartDecision"/> decides,
@@ -47,9 +47,6 @@ internal sealed class Machine(Site site, int index)
     /// <summary>Gets or sets the journal, which <see cref="Disk"/> omits.</summary>
     public ImmutableList<JournalWrite> Writes { get; set; } = [];
 
-    /// <summary>Gets or sets how far the wall clock is ahead, in milliseconds.</summary>
-    public long ClockOffset { get; set; }
-
     /// <summary>Gets the member that runs, or null.</summary>
     public MemberProcess? Member { get; private set; }
 
@@ -63,8 +60,6 @@ internal sealed class Machine(Site site, int index)
     public long StartedAt { get; private set; }
 
     public bool IsRunning => Member is not null || _joiner is not null;
-
-    private long UnixMs => ClockOffset + (site.Now / 1000);
 
     /// <summary>Runs an action later, unless the process has ended by then.</summary>
     public void After(long delay, Action action)
@@ -151,16 +146,15 @@ internal sealed class Machine(Site site, int index)
         {
             Token = Token,
         };
-        return new StartFlags(Name, identity, site.CreateId())
+        return new StartFlags(Name, identity)
         {
             Founding = founders.Aggregate(0UL, (mask, founder) => mask | (1UL << founder.Index)),
-            AutoFound = !IsInstalled || site.Defects.Meeting == MeetingDefect.FoundsAgain,
+            AutoFound = !IsInstalled || site.Defects.OldImage == OldImageDefect.FoundsAgain,
             Joins = JoinsAt is not null,
             JoinsByUrl = JoinsAt is not null,
             HasPeers = founders.Length > 1 || JoinsAt is not null,
             PeerUrl = Address,
             PeerUrlIsGiven = true,
-            UnixMs = UnixMs,
         };
 
         static MemberId GetFounderId(Machine founder) => new((ulong)founder.Index + 1);
@@ -177,7 +171,6 @@ internal sealed class Machine(Site site, int index)
         return new JoinAttempt(request, peers.Concat(plan.FormerPeers), site.Plan.Options)
         {
             ListenTime = TimeSpan.FromMicroseconds(Second),
-            Restores = plan.Backup is not null,
         };
     }
 
@@ -188,7 +181,7 @@ internal sealed class Machine(Site site, int index)
         if (step is JoinStep.Found founding)
         {
             Foundings++;
-            step = StartDecision.Found(plan, founding, site.CreateId(), UnixMs);
+            step = StartDecision.Found(plan, founding, Generation.First(site.CreateId(), unixMs: 0));
         }
 
         switch (step)
@@ -215,24 +208,13 @@ internal sealed class Machine(Site site, int index)
     private void Run(StartPlan plan)
     {
         var identity = plan.Identity;
-        var beginsWithState = plan.Action == StartAction.Recover || plan.Backup is not null;
-        if (beginsWithState && site.Defects.Meeting == MeetingDefect.ForgetsPredecessors)
-        {
-            identity = identity with { Lineage = new Lineage(identity.Owner.ClusterId), JoinedAt = 1 };
-        }
-
-        if (site.Defects.Meeting == MeetingDefect.ForgetsOldAddresses)
-        {
-            identity = identity with { Lineage = identity.Lineage with { Predecessor = null } };
-        }
-
         var kept = plan.Action == StartAction.Resume ? Disk : new DiskFacts();
         Writes = plan.Action == StartAction.Resume ? Writes : [];
         Disk = new DiskFacts
         {
             Identity = identity,
             WasUsed = true,
-            Snapshot = beginsWithState ? identity.Start : kept.Snapshot,
+            Snapshot = kept.Snapshot,
         };
         site.Note(this, $"runs as member {identity.Owner.Self} of cluster {identity.Owner.ClusterId:x}");
         _joiner = null;

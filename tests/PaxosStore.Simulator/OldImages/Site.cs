@@ -1,11 +1,11 @@
 using PaxosStore.Consensus;
 
-namespace PaxosStore.Simulator.Meetings;
+namespace PaxosStore.Simulator.OldImages;
 
 /// <summary>Machines on one network, which may run several clusters. Messages go to addresses.</summary>
 internal sealed class Site
 {
-    private const int MachineCount = 8;
+    private const int MachineCount = 3;
 
     private readonly PriorityQueue<Action, (long Due, long Order)> _events = new();
     private readonly bool[,] _cuts = new bool[MachineCount, MachineCount];

@@ -1,14 +1,11 @@
 using PaxosStore.Consensus;
-using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Integrity;
 using PaxosStore.Node.Joining;
-using PaxosStore.Node.Meeting;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
-namespace PaxosStore.Simulator.Meetings;
+namespace PaxosStore.Simulator.OldImages;
 
 /// <summary>
 /// One process of a member: the server's roles, checksums and policies, and a client that keeps writing. Its state is
@@ -23,7 +20,6 @@ internal sealed class MemberProcess
     private readonly DirectoryIdentity _identity;
     private readonly Roles _roles;
     private readonly ChecksumLedger _checksums;
-    private readonly ClusterMeeting _meeting;
     private readonly Dictionary<MemberId, string> _routes = [];
     private readonly Dictionary<MemberId, long> _heardAt = [];
     private readonly Dictionary<Slot, LogHash> _hashes = [];
@@ -35,7 +31,6 @@ internal sealed class MemberProcess
         _identity = machine.Disk.Identity!;
         _roles = new Roles(start with { Seed = site.Random.Next() }, site.Plan.Options, site.Defects.Rules);
         _checksums = new ChecksumLedger(Self, site.Plan.Options.HeartbeatInterval);
-        _meeting = new ClusterMeeting(site.Plan.Options);
     }
 
     public ulong ClusterId => _identity.Owner.ClusterId;
@@ -47,26 +42,17 @@ internal sealed class MemberProcess
     /// <summary>Gets whether no membership change is in progress.</summary>
     public bool IsSettled => _roles.Acceptor.DoneVersion >= Newest.Version;
 
-    /// <summary>Gets the position of a backup of this member's state.</summary>
-    public BackupPosition Backup =>
-        new(_roles.Learner.LastDeliveredSlot, _roles.Learner.Base.Clock.Time, Revision: 1, Term: 1)
-        {
-            Lineage = _identity.Lineage,
-            PeerUrls =
-            [
-                .. Newest.Members.Where(member => member.Directory is not null).Select(member => member.Address),
-            ],
-        };
+    public Slot Applied => _roles.Learner.LastDeliveredSlot;
 
     private MemberId Self => _identity.Owner.Self;
 
-    private MeetingDefect Defect => _site.Defects.Meeting;
+    private OldImageDefect Defect => _site.Defects.OldImage;
 
     private Instant Now => new(TimeSpan.FromMicroseconds(_site.Now), 0);
 
     private bool HasStopped => _machine.Member != this;
 
-    private MemberId? Leader => _checksums.MayServe && _meeting.Verdict is null ? _roles.Proposer.Leader : null;
+    private MemberId? Leader => _checksums.MayServe ? _roles.Proposer.Leader : null;
 
     public void Begin()
     {
@@ -80,7 +66,6 @@ internal sealed class MemberProcess
 
         Repeat(Plan.Heartbeat, Tick);
         Repeat(WriteInterval, Write);
-        Repeat(Machine.Second, () => Meet(facts => _meeting.Tick(facts, Now.Elapsed)));
     }
 
     /// <summary>Returns the hash of the log through a slot that this process has applied, or null.</summary>
@@ -105,12 +90,6 @@ internal sealed class MemberProcess
                 break;
             case JoinRequest m:
                 Answer(from, m);
-                break;
-            case AddressClaim m:
-                Meet(facts => _meeting.OnClaim(facts, m));
-                break;
-            case Superseded m:
-                Meet(facts => _meeting.OnSuperseded(facts, m, Now.Elapsed));
                 break;
         }
     }
@@ -146,7 +125,7 @@ internal sealed class MemberProcess
 
     private void Step(Role role, MemberId from, Message message)
     {
-        var ignoresStrangers = Defect == MeetingDefect.TrustsOwnList && Newest.Find(from) is null;
+        var ignoresStrangers = Defect == OldImageDefect.TrustsOwnList && Newest.Find(from) is null;
         if (role == Role.Facade || (ignoresStrangers && message is StateChecksum or JournalReceipt))
         {
             return;
@@ -164,7 +143,7 @@ internal sealed class MemberProcess
         {
             _checksums.OnReport(
                 from,
-                Defect == MeetingDefect.CountsOwnVoters ? checksum with { Version = 0 } : checksum
+                Defect == OldImageDefect.CountsOwnVoters ? checksum with { Version = 0 } : checksum
             );
             CompareChecksums();
         }
@@ -296,8 +275,7 @@ internal sealed class MemberProcess
     {
         var policy = new JoinPolicy
         {
-            ClusterId = ClusterId,
-            Lineage = _identity.Lineage,
+            Generation = _identity.Generation,
             Self = Self,
             Name = _machine.Name,
             PeerUrl = _machine.Address,
@@ -322,63 +300,4 @@ internal sealed class MemberProcess
         Newest.Find(member) is { Directory: not null } known
             ? Array.Find(_site.Machines, machine => machine.Address == known.Address)!.Name
             : null;
-
-    private void Meet(Action<MeetingFacts> step)
-    {
-        var before = _meeting.Verdict;
-        step(GetMeetingFacts());
-        foreach (var (to, message) in _meeting.Outbox)
-        {
-            if (
-                message is not Superseded notice
-                || notice.ClusterId != ClusterId
-                || Defect != MeetingDefect.TellsNoPeer
-            )
-            {
-                _site.Send(_machine, to, message);
-            }
-        }
-
-        _meeting.Outbox.Clear();
-        var verdict = _meeting.Verdict;
-        if (verdict == before)
-        {
-            return;
-        }
-
-        if (Defect != MeetingDefect.StartsAgain)
-        {
-            _machine.Disk = _machine.Disk with { Displacement = verdict?.ToString() };
-        }
-
-        if (verdict is not null && (verdict.IsFinal || Defect == MeetingDefect.StaleMemberStops))
-        {
-            _site.Counters.Displaced++;
-            _machine.Stop($"stops: {verdict}");
-        }
-    }
-
-    private MeetingFacts GetMeetingFacts() =>
-        new()
-        {
-            ClusterId = ClusterId,
-            Lineage = _identity.Lineage,
-            Token = Machine.Token,
-            Name = _machine.Name,
-            PeerUrl = _machine.Address,
-            IsFounder = _identity.JoinedAt == 0 && Defect != MeetingDefect.FounderStays,
-            IsVoter = Newest.IsVoter(Self),
-            HasLeader = _roles.Proposer.Leader is not null || Defect == MeetingDefect.LeftoverStopsOthers,
-            IsBehind = _roles.Learner.LastDeliveredSlot < _roles.Learner.HighestChosenSlot,
-            Peers =
-            [
-                .. Newest
-                    .Members.Where(member => member.Id != Self)
-                    .Select(member =>
-                        Defect == MeetingDefect.ClaimsEmptyPlaces ? member with { Directory = 0 } : member
-                    ),
-            ],
-            AttributesOf = member =>
-                GetName(member) is { } name ? new MemberAttributes(name, [], Newest.Find(member)!.Address) : null,
-        };
 }

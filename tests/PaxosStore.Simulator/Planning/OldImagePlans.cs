@@ -1,0 +1,42 @@
+using PaxosStore.Consensus;
+
+namespace PaxosStore.Simulator;
+
+/// <summary>How a second history of a cluster could arise; see <see cref="OldImages.OldImageRun"/>.</summary>
+internal enum Story
+{
+    /// <summary>An ordinary run, with one cluster.</summary>
+    None,
+
+    /// <summary>The installed first member of a grown cluster loses its disk, and its peers reach it late.</summary>
+    FounderIsWiped,
+
+    /// <summary>The disk of the sole founder goes back to when it was alone, and its peers reach it late.</summary>
+    FounderGoesBack,
+}
+
+/// <summary>Generates runs in which the disk of the first member goes back in time, or is lost.</summary>
+internal static class OldImagePlans
+{
+    /// <summary>All seeds from here to <see cref="DiskPlans.First"/> give such runs.</summary>
+    public const ulong First = 1UL << 43;
+
+    // The lower seeds are those of the other mutants.
+    private const ulong FirstMixed = 1_000_000;
+
+    public static bool Includes(ulong seed) =>
+        seed >= First || (seed is >= FirstMixed and < RarePlans.First && Plan.Mix(seed, 93) % 32 == 0);
+
+    public static Plan From(Plan usual) =>
+        usual with
+        {
+            Story = Plan.Mix(usual.Seed, 92) % 4 == 0 ? Story.FounderIsWiped : Story.FounderGoesBack,
+            Faults = [],
+            Options = new PaxosOptions
+            {
+                HeartbeatInterval = usual.Options.HeartbeatInterval,
+                ElectionTimeout = usual.Options.ElectionTimeout,
+            },
+            Extras = RarePlans.CreateQuietExtras(Extras.MaxNodes),
+        };
+}

@@ -1,0 +1,88 @@
+namespace PaxosStore.Simulator.SplitBrain;
+
+/// <summary>
+/// What the guarantees promise about split brain. The checks read only what has really happened, and never a generation.
+/// </summary>
+internal static class Properties
+{
+    /// <summary>No member stops without a cause: its cluster was replaced, or it has bootstrapped in another's place.</summary>
+    public static void CheckCause(World world, Host member)
+    {
+        var own = world.Clusters[member.Cluster];
+        var clocksWereWrong = world.Clusters.Any(cluster => cluster.HadWrongClock);
+        var isReplaced = world
+            .Clusters.Index()
+            .Any(other =>
+                other.Item.Store == own.Store
+                && other.Index != member.Cluster
+                && !own.Replaced.Has(other.Index)
+                && (other.Index > member.Cluster || clocksWereWrong)
+            );
+
+        // The first cluster of a member must not lose it to a second one, whose disk it had in between.
+        var isInOthersPlace = world.Hosts.Any(other =>
+            ListsAsVoter(world, other, member)
+            && (other.Cluster < member.Cluster || member.View.Voters.Count == 1 || clocksWereWrong)
+        );
+        Check(isReplaced || isInOthersPlace, "stopped without cause", member);
+    }
+
+    /// <summary>A replacement that reaches a leader of its store does not happen, unless it is forced.</summary>
+    public static void CheckReplacement(IEnumerable<Host> reached, bool isForced)
+    {
+        foreach (var member in reached)
+        {
+            Check(isForced || !member.HasLeader, "replaced beside a leader", member);
+        }
+    }
+
+    /// <summary>Checks a world in which nothing changes any more.</summary>
+    public static void CheckSettled(World world)
+    {
+        foreach (var member in world.Hosts.Where(host => host.MayServe))
+        {
+            foreach (var other in world.Hosts.Where(host => host.IsRunning && world.CanCall(host.Index, member.Index)))
+            {
+                CheckCaller(world, other, member);
+            }
+
+            Check(!(member.IsLate && member.HasLeader), "elected a leader after the takeover", member);
+            var mayWait = world.HasStandby && member.View.Replicas.Count > 0 && !ReachesOwnStandby(world, member);
+            Check(member.HasLeader || mayWait || !world.HasMajority(member), "waits without cause", member);
+        }
+    }
+
+    /// <summary>
+    /// Of two generations that can connect in either direction, one stops. <see cref="CheckCause"/> makes sure that it
+    /// is the earlier one.
+    /// </summary>
+    private static void CheckCaller(World world, Host caller, Host member)
+    {
+        var cluster = world.Clusters[caller.Cluster];
+        var isListed = caller.View.Members.Has(member.Index);
+        var isOtherGeneration = caller.Cluster != member.Cluster && cluster.Store == world.Clusters[member.Cluster].Store;
+        var knowsAddress = isListed || cluster.Unfenced.Has(member.Index);
+        Check(!(caller.MayServe && isOtherGeneration && knowsAddress), "two generations serve", member);
+
+        var isFencedByLaterGeneration = caller.Fence?.By.StoreId == cluster.Generation.StoreId;
+        Check(!(isFencedByLaterGeneration && isListed && caller.Cluster == member.Cluster), "not told by a peer", member);
+        Check(!(ListsAsVoter(world, caller, member) && member.View.Voters.Count == 1), "bootstrapped twice", member);
+    }
+
+    private static bool ListsAsVoter(World world, Host other, Host member) =>
+        member.Disk!.Value.IsAutoBootstrapped
+        && other is { MayServe: true, HasLeader: true }
+        && other.View.Voters.Has(member.Index)
+        && world.Clusters[other.Cluster].Store != world.Clusters[member.Cluster].Store;
+
+    private static bool ReachesOwnStandby(World world, Host voter) =>
+        World.Each(voter.View.Replicas).All(standby => world.AreConnected(voter, world.Hosts[standby]));
+
+    private static void Check(bool holds, string property, Host member)
+    {
+        if (!holds)
+        {
+            throw new ViolationException(property, World.NameOf(member.Index));
+        }
+    }
+}
