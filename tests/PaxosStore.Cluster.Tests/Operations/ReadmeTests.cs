@@ -17,10 +17,10 @@ public sealed partial class ReadmeTests : IDisposable
 {
     private const string Server = "dotnet run --project src/PaxosStore.Server";
     private const string AllTests = "dotnet test";
-    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(Profile.Choose(ci: 4, full: 14));
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(Profile.Choose(quick: 14, ci: 4, full: 14));
     private static readonly int[] Ports = [2379, 2380, 4053, 4054];
 
-    // CI has built every project and runs the quick suite itself. Only the full profile repeats both.
+    // CI has built every project, and another build would replace files that other tests use.
     private static readonly string SkipBuilds = $$"""
         dotnet() { command dotnet "$1" --no-build -c {{Repository.Configuration}} "${@:2}"; }
         """;
@@ -45,6 +45,8 @@ public sealed partial class ReadmeTests : IDisposable
         var commands = ReadCommands("README.md");
 
         Assert.Equal([Server, AllTests], commands.Take(2).Select(command => command.Text));
+
+        // Whoever runs the long suite runs the quick one too, so only the full profile repeats it.
         await RunAsync(commands.Where(command => Profile.IsFull || command.Text != AllTests));
     }
 
@@ -107,7 +109,7 @@ public sealed partial class ReadmeTests : IDisposable
             set -ea
             unset "${!PAXOSTEST_@}" PAXOSSTORE_REQUIRE_ALL
             [ ! -e '{{_directory}}/variables' ] || . '{{_directory}}/variables'
-            {{(Profile.IsFull ? "" : SkipBuilds)}}
+            {{(Profile.Choose(quick: "", ci: SkipBuilds, full: ""))}}
             {{command.Text}}
             export -p >'{{_directory}}/variables'
             """;
