@@ -51,7 +51,10 @@ internal sealed class ClusterTimeline
         var named = seen.Members.Select(member =>
             member.Name is "" ? member with { Name = names[member.Id].FirstOrDefault("") } : member
         );
-        var next = new Roster(seen.Own.LeaderId, [.. named]);
+
+        // A member without a name has never been heard, so it can't have become unreachable.
+        var known = named.Select(member => member with { IsUnreachable = member is { IsUnreachable: true, Name: not "" } });
+        var next = new Roster(seen.Own.LeaderId, [.. known]);
 
         // The first leader is known a moment before its name. An event keeps its text, so it waits for the name.
         if (next.Members.Any(member => member.Id == next.LeaderId && member.Name is ""))
