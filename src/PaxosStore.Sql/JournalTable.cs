@@ -8,7 +8,7 @@ using PaxosStore.Node;
 
 namespace PaxosStore.Sql;
 
-/// <summary>Runs plain SQL on the table of Akka.Persistence.Sql, under the names that its configuration gives.</summary>
+/// <summary>Runs plain SQL on the table of Akka.Persistence.Sql, with the names from its configuration.</summary>
 internal sealed class JournalTable : IJournalTable
 {
     private const string KeepTag = "keep";

@@ -90,8 +90,8 @@ internal static class Refusals
                 + $"{flags.Directory} is empty. The journal is only the end of the log; the snapshots and the large "
                 + "values were in the directory. If the directory still exists, mount it or name it in --data-dir, and "
                 + "start the member again. If it is lost, the member replaces itself once it reaches a majority that "
-                + "still has its data. Without such a majority, stop all members, and run 'paxosctl offline recover' on "
-                + "one that has its directory, or else restore a backup on each (paxosctl offline restore). A new, "
+                + "still has its data. Without such a majority, stop all members, and run 'paxosctl offline recover' "
+                + "on one that has its directory, or else restore a backup on each (paxosctl offline restore). A new, "
                 + "empty cluster needs another database or another --initial-cluster-token"
         );
 
