@@ -203,6 +203,8 @@ internal sealed class Machine(Site site, int index)
                 break;
             case JoinStep.Enter place:
                 site.Counters.Joined++;
+                // The seeds in Mutants.txt depend on this draw.
+                site.CreateId();
                 Run(StartDecision.Enter(plan, place));
                 break;
             case JoinStep.GiveUp refusal:
