@@ -1,4 +1,5 @@
 using Akka.Persistence;
+using PaxosStore.Client.Administration;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -96,6 +97,36 @@ public sealed class FaultTests : PersistenceTestKit
         await notebook.DeleteEventsAsync(1);
         await notebook.DeleteSnapshotAsync(1);
         Assert.Equal(new Notes("", 1), await Notebook.RecoverAsync(App));
+    }
+
+    [Fact]
+    public async Task A_user_needs_only_the_applications_prefix_and_a_missing_permission_is_a_failure()
+    {
+        var prefix = KeyRange.Prefix("akka/persistence/My-Shop/");
+        foreach (var name in (string[])["root", "shop"])
+        {
+            await Store.Auth.AddUserAsync(name, "secret");
+            await Store.Auth.AddRoleAsync(name);
+            await Store.Auth.GrantRoleAsync(name, name);
+        }
+
+        await Store.Auth.GrantPermissionAsync("shop", prefix, KeyAccess.Read);
+        await Store.Auth.EnableAsync();
+        using var root = new PaxosStoreClient($"Endpoints={Server.Endpoint};User=root;Password=secret");
+        using var shop = new PaxosStoreClient($"Endpoints={Server.Endpoint};User=shop;Password=secret");
+        var system = StartSystem(Plugins, shop);
+        var notebook = await Notebook.OpenAsync(system);
+
+        var error = await Assert.ThrowsAsync<PaxosStoreException>(() => notebook.WriteAsync("refused"));
+        Assert.Equal(StoreError.PermissionDenied, error.Error);
+
+        await root.Auth.GrantPermissionAsync("shop", prefix, KeyAccess.ReadWrite);
+        notebook = await Notebook.OpenAsync(system);
+        await notebook.WriteAsync("a", "b");
+        await notebook.SaveSnapshotAsync();
+        await notebook.DeleteSnapshotAsync(2);
+        await notebook.DeleteEventsAsync(1);
+        Assert.Equal(new Notes("b", 2), await Notebook.RecoverAsync(system));
     }
 
     [Fact]

@@ -1,11 +1,16 @@
 using System.Text;
+using Akka.Cluster.Hosting;
+using Akka.Cluster.Sharding;
 using Akka.Hosting;
 using Akka.Persistence;
+using Akka.Persistence.Hosting;
 using Akka.Persistence.Journal;
+using Akka.Remote.Hosting;
 using Akka.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using PaxosStore.AkkaNet.Persistence;
 using AkkaPersistence = Akka.Persistence.Persistence;
 
 namespace PaxosStore.AkkaNet.Tests.Persistence;
@@ -117,6 +122,45 @@ public sealed class PluginContractTests : PersistenceTestKit
 
         async Task<IEnumerable<HealthStatus>> StatusesAsync() =>
             (await health.CheckHealthAsync()).Entries.Values.Select(entry => entry.Status);
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task Sharding_can_remember_its_entities_in_the_store_while_another_journal_is_the_default()
+    {
+        var options = new ShardOptions
+        {
+            StateStoreMode = StateStoreMode.DData,
+            RememberEntities = true,
+            RememberEntitiesStore = RememberEntitiesStore.Eventsourced,
+            JournalOptions = new PaxosJournalOptions(),
+            SnapshotOptions = new PaxosSnapshotOptions(),
+        };
+        var extractor = HashCodeMessageExtractor.Create(maxNumberOfShards: 1, message => message as string);
+        var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.AddAkka("shop", akka =>
+            akka.AddHocon("akka.loglevel = OFF", HoconAddMode.Prepend)
+                .WithRemoting("127.0.0.1", port: 0)
+                .WithClustering()
+                .WithPaxosStore(Server.Endpoint)
+                .WithInMemorySnapshotStore()
+                .WithShardRegion<Note>("notes", _ => Props.Empty, extractor, options)
+        );
+        using var host = builder.Build();
+        await host.StartAsync();
+        var system = host.Services.GetRequiredService<ActorSystem>();
+        var cluster = Akka.Cluster.Cluster.Get(system);
+        await cluster.JoinAsync(cluster.SelfAddress).WaitAsync(MaxWait);
+
+        await (await Notebook.OpenAsync(system)).WriteAsync("a");
+        await EventuallyAsync(async () =>
+        {
+            ActorRegistry.For(system).Get<Note>().Tell("entity");
+            return await Store.GetAsync("akka/persistence/shop/%2Fsharding%2FnotesShard%2F0/head") is not null;
+        });
+
+        Assert.Null(await Store.GetAsync("akka/persistence/shop/book/head"));
+        await host.StopAsync();
     }
 
     private static IActorRef JournalOf(ActorSystem system) => AkkaPersistence.Instance.Apply(system).JournalFor("");
