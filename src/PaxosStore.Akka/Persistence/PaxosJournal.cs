@@ -81,5 +81,7 @@ internal sealed class PaxosJournal(Config config) : AsyncWriteJournal
     ) => RunAsync(persistenceId, log => log.DeleteAsync(toSequenceNr), cancellationToken);
 
     private Task RunAsync(string persistenceId, Func<EventLog, Task> request, CancellationToken cancellationToken) =>
-        _streams.RunAsync(_requester.Value, persistenceId, session => request(new EventLog(session, cancellationToken)));
+        _streams.RunAsync(_requester.Value, persistenceId, session =>
+            request(new EventLog(session, cancellationToken))
+        );
 }

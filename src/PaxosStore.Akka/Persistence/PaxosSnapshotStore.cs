@@ -21,8 +21,7 @@ internal sealed class PaxosSnapshotStore(Config config) : SnapshotStore
         string persistenceId,
         SnapshotSelectionCriteria criteria,
         CancellationToken cancellationToken
-    ) =>
-        _streams.RunAsync(Sender, persistenceId, async session =>
+    ) => _streams.RunAsync(Sender, persistenceId, async session =>
         {
             var (matches, revision) = await FindAsync(session, criteria, cancellationToken).ConfigureAwait(false);
             session.SnapshotRevision = revision;
@@ -84,8 +83,7 @@ internal sealed class PaxosSnapshotStore(Config config) : SnapshotStore
         string persistenceId,
         SnapshotSelectionCriteria criteria,
         CancellationToken cancellationToken
-    ) =>
-        _streams.RunAsync(Sender, persistenceId, async session =>
+    ) => _streams.RunAsync(Sender, persistenceId, async session =>
         {
             var writer = await session.GetWriterAsync(cancellationToken).ConfigureAwait(false);
             var (matches, _) = await FindAsync(session, criteria, cancellationToken).ConfigureAwait(false);

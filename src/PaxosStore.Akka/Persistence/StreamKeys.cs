@@ -7,7 +7,7 @@ namespace PaxosStore.AkkaNet.Persistence;
 /// <summary>The keys of a stream, which is all that the store keeps for one persistence ID.</summary>
 /// <remarks>
 /// <code>
-/// {prefix}{ID}/head                                        see <see cref="Persistence.Head"/>
+/// {prefix}{ID}/head                                          see <see cref="Persistence.Head"/>
 /// {prefix}{ID}/events/{last sequence number}-{count}-{size}  the events of one atomic write
 /// {prefix}{ID}/snapshots/{sequence number}-{ticks}           one snapshot
 /// </code>

@@ -55,10 +55,16 @@ public sealed class FaultTests : PersistenceTestKit
     [InlineData(5_000_000)]
     public async Task What_is_too_large_is_refused_with_the_limit_and_the_actor_continues(int size)
     {
-        var notebook = await Notebook.OpenAsync(App);
+        using var client = ConnectWithoutRetries(Server);
+        var notebook = await Notebook.OpenAsync(StartSystem(Plugins, client));
         var large = new string('x', size);
 
-        var rejections = await notebook.WriteBatchAsync([["a"], ["b", large], [new Unserializable()], ["c"]]);
+        var rejections = await notebook.WriteBatchAsync([
+            ["a"],
+            ["b", large],
+            [new Unserializable()],
+            ["c"],
+        ]);
         await notebook.SaveSnapshotAsync();
         var failure = await Assert.ThrowsAsync<PaxosStoreException>(() => notebook.SaveSnapshotAsync(large));
 
@@ -73,7 +79,7 @@ public sealed class FaultTests : PersistenceTestKit
     public async Task Writes_that_fit_alone_are_stored_by_members_with_lower_limits()
     {
         await using var server = await ApiHost.StartAsync(options => options.MaxTxnOps = 8);
-        using var client = new PaxosStoreClient(server.Endpoint);
+        using var client = ConnectWithoutRetries(server);
         var system = StartSystem(Plugins, client);
 
         Assert.Empty(await (await Notebook.OpenAsync(system)).WriteBatchAsync(SingleWrites(20)));
@@ -184,4 +190,15 @@ public sealed class FaultTests : PersistenceTestKit
             Assert.Equal(expected, await Notebook.RecoverAsync(system, id));
         }
     }
+
+    // On a busy machine a first attempt can time out. The outcome is then unknown, so even a refusal is a failure.
+    private static PaxosStoreClient ConnectWithoutRetries(ApiHost server) =>
+        new(
+            new PaxosStoreClientOptions
+            {
+                Endpoints = [server.Endpoint],
+                RequestTimeout = MaxWait,
+                AttemptTimeout = MaxWait,
+            }
+        );
 }

@@ -141,7 +141,10 @@ public sealed class SqlComparisonTests(ITestOutputHelper output) : PersistenceTe
             var criteria = random.Next(3) == 0 ? SnapshotSelectionCriteria.None : new(snapshotsTo);
             var max = random.Next(2) == 0 ? long.MaxValue : random.Next(6);
             var notes = await Notebook.RecoverAsync(system, id, new Recovery(criteria, to, max));
-            return ($"recover {max} events to {to} from snapshot {criteria.MaxSequenceNr}: {notes}", Task.CompletedTask);
+            return (
+                $"recover {max} events to {to} from snapshot {criteria.MaxSequenceNr}: {notes}",
+                Task.CompletedTask
+            );
         }
     }
 }
