@@ -121,7 +121,7 @@ public sealed class ExampleTests : StoreTestKit
         Assert.IsType<PaxosDiscovery>(Discovery.Get(system).Default);
     }
 
-    private static Task RunAsync(Assembly program, string[] arguments) =>
+    private static Task<object?> RunAsync(Assembly program, string[] arguments) =>
         Task.Run(() => program.EntryPoint!.Invoke(null, [arguments]));
 
     private static string? OutputOf(Assembly program) => (string?)ConsoleField(program, "Output");

@@ -29,7 +29,7 @@ public sealed class RecoveryTests : PersistenceTestKit
         Assert.InRange(Link.Reads.Max(read => read.Entries.Sum(entry => entry.Value.Length)), 900_000, 1 << 20);
     }
 
-    /// <summary>The requests of a recovery are: snapshots, head, keys of the first page, its events, and so on.</summary>
+    /// <summary>A recovery reads the snapshots, the head, the first keys, their events, and so on.</summary>
     [Theory]
     [InlineData(1, true)]
     [InlineData(2, true)]
