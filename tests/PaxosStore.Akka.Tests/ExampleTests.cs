@@ -87,7 +87,7 @@ public sealed class ExampleTests : StoreTestKit
         Assert.IsType<PaxosDiscovery>(Discovery.Get(system).Default);
     }
 
-    private static Task RunAsync(Assembly program) =>
+    private static Task<object?> RunAsync(Assembly program) =>
         Task.Run(() => program.EntryPoint!.Invoke(null, [Array.Empty<string>()]));
 
     private static string? OutputOf(Assembly program) =>

@@ -1,4 +1,5 @@
 using Akka.Persistence;
+using PaxosStore.Client.Administration;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -54,7 +55,8 @@ public sealed class FaultTests : PersistenceTestKit
     [InlineData(5_000_000)]
     public async Task What_is_too_large_is_refused_with_the_limit_and_the_actor_continues(int size)
     {
-        var notebook = await Notebook.OpenAsync(App);
+        using var client = ConnectWithoutRetries(Server);
+        var notebook = await Notebook.OpenAsync(StartSystem(Plugins, client));
         var large = new string('x', size);
 
         var rejections = await notebook.WriteBatchAsync([
@@ -77,7 +79,7 @@ public sealed class FaultTests : PersistenceTestKit
     public async Task Writes_that_fit_alone_are_stored_by_members_with_lower_limits()
     {
         await using var server = await ApiHost.StartAsync(options => options.MaxTxnOps = 8);
-        using var client = new PaxosStoreClient(server.Endpoint);
+        using var client = ConnectWithoutRetries(server);
         var system = StartSystem(Plugins, client);
 
         Assert.Empty(await (await Notebook.OpenAsync(system)).WriteBatchAsync(SingleWrites(20)));
@@ -101,6 +103,36 @@ public sealed class FaultTests : PersistenceTestKit
         await notebook.DeleteEventsAsync(1);
         await notebook.DeleteSnapshotAsync(1);
         Assert.Equal(new Notes("", 1), await Notebook.RecoverAsync(App));
+    }
+
+    [Fact]
+    public async Task A_user_needs_only_the_applications_prefix_and_a_missing_permission_is_a_failure()
+    {
+        var prefix = KeyRange.Prefix("akka/persistence/My-Shop/");
+        foreach (var name in (string[])["root", "shop"])
+        {
+            await Store.Auth.AddUserAsync(name, "secret");
+            await Store.Auth.AddRoleAsync(name);
+            await Store.Auth.GrantRoleAsync(name, name);
+        }
+
+        await Store.Auth.GrantPermissionAsync("shop", prefix, KeyAccess.Read);
+        await Store.Auth.EnableAsync();
+        using var root = new PaxosStoreClient($"Endpoints={Server.Endpoint};User=root;Password=secret");
+        using var shop = new PaxosStoreClient($"Endpoints={Server.Endpoint};User=shop;Password=secret");
+        var system = StartSystem(Plugins, shop);
+        var notebook = await Notebook.OpenAsync(system);
+
+        var error = await Assert.ThrowsAsync<PaxosStoreException>(() => notebook.WriteAsync("refused"));
+        Assert.Equal(StoreError.PermissionDenied, error.Error);
+
+        await root.Auth.GrantPermissionAsync("shop", prefix, KeyAccess.ReadWrite);
+        notebook = await Notebook.OpenAsync(system);
+        await notebook.WriteAsync("a", "b");
+        await notebook.SaveSnapshotAsync();
+        await notebook.DeleteSnapshotAsync(2);
+        await notebook.DeleteEventsAsync(1);
+        Assert.Equal(new Notes("b", 2), await Notebook.RecoverAsync(system));
     }
 
     [Fact]
@@ -158,4 +190,15 @@ public sealed class FaultTests : PersistenceTestKit
             Assert.Equal(expected, await Notebook.RecoverAsync(system, id));
         }
     }
+
+    // On a busy machine a first attempt can time out. The outcome is then unknown, so even a refusal is a failure.
+    private static PaxosStoreClient ConnectWithoutRetries(ApiHost server) =>
+        new(
+            new PaxosStoreClientOptions
+            {
+                Endpoints = [server.Endpoint],
+                RequestTimeout = MaxWait,
+                AttemptTimeout = MaxWait,
+            }
+        );
 }
