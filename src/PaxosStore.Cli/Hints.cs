@@ -52,7 +52,6 @@ internal static class Hints
                 "make sure that the member is running, and wait until 'paxosctl status' shows that it has caught up",
             KvErrorCode.VotersNotCaughtUp or KvErrorCode.ChangeNotDone or KvErrorCode.LeaderTargetNotReady =>
                 "'paxosctl doctor' shows which members are behind",
-            KvErrorCode.MemberIsReplica => "remove it, and add it again without --replica and with an empty directory",
             KvErrorCode.MemberDoesNotFit =>
                 "restart it with the options, the version, the memory and the disk of a voter",
             KvErrorCode.FeatureLevelTooLow => "upgrade all members, and start them without --max-feature-level",

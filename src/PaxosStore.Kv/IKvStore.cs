@@ -169,8 +169,11 @@ public sealed record MemberInfo(
     bool IsNonVoting
 )
 {
-    /// <summary>Whether the member is a read replica: a non-voting member that is never promoted.</summary>
+    /// <summary>Whether the member is a read replica: a non-voting member that is meant to stay one.</summary>
     public bool IsReplica { get; init; }
+
+    /// <summary>Whether the member is a read replica that may take over, and that a cold start waits for.</summary>
+    public bool IsStandby { get; init; }
 
     /// <summary>Whether the member did not answer the last ping of the member that reports it.</summary>
     public bool IsUnreachable { get; init; }

@@ -37,14 +37,21 @@ public interface IStoreAdmin
         Author? author = null
     );
 
-    /// <summary>Adds a read replica: a member that serves all requests and never votes.</summary>
+    /// <summary>Adds a read replica: a member that serves all requests, and votes only after a promotion.</summary>
+    /// <param name="peerUrl">The peer URL of the new member.</param>
+    /// <param name="cancellationToken">Ends the wait; the change may still happen.</param>
+    /// <param name="author">Who asks for the change.</param>
+    /// <param name="isStandby">See <see cref="MemberInfo.IsStandby"/>.</param>
     /// <returns>The new member, with its assigned ID.</returns>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.PeerUrlExists"/>, or any error of <see cref="IKvStore.ExecuteAsync"/>.
     /// </exception>
-    ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken, Author? author = null);
+    ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken, Author? author = null, bool isStandby = false);
 
-    /// <summary>Removes a member, which then shuts down. If it is the leader, it transfers leadership first.</summary>
+    /// <summary>
+    /// Removes a member, which then shuts down. If it is the leader, it transfers leadership first. Given the ID of a
+    /// <see cref="Machine.FormerMember"/>, the cluster stops calling that one.
+    /// </summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.MemberNotFound"/>, <see cref="KvErrorCode.UnhealthyCluster"/> (too few started voters
     /// would be left), <see cref="KvErrorCode.VotersNotCaughtUp"/>, …
@@ -60,7 +67,7 @@ public interface IStoreAdmin
     /// <summary>Promotes a non-voting member to a voting member.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.MemberNotFound"/>, <see cref="KvErrorCode.MemberAlreadyVoting"/>,
-    /// <see cref="KvErrorCode.MemberIsReplica"/>, <see cref="KvErrorCode.MemberDoesNotFit"/>,
+    /// <see cref="KvErrorCode.MemberDoesNotFit"/>,
     /// <see cref="KvErrorCode.NonVotingNotReady"/> (it has not caught up with the leader's log), …
     /// </exception>
     ValueTask PromoteMemberAsync(ulong id, CancellationToken cancellationToken, Author? author = null);

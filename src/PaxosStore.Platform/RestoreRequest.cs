@@ -5,9 +5,11 @@ namespace PaxosStore.Platform;
 
 /// <summary>The content of <see cref="DataFileNames.Restore"/>: how a member turns the backup into a cluster.</summary>
 /// <param name="RevisionBump">The amount to add to the revision; null to follow the clock.</param>
-/// <param name="Replaces">Whether the cluster is a later generation of the backup's store, or else another store.</param>
-public sealed partial record RestoreRequest(long? RevisionBump, bool Replaces)
+public sealed partial record RestoreRequest(long? RevisionBump)
 {
+    /// <summary>Gets whether the cluster is a later generation of the backup's store, or else another store.</summary>
+    public bool Replaces { get; init; }
+
     /// <summary>Gets whether the replacement takes effect although the old members have a leader.</summary>
     public bool IsForced { get; init; }
 

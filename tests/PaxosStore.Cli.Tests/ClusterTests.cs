@@ -98,10 +98,9 @@ public sealed class ClusterTests : IAsyncLifetime
             "100 - http://127.0.0.1:2390 - replica no",
             (await Run.Async(_api, "member", "list")).AssertSuccess().Lines[2]
         );
-        (await Run.Async(_api, "member", "promote", "100")).AssertFailure(
-            Ctl.Failure,
-            "cannot promote a read replica: remove it"
-        );
+
+        (await Run.Async(_api, "member", "add", "http://127.0.0.1:2391", "--standby")).AssertSuccess();
+        Assert.Contains("101 - http://127.0.0.1:2391 - standby no", (await Run.Async(_api, "member", "list")).Lines);
     }
 
     [Theory]

@@ -1,113 +1,160 @@
+using System.Security.Cryptography;
+using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Kv;
+using PaxosStore.Node;
+using PaxosStore.Platform;
+using PaxosStore.Platform.Options;
+using PaxosStore.Sql;
+using PaxosStore.Testing;
+using static System.StringComparison;
+
 namespace PaxosStore.Cli.Tests;
 
-/// <summary><c>paxosctl offline recover</c> can lose data, so it requires confirmation.</summary>
+/// <summary>Tests the commands that replace a cluster, on the directories of real members.</summary>
 public sealed class RecoverTests : IDisposable
 {
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(60);
+
     private readonly TemporaryFolder _folder = new();
+    private readonly string _peerUrl = $"http://127.0.0.1:{FreePorts.One()}";
+
+    private string Data => _folder.At("data");
+
+    private string[] Recover => ["offline", "recover", "--data-dir", Data];
+
+    private string[] Confirmed => [.. Recover, "--i-accept-data-loss"];
 
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public async Task A_recovery_takes_a_plain_revision_bump()
+    public async Task A_confirmed_recovery_keeps_the_old_directory_as_it_is()
     {
-        AddJournal();
-        string[] recover = ["offline", "recover", "--data-dir", _folder.Path, "--i-accept-data-loss"];
+        var old = await WriteAsync();
+        var before = HashFiles(Data);
+        (await Run.Async(Recover)).AssertFailure(Ctl.Usage, "to continue, add --i-accept-data-loss");
+        (await Run.WithAsync([], "yes\n", Recover)).AssertFailure(Ctl.Failure, "no changes were made");
+        (await Run.Async([.. Confirmed, "--revision-bump=0"])).AssertFailure(Ctl.Usage, "--revision-bump");
+        Assert.Equal([Data], Directory.GetFileSystemEntries(_folder.Path));
 
-        (await Run.Async([.. recover, "--revision-bump=0"])).AssertFailure(Ctl.Usage, "--revision-bump");
-        (await Run.Async([.. recover, "--revision-bump=500"])).AssertSuccess();
+        var run = (await Run.WithAsync([], "accept\n", [.. Recover, "--revision-bump=500"])).AssertSuccess();
 
-        Assert.Equal("""{"revisionBump":500}""", await File.ReadAllTextAsync(_folder.At("recover.json")));
+        Assert.Contains("ARE LOST", run.Error, Ordinal);
+        Assert.Contains($"unchanged in {Data}.before-recovery-1", run.Output, Ordinal);
+        (await Run.Async(Confirmed)).AssertFailure(Ctl.Failure, "is already prepared for a new cluster");
+        await using var member = await StartAsync(Data);
+        Assert.True(member.Status.Observe().Own.Generation.IsLaterThan(old.Generation));
+        Assert.Equal((old.State!.Revision + 500, "v"), (member.Store.View.Revision, Read(member)));
+        Assert.Equal(before, HashFiles($"{Data}.before-recovery-1"));
     }
 
     [Fact]
-    public async Task A_confirmed_recovery_marks_the_directory_and_prints_the_next_steps()
+    [Trait("Suite", "Long")]
+    public async Task A_recovery_that_was_killed_between_its_renames_begins_again()
     {
-        AddJournal();
-        await File.WriteAllTextAsync(_folder.At("LOCK"), "");
-        var run = (
-            await Run.Async("offline", "recover", "--data-dir", _folder.Path, "--i-accept-data-loss")
-        ).AssertSuccess();
-        Assert.Equal("""{"revisionBump":null}""", await File.ReadAllTextAsync(_folder.At("recover.json")));
-        Assert.Equal(
-            ["LOCK", "recover.json"],
-            Directory.GetFiles(_folder.Path).Select(Path.GetFileName).Order(StringComparer.Ordinal)
-        );
-        Assert.Contains("ARE LOST", run.Error, StringComparison.Ordinal);
-        Assert.Contains("paxosctl member add PEER-URL", run.Output, StringComparison.Ordinal);
+        await WriteAsync();
+        (await Run.Async(Confirmed)).AssertSuccess();
+        Directory.Move(Data, $"{Data}.recovering");
+
+        var run = (await Run.Async(Confirmed)).AssertSuccess();
+
+        Assert.Contains("an earlier recovery was interrupted", run.Error, Ordinal);
+        Assert.Equal([Data, $"{Data}.before-recovery-1"], Directory.GetFileSystemEntries(_folder.Path).Order());
     }
 
-    [Theory]
-    [InlineData("accept\n", true)]
-    [InlineData("yes\n", false)]
-    [InlineData("", false)]
-    public async Task An_interactive_recovery_requires_typing_accept(string typed, bool done)
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_journal_in_a_database_is_recovered_into_another_directory()
     {
-        AddJournal();
-        var run = await Run.WithAsync([], typed, "offline", "recover", "--data-dir", _folder.Path);
-        if (done)
+        var connection = $"Data Source={_folder.At("journal.db")}";
+        await WriteAsync(connection);
+        (await Run.Async(Confirmed)).AssertFailure(Ctl.Failure, "keeps its journal in a database");
+        var config = _folder.At("member.conf");
+        await File.WriteAllTextAsync(
+            config,
+            $$"""paxosstore { storage-provider = "SQLite.MS", storage-connection = "{{connection}}" }"""
+        );
+
+        (await Run.Async([.. Confirmed, "--config-file", config, "--new-data-dir", _folder.At("new")])).AssertSuccess();
+
+        // The rows of the old directory stay too, so the recovery can be taken back.
+        foreach (var directory in (string[])[_folder.At("new"), Data])
         {
-            run.AssertSuccess();
+            await using var member = await StartAsync(directory, connection);
+            Assert.Equal("v", Read(member));
         }
-        else
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_restore_must_be_told_its_purpose_and_replaces_no_cluster_that_has_a_leader()
+    {
+        await using var member = await StartAsync(Data);
+        using var backup = member.Admin.OpenBackup();
+        await File.WriteAllBytesAsync(_folder.At("backup"), [.. backup.Chunks().SelectMany(chunk => chunk.ToArray())]);
+
+        (await RestoreAsync("a")).AssertFailure(Ctl.Usage, "With --replace");
+        (await RestoreAsync("a", "--replace", "--copy")).AssertFailure(Ctl.Usage, "a copy replaces no cluster");
+        (await RestoreAsync("a", "--replace")).AssertFailure(Ctl.Failure, "still has a leader");
+        Assert.False(Directory.Exists(_folder.At("a")));
+        (await Run.Async(Confirmed)).AssertFailure(Ctl.Failure, "is in use by a running member");
+
+        (await RestoreAsync("copy", "--copy")).AssertSuccess();
+        (await RestoreAsync("forced", "--replace", "--force")).AssertSuccess();
+        Assert.Equal(new(RevisionBump: null), ReadRequest("copy"));
+        Assert.Equal(new(RevisionBump: null) { Replaces = true, IsForced = true }, ReadRequest("forced"));
+
+        Task<Run> RestoreAsync(string directory, params string[] options) =>
+            Run.Async(
+                ["offline", "restore", _folder.At("backup"), "--allow-open-access", "--data-dir", _folder.At(directory), .. options]
+            );
+
+        RestoreRequest ReadRequest(string name) =>
+            RestoreRequest.Parse(File.ReadAllText(_folder.At($"{name}/{DataFileNames.Restore}")));
+    }
+
+    [Fact]
+    public async Task A_directory_without_data_or_with_a_fence_is_no_survivor()
+    {
+        (await Run.Async(Confirmed)).AssertFailure(Ctl.Failure, "does not exist");
+        Directory.CreateDirectory(Data);
+        (await Run.Async(Confirmed)).AssertFailure(Ctl.Failure, "contains no journal or snapshots");
+        (await Run.Async("start-without-standby", "--data-dir", Data)).AssertFailure(Ctl.Failure, "no member runs");
+
+        Directory.CreateDirectory(Path.Combine(Data, "journal"));
+        await File.WriteAllTextAsync(Path.Combine(Data, DataFileNames.Fenced), "cluster b is a later generation\n");
+        (await Run.Async(Confirmed)).AssertFailure(Ctl.Failure, "cluster b is a later generation");
+    }
+
+    private static string[] HashFiles(string directory) =>
+        [
+            .. Directory
+                .GetFiles(directory, "*", SearchOption.AllDirectories)
+                .Order()
+                .Select(file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))),
+        ];
+
+    private static string? Read(PaxosMember member) => Testing.Commands.Text(member.Store.View.Range(Testing.Commands.Range("k")));
+
+    private async Task<Diagnostics.MemberStatus> WriteAsync(string connection = "")
+    {
+        await using var member = await StartAsync(Data, connection);
+        await member.Store.ExecuteAsync(Testing.Commands.Put("k", "v"), CancellationToken.None);
+        await member.Store.ReadAsync(ReadConsistency.Linearizable, CancellationToken.None);
+        return member.Status.Observe().Own;
+    }
+
+    private async Task<PaxosMember> StartAsync(string directory, string connection = "")
+    {
+        var values = new OptionValues();
+        values.Read("data-dir", directory);
+        values.Read("listen-peer-urls", _peerUrl);
+        values.Read("initial-advertise-peer-urls", _peerUrl);
+        var settings = MemberSettings.From(values, databases: null) with
         {
-            run.AssertFailure(Ctl.Failure, "no changes were made");
-        }
-
-        Assert.Equal(done, File.Exists(_folder.At("recover.json")));
+            Sql = connection is "" ? null : new SqlStorage("SQLite.MS", connection),
+        };
+        var member = PaxosMember.Start(settings, NullLogger.Instance);
+        await member.Ready.WaitAsync(MaxWait);
+        return member;
     }
-
-    [Fact]
-    public async Task A_non_interactive_recovery_requires_the_confirmation_flag()
-    {
-        AddJournal();
-        (await Run.Async("offline", "recover", "--data-dir", _folder.Path)).AssertFailure(
-            Ctl.Usage,
-            "to continue, add --i-accept-data-loss"
-        );
-        Assert.False(File.Exists(_folder.At("recover.json")));
-    }
-
-    [Fact]
-    public async Task A_directory_without_a_journal_is_rejected()
-    {
-        (await Run.Async("offline", "recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).AssertFailure(
-            Ctl.Failure,
-            "contains no journal or snapshots"
-        );
-        (await Run.Async("offline", "recover", "--data-dir", _folder.At("x"), "--i-accept-data-loss")).AssertFailure(
-            Ctl.Failure,
-            "does not exist"
-        );
-    }
-
-    [Fact]
-    public async Task The_directory_of_a_running_member_is_rejected()
-    {
-        AddJournal();
-        using var held = new FileStream(
-            _folder.At("LOCK"),
-            FileMode.OpenOrCreate,
-            FileAccess.ReadWrite,
-            FileShare.None
-        );
-        (await Run.Async("offline", "recover", "--data-dir", _folder.Path, "--i-accept-data-loss")).AssertFailure(
-            Ctl.Failure,
-            "is in use by a running member"
-        );
-        Assert.False(File.Exists(_folder.At("recover.json")));
-    }
-
-    [Fact]
-    public async Task A_member_that_a_successor_has_displaced_is_no_survivor()
-    {
-        AddJournal();
-        await File.WriteAllTextAsync(_folder.At("displaced"), "cluster b has replaced this member's cluster\n");
-
-        var run = await Run.Async("offline", "recover", "--data-dir", _folder.Path, "--i-accept-data-loss");
-
-        run.AssertFailure(Ctl.Failure, "cluster b has replaced");
-        Assert.False(File.Exists(_folder.At("recover.json")));
-    }
-
-    private void AddJournal() => Directory.CreateDirectory(_folder.At("journal"));
 }

@@ -4,6 +4,7 @@ using Etcdserverpb;
 using Google.Protobuf;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Platform;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -155,7 +156,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
 
         var bytes = await File.ReadAllBytesAsync(file);
         Assert.Equal(bytes, await File.ReadAllBytesAsync(Path.Combine(directory, "restore.snapshot")));
-        Assert.Equal("""{"revisionBump":500}""", await File.ReadAllTextAsync(Path.Combine(directory, "restore.json")));
+        Assert.Equal(new(RevisionBump: 500), RestoreRequest.Parse(File.ReadAllText(_folder.At("n1.data/restore.json"))));
         Assert.Equal(2, Directory.GetFileSystemEntries(directory).Length);
 
         Assert.Contains("starts above revision 504", run.Output, StringComparison.Ordinal);
@@ -227,11 +228,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     public async Task By_default_the_clock_chooses_the_revision_bump()
     {
         (await RestoreAsync(await SavedAsync(), "--data-dir", _folder.At("n1"))).AssertSuccess();
-        Assert.StartsWith(
-            """{"revisionBump":null}""",
-            await File.ReadAllTextAsync(_folder.At("n1/restore.json")),
-            StringComparison.Ordinal
-        );
+        Assert.Null(RestoreRequest.Parse(await File.ReadAllTextAsync(_folder.At("n1/restore.json"))).RevisionBump);
     }
 
     [Fact]

@@ -23,7 +23,7 @@ public class ArchitectureTests
         $"{Root}.Transport",
         $"{Root}.Hosting",
         $"{Root}.Joining",
-        $"{Root}.Meeting",
+        $"{Root}.Fencing",
         $"{Root}.Startup",
         $"{Root}.Facade",
         $"{Root}.Maintenance",

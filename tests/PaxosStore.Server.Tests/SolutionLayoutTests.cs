@@ -34,7 +34,7 @@ public class SolutionLayoutTests
     [InlineData("Node", "Consensus", "Diagnostics", "Formats", "Kv", "Platform")]
     [InlineData("Sql", "Node")]
     [InlineData("Embedded", "Api", "Client", "Node")]
-    [InlineData("Cli", "Client", "Diagnostics", "Formats", "Kv", "Node", "Platform")]
+    [InlineData("Cli", "Client", "Diagnostics", "Formats", "Kv", "Node", "Platform", "Sql")]
     public void A_project_references_only_its_lower_layers(string project, params string[] layers)
     {
         var references = Items("ProjectReference")

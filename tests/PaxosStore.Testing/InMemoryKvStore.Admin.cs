@@ -66,14 +66,15 @@ public sealed partial class InMemoryKvStore
     public async ValueTask<MemberInfo> AddReplicaAsync(
         string peerUrl,
         CancellationToken cancellationToken,
-        Author? author = null
+        Author? author = null,
+        bool isStandby = false
     )
     {
         await PassGateAsync(cancellationToken);
         lock (_gate)
         {
             RequireFree(peerUrl);
-            var member = new MemberInfo(_nextId++, "", [peerUrl], [], true) { IsReplica = true };
+            var member = new MemberInfo(_nextId++, "", [peerUrl], [], true) { IsReplica = true, IsStandby = isStandby };
             Members = [.. Members, member];
             return member;
         }
@@ -127,17 +128,12 @@ public sealed partial class InMemoryKvStore
                 throw new KvException(KvErrorCode.MemberAlreadyVoting);
             }
 
-            if (member.IsReplica)
-            {
-                throw new KvException(KvErrorCode.MemberIsReplica);
-            }
-
             if (member.Name.Length == 0)
             {
                 throw new KvException(KvErrorCode.NonVotingNotReady);
             }
 
-            Members = [.. Members.Select(m => m.Id == id ? m with { IsNonVoting = false } : m)];
+            Members = [.. Members.Select(m => m.Id == id ? new MemberInfo(id, m.Name, m.PeerUrls, m.ClientUrls, IsNonVoting: false) : m)];
         }
     }
 

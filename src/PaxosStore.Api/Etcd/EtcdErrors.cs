@@ -255,7 +255,6 @@ internal static class EtcdErrors
             KvErrorCode.PeerUrlExists => PeerUrlExists,
             KvErrorCode.TooManyNonVoting => TooManyLearners,
             KvErrorCode.MemberAlreadyVoting => MemberNotLearner,
-            KvErrorCode.MemberIsReplica => CreateError(StatusCode.FailedPrecondition, "cannot promote a read replica"),
             KvErrorCode.MemberDoesNotFit => CreateError(
                 StatusCode.FailedPrecondition,
                 "cannot promote a member whose quota, retention or version does not fit the cluster; see its log"

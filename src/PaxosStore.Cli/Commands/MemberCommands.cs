@@ -16,7 +16,11 @@ internal static class MemberCommands
 
     private static readonly Option<bool> Replica = Symbols.Switch(
         "--replica",
-        "Make the new member a read replica, which serves all requests and never votes."
+        "Make the new member a read replica, which serves all requests and has no vote."
+    );
+    private static readonly Option<bool> Standby = Symbols.Switch(
+        "--standby",
+        "Make the new member a read replica that may take over. After a restart of all voters, they wait for it."
     );
 
     private static readonly Argument<string?> PeerUrl = Symbols.PeerUrl(
@@ -36,12 +40,12 @@ internal static class MemberCommands
                 "add",
                 "Add a member that has not started yet.",
                 AddAsync,
-                [PeerUrl, Learner, Replica],
+                [PeerUrl, Learner, Replica, Standby],
                 "Add the member first, then start it. It is promoted automatically once it has caught up; with "
-                    + "--learner it waits for 'member promote', and with --replica it never votes. A member with "
-                    + "'join' that nobody has added adds itself as with --learner."
+                    + "--learner it waits for 'member promote', and with --replica or --standby it serves without a "
+                    + "vote. A member with 'join' that nobody has added adds itself as with --learner."
             ),
-            CtlCommand.Online("promote", "Promote a non-voting member to a voting member.", PromoteAsync, [Member]),
+            CtlCommand.Online("promote", "Give a vote to a learner, a read replica or a standby.", PromoteAsync, [Member]),
             CtlCommand.Online("update", "Change the peer URL of a member.", UpdateAsync, [Member, PeerUrl]),
             CtlCommand.Online(
                 "remove",
@@ -65,6 +69,7 @@ internal static class MemberCommands
                 member.ClientUrls,
                 Votes: member.IsVoting,
                 Replica: member.IsReplica,
+                Standby: member.IsStandby,
                 Started: member.Name.Length > 0
             ))
             .ToArray();
@@ -74,7 +79,7 @@ internal static class MemberCommands
             new("name", row => row.Name),
             new("peer urls", row => string.Join(',', row.PeerUrls)),
             new("client urls", row => string.Join(',', row.ClientUrls)),
-            new("votes", row => row.Replica ? "replica" : row.Votes),
+            new("votes", row => row.Replica ? (row.Standby ? "standby" : "replica") : row.Votes),
             new("started", row => row.Started) { IsDetail = true }
         );
         return Ctl.Success;
@@ -82,18 +87,25 @@ internal static class MemberCommands
 
     private static async Task<int> AddAsync(CommandContext context)
     {
-        if (context.Get(Learner) && context.Get(Replica))
+        if (context.Get(Learner) && (context.Get(Replica) || context.Get(Standby)))
         {
-            throw new CtlException("a learner is promoted later and a replica never: use --learner or --replica");
+            throw new CtlException("a learner waits for its vote, and a replica serves: use --learner or --replica");
         }
 
         var url = context.Get(PeerUrl)!;
-        var added = context.Get(Replica)
-            ? await context.Client.Members.AddReplicaAsync(url, context.Cancellation)
-            : await context.Client.Members.AddAsync(url, isVoting: !context.Get(Learner), context.Cancellation);
-        var role = added.IsReplica ? "it is a read replica" : "it is not a voting member yet";
+        var members = context.Client.Members;
+        var added =
+            context.Get(Standby) ? await members.AddStandbyAsync(url, context.Cancellation)
+            : context.Get(Replica) ? await members.AddReplicaAsync(url, context.Cancellation)
+            : await members.AddAsync(url, isVoting: !context.Get(Learner), context.Cancellation);
+        var role = added switch
+        {
+            { IsStandby: true } => "it is a standby, and a cold start of the voters will wait for it",
+            { IsReplica: true } => "it is a read replica",
+            _ => "it is not a voting member yet",
+        };
         var promotion =
-            added.IsReplica ? "It serves clients once it has caught up, and never votes; see 'paxosctl status'."
+            added.IsReplica ? "It serves clients once it has caught up, and has no vote; see 'paxosctl status'."
             : context.Get(Learner) ? $"It stays non-voting until you run: paxosctl member promote {added.Id:x}"
             : "It is promoted to a voting member automatically once it has caught up; see 'paxosctl member list'.";
         context.Output.Result(
@@ -167,6 +179,7 @@ internal static class MemberCommands
         IReadOnlyList<string> ClientUrls,
         bool Votes,
         bool Replica,
+        bool Standby,
         bool Started
     );
 }

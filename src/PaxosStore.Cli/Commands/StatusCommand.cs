@@ -84,6 +84,7 @@ internal static class StatusCommand
         var role = answer.Member switch
         {
             _ when own is { State: null } or { LacksVote: true } => "waiting",
+            { IsStandby: true } => "standby",
             { IsReplica: true } => "replica",
             null or { IsNonVoting: true } => "nonVoting",
             _ => own.LeaderId == own.Id ? "leader" : "voter",

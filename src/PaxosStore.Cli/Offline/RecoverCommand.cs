@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Cli.Snapshots;
-using PaxosStore.Node.Startup;
 
 namespace PaxosStore.Cli.Offline;
 
@@ -64,12 +63,20 @@ internal static class RecoverCommand
         var member = old.ReadSettings(context);
         using var log = LogCommands.Open(context, member);
         using var directoryLock = old.Lock();
-        RequireComplete(log, old.Path);
+        if (log.FindObstacleToRecovery() is { } obstacle)
+        {
+            throw new CtlException(
+                $"{old.Path} can't become a new cluster, because {obstacle}: recover another member that survived, or "
+                    + "restore a backup"
+            );
+        }
+
         using var backup = LogCommands.Export(context, log);
         await Replacement.AskOldMembersAsync(context, log.Origin!, member, "Start this member again, and it rejoins");
 
-        var request = new RestoreRequest(context.Get(RevisionBump), Replaces: true)
+        var request = new RestoreRequest(context.Get(RevisionBump))
         {
+            Replaces = true,
             IsForced = context.Get(Replacement.Force),
             RecoveredFrom = kept,
         };
@@ -149,26 +156,6 @@ internal static class RecoverCommand
                 $"another cluster has taken this member's place, and {directory.Path} lacks all its writes. Recover a "
                     + $"member of that cluster, or restore its backup. If none is left, delete {fenced}, which says: "
                     + File.ReadAllText(fenced).Trim()
-            );
-        }
-    }
-
-    /// <summary>The new cluster keeps no promise of the old one, so damage matters only where it hides data.</summary>
-    private static void RequireComplete(OfflineLog log, string directory)
-    {
-        var obstacle = log switch
-        {
-            { MissingSlot: { } slot } =>
-                $"its journal lacks slot {slot}, and only 'paxosctl offline export' can save a part",
-            { LastSlot: 0 } => "it has never received the cluster's data",
-            { HasJournal: false } => "its journal is missing, and only 'paxosctl offline export' can save a part",
-            _ => null,
-        };
-        if (obstacle is not null)
-        {
-            throw new CtlException(
-                $"{directory} can't become a new cluster, because {obstacle}: recover another member that survived, or "
-                    + "restore a backup"
             );
         }
     }

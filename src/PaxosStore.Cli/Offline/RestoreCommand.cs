@@ -120,8 +120,9 @@ internal static class RestoreCommand
             await Replacement.AskOldMembersAsync(context, replaced, directory.ReadSettings(context), advice);
         }
 
-        var request = new RestoreRequest(bump, Replaces: replaced is not null)
+        var request = new RestoreRequest(bump)
         {
+            Replaces = replaced is not null,
             IsForced = context.Get(Replacement.Force),
         };
         await RestoredDirectory.WriteAsync(directory, request, path => snapshot.CopyAsync(path, context.Cancellation));

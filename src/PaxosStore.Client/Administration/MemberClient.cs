@@ -17,8 +17,11 @@ public sealed record ClusterMember(
     bool IsVoting
 )
 {
-    /// <summary>Whether the member is a read replica, which serves all requests and never votes.</summary>
+    /// <summary>Whether the member is a read replica, which serves all requests and has no vote.</summary>
     public bool IsReplica { get; init; }
+
+    /// <summary>Whether the member is a read replica that may take over; see <see cref="MemberClient.AddStandbyAsync"/>.</summary>
+    public bool IsStandby { get; init; }
 }
 
 /// <summary>Lists and changes the cluster's members.</summary>
@@ -53,32 +56,20 @@ public sealed class MemberClient
         CancellationToken cancellationToken = default
     ) => SendAddAsync(new MemberAddRequest { PeerURLs = { peerUrl }, IsLearner = !isVoting }, cancellationToken);
 
-    /// <summary>Adds a read replica, which serves all requests and never votes. Start its process afterwards.</summary>
+    /// <summary>Adds a read replica, which serves all requests and has no vote. Start its process afterwards.</summary>
     /// <exception cref="PaxosStoreException">The cluster is etcd.</exception>
-    public async Task<ClusterMember> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken = default)
-    {
-        var request = new MemberAddRequest
-        {
-            PeerURLs = { peerUrl },
-            IsLearner = true,
-            IsReplica = true,
-        };
-        var added = await SendAddAsync(request, cancellationToken).ConfigureAwait(false);
-        if (added.IsReplica)
-        {
-            return added;
-        }
+    public Task<ClusterMember> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken = default) =>
+        AddReplicaAsync(peerUrl, isStandby: false, cancellationToken);
 
-        // etcd does not know the field, and has added a learner.
-        await RemoveAsync(added.Id, CancellationToken.None).ConfigureAwait(false);
-        throw new PaxosStoreException(
-            StoreError.FailedPrecondition,
-            Outcome.DidNotHappen,
-            "etcd has no read replicas: add a non-voting member instead"
-        );
-    }
+    /// <summary>
+    /// Adds a standby: a read replica at another site that may take over. After all voters have restarted, they elect a
+    /// leader only once the standby has answered. Start its process afterwards.
+    /// </summary>
+    /// <exception cref="PaxosStoreException">The cluster is etcd.</exception>
+    public Task<ClusterMember> AddStandbyAsync(string peerUrl, CancellationToken cancellationToken = default) =>
+        AddReplicaAsync(peerUrl, isStandby: true, cancellationToken);
 
-    /// <summary>Promotes a non-voting member to a voter. The member must have caught up with the leader.</summary>
+    /// <summary>Promotes a learner or a read replica to a voter. The member must have caught up with the leader.</summary>
     public Task PromoteAsync(ulong memberId, CancellationToken cancellationToken = default) =>
         _connection.CallAsync(
             CallKind.Write,
@@ -105,6 +96,30 @@ public sealed class MemberClient
             cancellationToken
         );
 
+    private async Task<ClusterMember> AddReplicaAsync(string peerUrl, bool isStandby, CancellationToken cancellationToken)
+    {
+        var request = new MemberAddRequest
+        {
+            PeerURLs = { peerUrl },
+            IsLearner = true,
+            IsReplica = true,
+            IsStandby = isStandby,
+        };
+        var added = await SendAddAsync(request, cancellationToken).ConfigureAwait(false);
+        if (added.IsReplica)
+        {
+            return added;
+        }
+
+        // etcd does not know the field, and has added a learner.
+        await RemoveAsync(added.Id, CancellationToken.None).ConfigureAwait(false);
+        throw new PaxosStoreException(
+            StoreError.FailedPrecondition,
+            Outcome.DidNotHappen,
+            "etcd has no read replicas: add a non-voting member instead"
+        );
+    }
+
     private async Task<ClusterMember> SendAddAsync(MemberAddRequest request, CancellationToken cancellationToken)
     {
         var reply = await _connection
@@ -122,5 +137,6 @@ public sealed class MemberClient
         new(member.ID, member.Name, [.. member.PeerURLs], [.. member.ClientURLs], IsVoting: !member.IsLearner)
         {
             IsReplica = member.IsReplica,
+            IsStandby = member.IsStandby,
         };
 }

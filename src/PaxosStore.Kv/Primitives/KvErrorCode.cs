@@ -64,9 +64,6 @@ public enum KvErrorCode
     /// <summary>The member is already a voting member.</summary>
     MemberAlreadyVoting = 33,
 
-    /// <summary>The member is a read replica, which cannot be promoted.</summary>
-    MemberIsReplica = 92,
-
     /// <summary>The quota, retention or feature level of the member would harm the cluster if it had a vote.</summary>
     MemberDoesNotFit = 122,
 

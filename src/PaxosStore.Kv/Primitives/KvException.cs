@@ -53,7 +53,6 @@ public sealed class KvException : Exception
             KvErrorCode.TooManyNonVoting =>
                 "The cluster has the maximum number of non-voting members, or of all members.",
             KvErrorCode.MemberAlreadyVoting => "The member is already a voter.",
-            KvErrorCode.MemberIsReplica => "A read replica cannot be promoted.",
             KvErrorCode.MemberDoesNotFit => "The quota, retention or version of the member does not fit the cluster.",
             KvErrorCode.NonVotingNotReady => "The non-voting member has not caught up with the leader.",
             KvErrorCode.UnhealthyCluster => "The change would leave too few running voters.",

@@ -280,6 +280,7 @@ internal sealed class PaxosKvStore : IKvStore
         )
         {
             IsReplica = member.IsReplica,
+            IsStandby = member.Kind == MemberKind.Standby,
             IsUnreachable = peer.IsUnreachable,
             IsDiskFull = (member.Id == _context.Self ? facts.DiskLevel : peer.DiskLevel) == DiskLevel.Full,
         };

@@ -29,8 +29,9 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
     public ValueTask<MemberInfo> AddReplicaAsync(
         string peerUrl,
         CancellationToken cancellationToken,
-        Author? author = null
-    ) => AddAsync(peerUrl, MemberKind.ReadReplica, author, cancellationToken);
+        Author? author = null,
+        bool isStandby = false
+    ) => AddAsync(peerUrl, isStandby ? MemberKind.Standby : MemberKind.ReadReplica, author, cancellationToken);
 
     private async ValueTask<MemberInfo> AddAsync(
         string peerUrl,
@@ -74,7 +75,8 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
             .ConfigureAwait(false);
         return new MemberInfo(added!.Id.Value, "", [address], [], IsNonVoting: true)
         {
-            IsReplica = kind == MemberKind.ReadReplica,
+            IsReplica = added.IsReplica,
+            IsStandby = kind == MemberKind.Standby,
         };
     }
 
@@ -169,11 +171,6 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
                 if (member.Kind == MemberKind.Voter)
                 {
                     throw new KvException(KvErrorCode.MemberAlreadyVoting);
-                }
-
-                if (member.Kind == MemberKind.ReadReplica)
-                {
-                    throw new KvException(KvErrorCode.MemberIsReplica);
                 }
 
                 if (Promotion.FindObstacle(context.View, current, member.Id) is { } obstacle)

@@ -17,7 +17,11 @@ public sealed class OldMembers
     private readonly BackupOrigin _origin;
     private readonly GreetingCall[] _calls;
 
-    private OldMembers(BackupOrigin origin, GreetingCall[] calls) => (_origin, _calls) = (origin, calls);
+    private OldMembers(BackupOrigin origin, GreetingCall[] calls) 
+    {
+        _origin = origin;
+        _calls = calls;
+    }
 
     /// <summary>Gets the clause that says who has a leader, or null if nobody who answered has one.</summary>
     public string? Objection =>

@@ -50,7 +50,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
         {
             var view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
             CoverStoredData(view);
-            _wasNonVoting |= store.Status.AwaitsPromotion;
+            _wasNonVoting |= store.Status.IsNonVoting;
             directory.RequireFeatureLevel(GetOwnSettings(view).StoredLevel);
             if (GetNextCommand(view) is not { } command)
             {

@@ -176,6 +176,8 @@ internal sealed class MemberStart
         var (plan, survey) = _pending ?? throw new InvalidOperationException("The member has started before.");
         _pending = null;
         using var backupFile = survey.BackupFile;
+
+        // The first member to bootstrap draws the cluster's ID now, and gives it its generation below.
         var clusterId = MemberIdentity.CreateRandomId();
         var place = joined is JoinStep.Found founding
             ? StartDecision.Found(plan, founding, Generation.First(clusterId, unixMs: 0))

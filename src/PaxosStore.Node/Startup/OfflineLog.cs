@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using System.Text;
 using Akka.Actor;
@@ -53,9 +54,6 @@ public sealed class OfflineLog : IDisposable
     /// <summary>Describes damage to the journal; null if none was found.</summary>
     public string? Damage { get; private init; }
 
-    /// <summary>Whether the journal has any record.</summary>
-    public bool HasJournal { get; private init; }
-
     /// <summary>The cluster, as the identity file names it; null if that file is lost.</summary>
     public Generation? Generation { get; private init; }
 
@@ -64,6 +62,8 @@ public sealed class OfflineLog : IDisposable
 
     /// <summary>Describes what <see cref="Export"/> has left out for damaged values; null if nothing.</summary>
     public string? Loss { get; private set; }
+
+    private bool HasJournal { get; init; }
 
     private ulong ClusterId { get; init; }
 
@@ -80,6 +80,20 @@ public sealed class OfflineLog : IDisposable
     public static OfflineLog Read(MemberSettings settings, long through, bool skipsMissing = false) =>
         Read(settings.DataDirectory, through, maxSnapshot: through, skipsMissing, settings);
 
+    /// <summary>
+    /// Returns why the log can't become a new cluster, or null. That cluster keeps no promise of the old one, so damage
+    /// matters only where it hides data.
+    /// </summary>
+    public string? FindObstacleToRecovery() =>
+        this switch
+        {
+            { MissingSlot: { } slot } =>
+                $"its journal lacks slot {slot}, and only 'paxosctl offline export' can save a part",
+            { LastSlot: 0 } => "it has never received the cluster's data",
+            { HasJournal: false } => "its journal is missing, and only 'paxosctl offline export' can save a part",
+            _ => null,
+        };
+
     /// <summary>Closes the connection to the journal's database.</summary>
     public void Dispose() => Database?.Dispose();
 
@@ -94,10 +108,14 @@ public sealed class OfflineLog : IDisposable
     {
         using var directory = DataDirectory.Open(path);
         var identity = directory.ReadIdentity();
-        var database = identity?.Storage == JournalKind.Sql ? OpenDatabase(settings) : null;
+        var isInDatabase = identity is null ? settings?.Sql is not null : identity.Storage == JournalKind.Sql;
+        var database = isInDatabase ? OpenDatabase(settings) : null;
         try
         {
-            return Read(directory, identity, database, through, Math.Min(through, maxSnapshot), skipsMissing);
+            var journal = database is null
+                ? OpenFiles(path)
+                : OpenRows(database, identity?.Owner ?? FindOwner(directory, settings!.Sql!, database));
+            return Read(directory, identity, journal, through, Math.Min(through, maxSnapshot), skipsMissing, database);
         }
         catch
         {
@@ -115,25 +133,46 @@ public sealed class OfflineLog : IDisposable
                     + "PAXOSSTORE_STORAGE_CONNECTION and PAXOSSTORE_STORAGE_PROVIDER as for the member"
             );
 
-    private static (JournalContents, JournalSource) OpenJournal(string path, ActorSystem? database, MemberIdentity? owner)
+    private static (JournalContents, JournalSource) OpenFiles(string path)
     {
         var files = DataDirectory.GetJournalPath(path);
-        return RuntimeFeature.IsDynamicCodeSupported && database is not null
-            ? (JournalReader.ReadAsync(database, owner!).GetAwaiter().GetResult(), JournalReader.Open(database, owner!))
-            : (JournalContents.ReadFiles(files), JournalContents.OpenFiles(files));
+        return (JournalContents.ReadFiles(files), JournalContents.OpenFiles(files));
+    }
+
+    private static (JournalContents, JournalSource) OpenRows(ActorSystem database, MemberIdentity owner) =>
+        RuntimeFeature.IsDynamicCodeSupported
+            ? (JournalReader.ReadAsync(database, owner).GetAwaiter().GetResult(), JournalReader.Open(database, owner))
+            : throw new UnreachableException();
+
+    /// <summary>Finds the journal of a directory that has lost its identity file, by the ID in its snapshots.</summary>
+    private static MemberIdentity FindOwner(DataDirectory directory, IJournalDatabase sql, ActorSystem database)
+    {
+        var ids = new SnapshotFiles(directory.SnapshotPath, directory.Values, NullLogger.Instance)
+            .List()
+            .Select(snapshot => snapshot.DirectoryId)
+            .ToList();
+        var journals = sql.OpenTable(database.Settings.Config).ListAsync().GetAwaiter().GetResult();
+        var owners = journals.Select(journal => journal.Owner).OfType<MemberIdentity>();
+        return owners.Where(owner => ids.Count == 0 || ids.Contains(owner.DirectoryId)).ToList() is [var only]
+            ? only
+            : throw new MemberStartupException(
+                $"{directory.Path} has no readable identity file, and nothing else shows which journal in the database "
+                    + "is its own: use another member's directory or a backup"
+            );
     }
 
     private static OfflineLog Read(
         DataDirectory directory,
         DirectoryIdentity? identity,
-        ActorSystem? database,
+        (JournalContents, JournalSource) opened,
         long through,
         long maxSnapshot,
-        bool skipsMissing
+        bool skipsMissing,
+        ActorSystem? database
     )
     {
         var path = directory.Path;
-        var (journal, source) = OpenJournal(path, database, identity?.Owner);
+        var (journal, source) = opened;
         var member = identity?.Owner
             ?? (journal.Owners is [var only] ? only : null)
             ?? throw new MemberStartupException(

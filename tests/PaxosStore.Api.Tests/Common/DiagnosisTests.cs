@@ -94,15 +94,43 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
-    public void The_successor_of_a_cluster_is_the_reference_whoever_answers_first()
+    public void A_later_generation_is_the_reference_whoever_answers_first()
     {
         Start(3);
-        var recovered = _statuses[3].Status with { ClusterId = 0xB, LeaderId = 3, Lineage = new(Root: 0, Order: 1) };
+        var recovered = _statuses[3].Status with { ClusterId = 0xB, LeaderId = 3, Generation = new(StoreId: 0, Number: 1, ClusterId: 0xB) };
 
         var diagnosis = new Diagnosis([Observe(1), new Observation(recovered, [_members[3]], [])], [], Now);
 
         Assert.Contains("b has replaced the cluster of n1", diagnosis.Findings[0].Advice, Ordinal);
         Assert.Equal(["n3"], diagnosis.Members.Select(member => member.Name));
+    }
+
+    [Fact]
+    public void Former_members_are_listed_until_they_are_fenced()
+    {
+        Start(1);
+        FormerMember[] former = [new("a", "http://a:1"), new("b", "http://b:1")];
+        Change(1, status => MemberStatus.TryDecode((status with { State = State with { FormerMembers = former } }).Encode())!);
+
+        var problem = Assert.Single(Problems("fencing"));
+
+        Assert.Equal("2 former members may still serve old data: a (http://a:1), b (http://b:1)", problem.Message);
+        Assert.Equal("paxosctl member forget a b", problem.Command);
+    }
+
+    [Fact]
+    public void Voters_that_wait_for_the_standby_are_told_the_override_and_not_a_recovery()
+    {
+        Start(3);
+        foreach (var id in (ulong[])[1, 2, 3])
+        {
+            Change(id, status => status with { LeaderId = 0, State = null, AwaitedStandbys = ["r1"] });
+        }
+
+        var problem = Assert.Single(Problems("quorum"));
+
+        Assert.Contains("until the standby r1 answers", problem.Message, Ordinal);
+        Assert.Equal("paxosctl start-without-standby", problem.Command);
     }
 
     [Fact]

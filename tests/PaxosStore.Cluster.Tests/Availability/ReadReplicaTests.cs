@@ -130,10 +130,6 @@ public sealed class ReadReplicaTests : IDisposable
         var member = await new Membership(cluster).MemberAsync(replica);
         Assert.True(member is { IsLearner: true, IsReplica: true });
         var members = cluster.Clients[0].Cluster;
-        var refused = await Assert.ThrowsAsync<RpcException>(() =>
-            members.MemberPromoteAsync(new() { ID = member.ID }).ResponseAsync
-        );
-        Assert.Equal("etcdserver: cannot promote a read replica", refused.Status.Detail);
 
         // --max-learners is 1, and the replicas leave that place free.
         var learner = await members.MemberAddAsync(new() { PeerURLs = { "http://127.0.0.1:1" }, IsLearner = true });

@@ -122,7 +122,8 @@ internal sealed partial record FuzzTarget(
 
     private byte[] ComputeDigest(long slot, long maxSnapshot)
     {
-        var view = OfflineLog.Read(Member.DataDirectory, slot, maxSnapshot).Replay(CancellationToken.None).View;
+        using var log = OfflineLog.Read(Member.DataDirectory, slot, maxSnapshot);
+        var view = log.Replay(CancellationToken.None).View;
         Assert.Equal(slot, view.AppliedSlot);
         return view.ComputeDigest();
     }

@@ -43,7 +43,8 @@ public sealed class StoredFormatTests
                 await PaxosctlAsync(
                     "offline",
                     "restore",
-                    "--allow-open-access",
+                    "--replace",
+"--allow-open-access",
                     backup,
                     "--data-dir",
                     member.Process.DataDirectory
@@ -72,7 +73,8 @@ public sealed class StoredFormatTests
             await PaxosctlAsync(
                 "offline",
                 "restore",
-                "--allow-open-access",
+                "--replace",
+"--allow-open-access",
                 newest,
                 "--data-dir",
                 member.Process.DataDirectory

@@ -155,7 +155,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
             Identity = identity,
             Journal = await JournalReader.ReadAsync(Sys, _member.Identity),
         };
-        var refusal = Assert.IsType<StartRefusal>(StartDecision.Decide(disk, new StartFlags("data", identity, 1)));
+        var refusal = Assert.IsType<StartRefusal>(StartDecision.Decide(disk, new StartFlags("data", identity)));
         Assert.Contains("is damaged", refusal.Reason, StringComparison.Ordinal);
     }
 

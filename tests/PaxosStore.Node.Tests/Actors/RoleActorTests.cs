@@ -6,6 +6,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Fencing;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Startup;
@@ -314,6 +315,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             store,
             _directory,
             start,
+            new SplitBrainGuard(member, _directory, tls: null, NullLogger.Instance, _ => { }, new(canceled: true)),
             NullLogger.Instance,
             r => reason.TrySetResult(r),
             CancellationToken.None

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Wire;
 
@@ -343,7 +344,7 @@ public sealed class JoinTests
     {
         var other = Voters("d", "e");
         other = other.With([.. other.Members, new Member(NewId, MemberKind.Candidate, "url-a")], 1);
-        RunMembers(other, "de", policy => policy with { ClusterId = 8, Leader = Id("d") });
+        RunMembers(other, "de", policy => policy with { Generation = Generation.First(8, 0), Leader = Id("d") });
         RunEmpty("b", "c");
         var attempt = Attempt(First, "b", "c");
         attempt.AddPeer("url-d", _now);
@@ -356,7 +357,7 @@ public sealed class JoinTests
     public void A_survivor_of_a_former_cluster_does_not_delay_a_replacement()
     {
         var former = new Configuration(7, Configuration.DefaultAlpha, Voters("a", "b", "c", "d").Members);
-        RunMembers(former, "d", policy => policy with { ClusterId = 8, Leader = null });
+        RunMembers(former, "d", policy => policy with { Generation = Generation.First(8, 0), Leader = null });
         RunMembers(Voters("a", "b", "c"), "ab");
         var attempt = Attempt(Founder);
         attempt.AddPeer("url-d", _now);
@@ -369,7 +370,7 @@ public sealed class JoinTests
     [Fact]
     public void Another_cluster_at_a_stale_address_does_not_prevent_a_replacement()
     {
-        RunMembers(Voters("d"), "d", policy => policy with { ClusterId = ClusterId + 1, Leader = Id("d") });
+        RunMembers(Voters("d"), "d", policy => policy with { Generation = Generation.First(8, 0), Leader = Id("d") });
         RunMembers(Voters("a", "b", "c"), "ab");
 
         Assert.IsType<JoinStep.Ask>(Run(Attempt(Founder, "a", "b", "d")));
@@ -395,7 +396,7 @@ public sealed class JoinTests
         ImmutableArray<MemberId> known = [.. "abcde".Select(other => Id($"{other}"))];
         return new JoinPolicy
         {
-            ClusterId = ClusterId,
+            Generation = Generation.First(ClusterId, 0),
             Self = Id(name),
             Name = name,
             PeerUrl = $"url-{name}",

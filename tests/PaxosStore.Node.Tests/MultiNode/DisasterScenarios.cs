@@ -137,7 +137,7 @@ public sealed class DisasterScenarios
 
         Assert.Equal("1", cluster.Local("c", "last"));
         await cluster.EventuallyAsync("the marker is gone", () =>
-            !File.Exists(Path.Combine(cluster.DirectoryOf("c"), "recover.json"))
+            !File.Exists(Path.Combine(cluster.DirectoryOf("c"), DataFileNames.Restore))
         );
 
         cluster.Wipe("a");

@@ -5,6 +5,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Storage;
+using PaxosStore.Node.Tests.Startup;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.MultiNode;
@@ -81,7 +82,8 @@ internal sealed class InProcessCluster : IAsyncDisposable
         string name,
         IEnumerable<string> members,
         bool existing = false,
-        Func<MemberSettings, MemberSettings>? adjust = null
+        Func<MemberSettings, MemberSettings>? adjust = null,
+        string options = ""
     )
     {
         var settings = MemberSettings.FromConfig(
@@ -92,6 +94,7 @@ internal sealed class InProcessCluster : IAsyncDisposable
                 paxosstore {
                   request-timeout = 3s
                   {{_common}}
+                  {{options}}
                   name = "{{name}}"
                   data-dir = "{{DirectoryOf(name)}}"
                   listen-peer-urls = "{{PeerUrl(name)}}"
@@ -180,17 +183,13 @@ internal sealed class InProcessCluster : IAsyncDisposable
         return [.. backup.Chunks().SelectMany(chunk => chunk.ToArray())];
     }
 
-    /// <summary>Marks a directory as <c>paxosctl offline recover</c> does.</summary>
-    public Task RequestRecoveryAsync(string name) =>
-        File.WriteAllTextAsync(Path.Combine(DirectoryOf(name), "recover.json"), """{"revisionBump":null}""", End);
+    /// <summary>Prepares a recovery of a stopped member, and returns the path of its old directory.</summary>
+    public Task<string> RequestRecoveryAsync(string name, IJournalDatabase? sql = null, long? revisionBump = null) =>
+        DiskDamage.RecoverAsync(DirectoryOf(name), sql, revisionBump);
 
-    /// <summary>Prepares a directory as <c>paxosctl offline restore</c> does.</summary>
-    public async Task RequestRestoreAsync(string name, byte[] backup)
-    {
-        Directory.CreateDirectory(DirectoryOf(name));
-        await File.WriteAllBytesAsync(Path.Combine(DirectoryOf(name), "restore.snapshot"), backup, End);
-        await File.WriteAllTextAsync(Path.Combine(DirectoryOf(name), "restore.json"), """{"revisionBump":1000}""", End);
-    }
+    /// <summary>Prepares a directory as <c>paxosctl offline restore</c> does, by default with --replace.</summary>
+    public Task RequestRestoreAsync(string name, byte[] backup, RestoreRequest? request = null) =>
+        DiskDamage.RestoreAsync(DirectoryOf(name), backup, request ?? new(RevisionBump: 1000) { Replaces = true });
 
     /// <summary>Waits until the condition holds.</summary>
     public async Task EventuallyAsync(string what, Func<bool> holds)

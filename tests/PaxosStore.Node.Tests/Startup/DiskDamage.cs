@@ -6,6 +6,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Tests.Startup;
@@ -13,6 +14,35 @@ namespace PaxosStore.Node.Tests.Startup;
 /// <summary>Finds, damages and compares the files of a stopped member.</summary>
 internal static class DiskDamage
 {
+    /// <summary>Does what <c>paxosctl offline recover</c> does, without asking the old members first.</summary>
+    /// <returns>The path of the old directory.</returns>
+    public static async Task<string> RecoverAsync(string directory, IJournalDatabase? sql, long? revisionBump = null)
+    {
+        byte[] bytes;
+        var settings = TestMember.Settings($"data-dir = \"{directory}\"") with { Sql = sql };
+        using (var log = OfflineLog.Read(settings, long.MaxValue))
+        {
+            Assert.Null(log.FindObstacleToRecovery());
+            using var backup = log.Export(CancellationToken.None);
+            bytes = [.. backup.Chunks().SelectMany(chunk => chunk.ToArray())];
+        }
+
+        // A pooled connection would keep using a SQLite file that has moved with the directory.
+        Microsoft.Data.Sqlite.SqliteConnection.ClearAllPools();
+        var kept = $"{directory}.before-recovery-{Guid.NewGuid():N}";
+        Directory.Move(directory, kept);
+        await RestoreAsync(directory, bytes, new(revisionBump) { Replaces = true, RecoveredFrom = kept });
+        return kept;
+    }
+
+    /// <summary>Writes the files of <c>paxosctl offline restore</c>.</summary>
+    public static async Task RestoreAsync(string directory, byte[] backup, RestoreRequest request)
+    {
+        Directory.CreateDirectory(directory);
+        await File.WriteAllBytesAsync(Path.Combine(directory, DataFileNames.Backup), backup);
+        await File.WriteAllTextAsync(Path.Combine(directory, DataFileNames.Restore), request.ToJson());
+    }
+
     /// <summary>Returns the journal segments, oldest first.</summary>
     public static string[] Segments(string directory) =>
         [.. Directory.GetFiles(Path.Combine(directory, "journal"), "*.log").Order(StringComparer.Ordinal)];

@@ -41,19 +41,10 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     {
         await StartAsync();
         await _cluster.StopAsync("a");
-        var disk = new DiskFacts { Identity = IdentityFile.Decode(File.ReadAllText(Path.Combine(Home, "identity"))) };
-        var firstWrite = JournalContents.OpenFiles(_cluster.JournalOf("a"))(1, 1).Single();
-        var identity = disk.Identity! with { Extent = new JournalExtent { LastWrite = 1 } };
-        disk = disk with
-        {
-            Identity = identity,
-            Journal = new JournalContents().Add(firstWrite),
-            RecoverRequested = true,
-        };
 
-        var refusal = Assert.IsType<StartRefusal>(StartDecision.Decide(disk, new StartFlags("data", identity, 1)));
+        using var log = OfflineLog.Read(Home, through: 0);
 
-        Assert.Contains("never received the cluster's data", refusal.Reason, StringComparison.Ordinal);
+        Assert.Equal("it has never received the cluster's data", log.FindObstacleToRecovery());
     }
 
     [Theory]
@@ -74,7 +65,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
             HasSnapshotFiles = true,
         };
 
-        var outcome = StartDecision.Decide(disk, new StartFlags("data", identity, 1) { HasPeers = hasPeers });
+        var outcome = StartDecision.Decide(disk, new StartFlags("data", identity) { HasPeers = hasPeers });
 
         Assert.Equal(StartAction.Join, Assert.IsType<StartPlan>(outcome).Action);
     }
@@ -89,7 +80,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         await StartAsync(Adjust);
         await _cluster.FillAsync("a", "k", 120);
         var before = _cluster["a"].Store.View;
-        await (recovers ? RequestRecoveryAsync() : Task.CompletedTask);
+        await (recovers ? RequestRecoveryAsync(Database) : Task.CompletedTask);
 
         await StartAsync(Adjust);
 
@@ -147,7 +138,6 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [InlineData("journal.damaged-1/0000000000000001.log", "'identity' is missing")]
     [InlineData("restore.snapshot", "'paxosctl offline restore' again")]
     [InlineData("restore.json", "'paxosctl offline restore' again")]
-    [InlineData("recover.json", "on another member")]
     public async Task A_directory_with_existing_data_does_not_bootstrap_a_cluster(string file, string step)
     {
         var path = Path.Combine(Home, file);
@@ -185,7 +175,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     {
         var member = new MemberIdentity(ClusterId: 0, new(1), DirectoryId: 1);
         var founder = new DirectoryIdentity(member, "a", Consensus.LogBase.Initial(new([member.Self])));
-        var flags = new StartFlags("data", founder, 1) { Founding = 5, AutoFound = autoFound };
+        var flags = new StartFlags("data", founder) { Founding = 5, AutoFound = autoFound };
 
         // An earlier start may have waited as a founder, before its request was withdrawn.
         var disk = new DiskFacts { FoundingRequested = isRequested, Joining = new JoiningDirectory(2, Founding: 5) };
@@ -303,14 +293,11 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_recovery_adds_the_requested_bump_and_rejects_none()
+    public async Task A_recovery_adds_the_requested_bump()
     {
         await StartAsync();
         var revision = _cluster["a"].Store.View.Revision;
-        await RequestRecoveryAsync("""{"revisionBump":0}""");
-        await RefusedAsync("recover.json: the revision bump is too small");
-
-        await File.WriteAllTextAsync(Path.Combine(Home, "recover.json"), """{"revisionBump":500}""");
+        await RequestRecoveryAsync(revisionBump: 500);
         await StartAsync();
 
         // The start has written one key.
@@ -380,12 +367,16 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         await RefusedAsync("--storage-connection", settings => settings with { Sql = empty });
     }
 
-    [Fact]
-    public async Task A_member_with_a_database_recovers()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_member_with_a_database_recovers(bool hasLostIdentity)
     {
         var old = await StartAsync(settings => settings with { Sql = Database });
         await _cluster.PutAsync("a", "k", "1");
-        await RequestRecoveryAsync();
+        await _cluster.StopAsync("a");
+        File.Delete(Path.Combine(Home, hasLostIdentity ? "identity" : "nothing"));
+        await RequestRecoveryAsync(Database);
         for (var i = 0; i < 2; i++)
         {
             Assert.NotEqual(old.ClusterId, (await StartAsync(settings => settings with { Sql = Database })).ClusterId);
@@ -394,14 +385,15 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task Recovery_works_without_an_identity_file_and_keeps_the_old_files()
+    public async Task Recovery_works_without_an_identity_file_and_changes_no_old_file()
     {
         await StartAsync();
         var count = await _cluster.FillUntilTruncatedAsync("a");
-        await RequestRecoveryAsync();
+        await _cluster.StopAsync("a");
         File.Delete(Path.Combine(Home, "identity"));
-        var old = DiskDamage.Segments(Home).Concat(DiskDamage.Snapshots(Home)).Select(DiskDamage.Hash).ToHashSet();
+        var old = HashFiles(Home);
 
+        var kept = await RequestRecoveryAsync();
         await StartAsync();
 
         for (var i = 0; i < count; i++)
@@ -409,12 +401,10 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
             Assert.Equal($"{i}", _cluster.Local("a", $"k{i}"));
         }
 
-        await _cluster.FillUntilTruncatedAsync("a");
-        await _cluster.StopAsync("a");
-        Assert.Superset(
-            old,
-            Directory.GetFiles(Home, "*", SearchOption.AllDirectories).Select(DiskDamage.Hash).ToHashSet()
-        );
+        Assert.Equal(old, HashFiles(kept));
+
+        static string[] HashFiles(string directory) =>
+            [.. Directory.GetFiles(directory, "*", SearchOption.AllDirectories).Order().Select(DiskDamage.Hash)];
     }
 
     [Fact]
@@ -468,10 +458,10 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         Assert.Contains(step, reason, StringComparison.Ordinal);
     }
 
-    private async Task RequestRecoveryAsync(string request = """{"revisionBump":null}""")
+    private async Task<string> RequestRecoveryAsync(IJournalDatabase? sql = null, long? revisionBump = null)
     {
         await _cluster.StopAsync("a");
-        await File.WriteAllTextAsync(Path.Combine(Home, "recover.json"), request);
+        return await _cluster.RequestRecoveryAsync("a", sql, revisionBump);
     }
 
     /// <summary>

@@ -112,7 +112,7 @@ public sealed partial class SqlStorageTests
         await cluster.StopAsync("a");
         var old = site.JournalOf("a");
 
-        await cluster.RequestRecoveryAsync("a");
+        await cluster.RequestRecoveryAsync("a", site.Sql);
         await site.FormAsync("a");
         await site.SweepAsync("a");
         await site.JournalsAreAsync(old, site.JournalOf("a"));
@@ -217,6 +217,8 @@ public sealed partial class SqlStorageTests
         private int _sweeps;
 
         public InProcessCluster Cluster { get; } = new();
+
+        public SqlStorage Sql => sql;
 
         public void Start(string name, string[] members, bool existing = false) =>
             Cluster.Start(name, members, existing, adjust: settings => settings with { Sql = sql });

@@ -77,7 +77,7 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
             Assert.Equal(1, await damage.ExecuteNonQueryAsync());
         }
 
-        await File.WriteAllTextAsync(Path.Combine(_path, DataFileNames.Recover), """{"revisionBump":1000}""");
+        Directory.Delete(await Startup.DiskDamage.RecoverAsync(_path, sql), recursive: true);
         await using var recovered = PaxosMember.Start(settings, NullLogger.Instance);
         await recovered.Ready.WaitAsync(MaxWait);
         Assert.Equal("last", Commands.Text(recovered.Store.View.Range(Commands.Range("late"))));

@@ -107,16 +107,11 @@ public sealed class GoldenBytesTests : TestKit
         ["JoinRequest+Agreed"] = "280531AB000000000000003801400148005802",
         ["JoinAnswer"] =
             "09AB000000000000001144330000000000001A47080810461A410805123D080410401A150922110000000000001A0A68"
-            + "7474703A2F2F613A311A1709443300000000000010021A0A687474703A2F2F623A322177000000000000004006",
+            + "7474703A2F2F613A311A1709443300000000000010021A0A687474703A2F2F623A32217700000000000000400651CD00"
+            + "0000000000005805",
         ["JoinAnswer+Empty"] = "22026E6F29EF0000000000000030053A0161491200000000000000",
-        ["AddressClaim"] = "09AB0000000000000011CD0000000000000018052201742A01613201623A016E400148015006",
-        ["Superseded"] = "09AB0000000000000011CD000000000000001A0161",
 
         // These include optional fields.
-        ["JoinAnswer+Lineage"] =
-            "09AB000000000000001144330000000000001A47080810461A410805123D080410401A150922110000000000001A0A68"
-            + "7474703A2F2F613A311A1709443300000000000010021A0A687474703A2F2F623A32217700000000000000400651CD00"
-            + "00000000000058056006",
         ["StateChecksum+Version"] = "09AB0000000000000011CD00000000000000BA020F080119020000000000000028033004",
         ["Accept+NotifyLearners"] =
             "09AB0000000000000011CD000000000000006A5F0A0B080311221100000000000010091A4A080310461880D095FFBC31"
@@ -136,12 +131,6 @@ public sealed class GoldenBytesTests : TestKit
         ["Reconfigure+Replaces"] =
             "09AB0000000000000011CD00000000000000AA022508061221080510401A120922110000000000002905000000000000"
             + "00210100000000000000",
-        ["Superseded+Inherited"] = "09AB0000000000000011CD000000000000001A01612001",
-        ["AddressClaim+Inherited"] = "09AB000000000000002201742A01613201625800",
-        ["JoinAnswer+Predecessor"] =
-            "09AB000000000000001144330000000000001A47080810461A410805123D080410401A150922110000000000001A0A68"
-            + "7474703A2F2F613A311A1709443300000000000010021A0A687474703A2F2F623A32217700000000000000400651CD00"
-            + "000000000000580660066805720161720162",
     };
 
     private readonly PaxosSerializer _serializer;
@@ -172,7 +161,7 @@ public sealed class GoldenBytesTests : TestKit
     {
         Assert.Equal(Golden.Keys.Order(), Samples.All.Select(s => s.Name).Order());
         Assert.Equal(
-            ["J", "JQ", "JR", "MC", "MS", "P"],
+            ["J", "JQ", "JR", "P"],
             Samples.All.Select(s => _serializer.Manifest(s.Message)).Distinct().Order()
         );
         Assert.Equal(4710, _serializer.Identifier);
@@ -193,6 +182,24 @@ public sealed class GoldenBytesTests : TestKit
                 Assert.Equal(Golden[name], Hex(Read(later, name)));
                 break;
         }
+    }
+
+    [Fact]
+    public void A_greeting_matches_its_golden_bytes()
+    {
+        const string Bytes =
+            "0A0A687474703A2F2F613A31121409CD00000000000000100519AB00000000000000180122060A016E120174"
+            + "2A240A1409CD00000000000000100619EF00000000000000120A687474703A2F2F623A321801";
+        var greeting = new Greeting("http://a:1", new(StoreId: 0xCD, Number: 5, ClusterId: 0xAB))
+        {
+            HasLeader = true,
+            Callee = new ListedVoter("n", "t"),
+            Fence = new Fence(new(StoreId: 0xCD, Number: 6, ClusterId: 0xEF), "http://b:2", IsDurable: true),
+        };
+
+        Assert.Equal(Bytes, Convert.ToHexString(Greeting.Encode(greeting)));
+        Assert.Equal(greeting, Greeting.Decode(Convert.FromHexString(Bytes)));
+        Assert.ThrowsAny<IOException>(() => Greeting.Decode(Convert.FromHexString(Bytes.AsSpan(0, 24))));
     }
 
     [Fact]

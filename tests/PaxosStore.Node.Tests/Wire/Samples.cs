@@ -1,5 +1,4 @@
 using PaxosStore.Consensus;
-using PaxosStore.Formats;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
@@ -196,41 +195,9 @@ internal static class Samples
                 "JoinAnswer",
                 new JoinAnswer(0, default, "", JoinVerdict.Named, "")
                 {
-                    Cluster = new ClusterOutline(0xAB, new MemberId(0x3344), Base),
+                    Cluster = new ClusterOutline(new(StoreId: 0xCD, Number: 5, ClusterId: 0xAB), new(0x3344), Base),
                 }
             ),
-            (
-                "JoinAnswer+Lineage",
-                new JoinAnswer(0, default, "", JoinVerdict.Named, "")
-                {
-                    Cluster = new ClusterOutline(0xAB, new MemberId(0x3344), Base)
-                    {
-                        Lineage = new Lineage(0xCD, 5, 6),
-                    },
-                }
-            ),
-            (
-                "AddressClaim",
-                new AddressClaim(0xAB, new Lineage(0xCD, 5, 6), "t", "a", "b")
-                {
-                    MemberName = "n",
-                    IsFromVoter = true,
-                    HasLeader = true,
-                }
-            ),
-            (
-                "JoinAnswer+Predecessor",
-                new JoinAnswer(0, default, "", JoinVerdict.Named, "")
-                {
-                    Cluster = new ClusterOutline(0xAB, new MemberId(0x3344), Base)
-                    {
-                        Lineage = new Lineage(0xCD, 5).Next(6, ["a", "b"], ["a"]),
-                    },
-                }
-            ),
-            ("AddressClaim+Inherited", new AddressClaim(0xAB, default, "t", "a", "b") { InheritedFrom = 0 }),
-            ("Superseded+Inherited", new Superseded(0xAB, 0xCD, "a", IsInherited: true)),
-            ("Superseded", new Superseded(0xAB, 0xCD, "a")),
             (
                 "JoinAnswer+Empty",
                 new JoinAnswer(0xEF, new TimeSpan(5), "a", JoinVerdict.Empty, "no") { FounderDirectory = 0x12 }

@@ -307,7 +307,7 @@ internal sealed class Hosts(
         var governing = member.Learner.ActiveConfigurations;
         return new JoinPolicy
         {
-            ClusterId = _clusterId,
+            Generation = Kv.Machine.Generation.First(_clusterId, unixMs: 0),
             Self = member.Id,
             Name = host.Name,
             PeerUrl = host.Address,

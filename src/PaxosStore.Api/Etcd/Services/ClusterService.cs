@@ -27,9 +27,10 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     public override async Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context)
     {
         var url = PeerUrls.GetSingle(request.PeerURLs);
-        var added = request.IsReplica
-            ? await admin.AddReplicaAsync(url, context.CancellationToken, context.Store().Client)
-            : await admin.AddMemberAsync(url, request.IsLearner, context.CancellationToken, context.Store().Client);
+        var author = context.Store().Client;
+        var added = request.IsReplica || request.IsStandby
+            ? await admin.AddReplicaAsync(url, context.CancellationToken, author, request.IsStandby)
+            : await admin.AddMemberAsync(url, request.IsLearner, context.CancellationToken, author);
         var status = store.Status;
         var reply = new MemberAddResponse { Header = CreateHeader(status), Member = ToWire(added) };
 
@@ -92,6 +93,7 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
             Name = member.Name,
             IsLearner = member.IsNonVoting,
             IsReplica = member.IsReplica,
+            IsStandby = member.IsStandby,
         };
         wire.PeerURLs.AddRange(member.PeerUrls);
         wire.ClientURLs.AddRange(member.ClientUrls);

@@ -1,0 +1,286 @@
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Startup;
+
+namespace PaxosStore.Node.Tests.MultiNode;
+
+/// <summary>Tests the rules against split brain with real members. The simulator enumerates the rules alone.</summary>
+[Trait("Suite", "Long")]
+public sealed class SplitBrainScenarios
+{
+    private static readonly string[] Three = ["a", "b", "c"];
+    private static readonly string[] Lost = ["a", "b"];
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_lost_majority_that_returns_is_fenced_and_keeps_its_data(bool recovers)
+    {
+        await using var cluster = new InProcessCluster();
+        var backup = await LoseAllAsync(cluster);
+        if (recovers)
+        {
+            await cluster.RequestRecoveryAsync("c");
+        }
+        else
+        {
+            cluster.Wipe("c");
+            await cluster.RequestRestoreAsync("c", backup);
+        }
+
+        cluster.Start("c", ["c"]);
+        await cluster.PutAsync("c", "color", "new");
+        await FormerMembersAreAsync(cluster, "c", Lost);
+
+        Array.ForEach(Lost, name => cluster.Start(name, Three));
+
+        await Task.WhenAll(Lost.Select(name => AssertFencedAsync(cluster, name, by: "c")));
+        await FormerMembersAreAsync(cluster, "c", []);
+        foreach (var name in Lost)
+        {
+            using var log = OfflineLog.Read(cluster.DirectoryOf(name), long.MaxValue);
+            Assert.Equal("old", Commands.Text(log.Replay(cluster.End).View.Range(Commands.Range("color"))));
+        }
+
+        cluster.Wipe("a");
+        await cluster.JoinAsync("a", via: "c");
+        Assert.Equal("new", await cluster.GetAsync("a", "color"));
+    }
+
+    [Fact]
+    public async Task A_recovery_can_be_taken_back_as_the_message_says()
+    {
+        await using var cluster = new InProcessCluster();
+        await LoseAllAsync(cluster);
+        var kept = await cluster.RequestRecoveryAsync("c");
+        cluster.Start("c", Three);
+        await cluster.PutAsync("c", "color", "new");
+        cluster.Start("a", Three);
+        await AssertFencedAsync(cluster, "a", by: "c");
+
+        await cluster.StopAsync("c");
+        cluster.Wipe("c");
+        Directory.Move(kept, cluster.DirectoryOf("c"));
+        File.Delete(Path.Combine(cluster.DirectoryOf("a"), DataFileNames.Fenced));
+        cluster.Start("a", Three);
+        cluster.Start("c", Three);
+
+        Assert.Equal("old", await cluster.GetAsync("c", "color"));
+    }
+
+    /// <summary>No old member knows a new address, and the caller has the list only from a snapshot.</summary>
+    [Fact]
+    public async Task A_member_that_joined_the_new_cluster_fences_the_old_ones_until_they_are_forgotten()
+    {
+        await using var cluster = new InProcessCluster("snapshot-count = 40");
+        await cluster.RequestRestoreAsync("x", await LoseAllAsync(cluster));
+        cluster.Start("x", ["x"]);
+        await cluster.FillUntilTruncatedAsync("x");
+        var gone = cluster["x"].Store.View.Cluster.FormerMembers.Single(former => former.Name == "c");
+        await cluster["x"].Admin.RemoveMemberAsync(gone.Id, cluster.End);
+        await cluster.JoinAsync("y", via: "x");
+        await cluster.VotesAsync("y", voters: 2);
+        await cluster.StopAsync("x");
+        await cluster.StopAsync("y");
+        cluster.Start("y", ["y"]);
+        await FormerMembersAreAsync(cluster, "y", Lost);
+
+        cluster.Start("a", Three);
+
+        await AssertFencedAsync(cluster, "a", by: "y");
+        cluster.Start("x", ["x"]);
+        await FormerMembersAreAsync(cluster, "x", ["b"]);
+    }
+
+    [Fact]
+    public async Task A_replacement_beside_a_leader_is_refused_for_good_unless_it_is_forced()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        var backup = cluster.Backup("c");
+        await cluster.StopAsync("c");
+        await cluster.PutAsync("a", "color", "old");
+        var kept = await cluster.RequestRecoveryAsync("c");
+
+        cluster.Start("c", Three);
+
+        var refusal = await cluster.FailureAsync("c");
+        Assert.Contains("still has a leader", refusal, StringComparison.Ordinal);
+        Assert.Contains(kept, refusal, StringComparison.Ordinal);
+        await cluster.StopAsync("c");
+        Assert.Equal(refusal, Assert.Throws<MemberStartupException>(() => cluster.Start("c", Three)).Message);
+        Assert.Equal("old", await cluster.GetAsync("b", "color"));
+
+        await cluster.RequestRestoreAsync("x", backup, new(RevisionBump: null) { Replaces = true, IsForced = true });
+        cluster.Start("x", ["x"]);
+        await Task.WhenAll(Lost.Select(name => AssertFencedAsync(cluster, name, by: "x")));
+    }
+
+    [Fact]
+    public async Task A_copy_at_the_address_of_a_voter_stops_nobody()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        var backup = cluster.Backup("a");
+        await cluster.StopAsync("c");
+        cluster.Wipe("c");
+        await cluster.RequestRestoreAsync("c", backup, new(RevisionBump: null));
+        cluster.Start("c", ["c"]);
+        await cluster.PutAsync("c", "color", "copy");
+
+        // A member makes its first calls before it is ready, and again every second.
+        await cluster.StopAsync("a");
+        cluster.Start("a", Three);
+        await cluster.PutAsync("a", "color", "original");
+        await cluster.EventuallyAsync("a has given up on c", () =>
+            cluster["a"].Store.Status.Members.Any(member => member is { Name: "c", IsUnreachable: true })
+        );
+
+        Assert.Equal("original", await cluster.GetAsync("b", "color"));
+        Assert.Equal("copy", await cluster.GetAsync("c", "color"));
+        Assert.Empty(cluster["c"].Store.View.Cluster.FormerMembers);
+        Assert.DoesNotContain(cluster.Members, member => member.Failed.IsCompleted);
+    }
+
+    [Fact]
+    public async Task A_cold_start_waits_for_the_standby_or_the_override_and_for_no_other_replica()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        foreach (var (name, isStandby) in ((string, bool)[])[("replica", false), ("standby", true)])
+        {
+            await cluster["a"].Admin.AddReplicaAsync(cluster.PeerUrl(name), cluster.End, isStandby: isStandby);
+            cluster.Start(name, ["a", name], existing: true);
+            await cluster.ReadyAsync(name);
+            await cluster.StopAsync(name);
+        }
+
+        // A voter that has had a leader needs no standby.
+        await cluster.PutAsync("a", "color", "red");
+
+        await RestartAndAssertWaitAsync();
+        cluster.Start("standby", ["a", "standby"], existing: true);
+        await cluster.PutAsync("a", "color", "green");
+
+        await cluster.StopAsync("standby");
+        await RestartAndAssertWaitAsync();
+        await File.WriteAllTextAsync(Path.Combine(cluster.DirectoryOf("a"), DataFileNames.WithoutStandby), "");
+        await cluster.PutAsync("a", "color", "blue");
+
+        // After a takeover the voter never leads again, and an override that came too early does not count.
+        await cluster.StopAsync("a");
+        await File.WriteAllTextAsync(Path.Combine(cluster.DirectoryOf("a"), DataFileNames.WithoutStandby), "");
+        await cluster.RequestRecoveryAsync("standby");
+        await RestartAndAssertWaitAsync();
+        cluster.Start("standby", ["a", "standby"], existing: true);
+        await AssertFencedAsync(cluster, "a", by: "standby");
+        Assert.Equal("green", await cluster.GetAsync("standby", "color"));
+
+        async Task RestartAndAssertWaitAsync()
+        {
+            await cluster.StopAsync("a");
+            var earlier = cluster.LogOf("a").Count;
+            cluster.Start("a", ["a"]);
+
+            // A lone voter would lead at once, and this line comes after a second.
+            await cluster.EventuallyAsync("a names the override", () =>
+                cluster.LogOf("a").Skip(earlier).Any(line => line.EndsWith("start-without-standby", StringComparison.Ordinal))
+            );
+            var status = cluster["a"].Status.Observe().Own;
+            Assert.Equal(0UL, status.LeaderId);
+            Assert.Equal(["standby"], status.AwaitedStandbys);
+        }
+    }
+
+    [Fact]
+    public async Task A_standby_is_promoted_with_its_data()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        var standby = await cluster["a"].Admin.AddReplicaAsync(cluster.PeerUrl("s"), cluster.End, isStandby: true);
+        cluster.Start("s", ["a", "s"], existing: true);
+        await cluster.ReadyAsync("s");
+        await cluster.PutAsync("a", "color", "red");
+
+        await cluster["a"].Admin.PromoteMemberAsync(standby.Id, cluster.End);
+        await cluster.VotesAsync("s", voters: 2);
+        await cluster["s"].Admin.RemoveMemberAsync(cluster["a"].Store.Status.MemberId, cluster.End);
+
+        await cluster.StopAsync("a");
+        await cluster.StopAsync("s");
+        cluster.Start("s", ["s"]);
+        Assert.Equal("red", await cluster.GetAsync("s", "color"));
+        Assert.Equal(standby.Id, cluster["s"].Store.Status.MemberId);
+    }
+
+    [Fact]
+    public async Task A_host_with_a_revoked_certificate_is_fenced_but_fences_nobody()
+    {
+        await using var cluster = new InProcessCluster();
+        using var authority = new TestAuthority("ca");
+        var tls = Directory.CreateDirectory(cluster.DirectoryOf("tls")).FullName;
+        var identities = ((string[])["old", "new", "thief"]).ToDictionary(n => n, n => authority.Issue(n, ["127.0.0.1"]));
+        await File.WriteAllTextAsync(Path.Combine(tls, "ca.crt"), authority.Pem);
+        await File.WriteAllTextAsync(Path.Combine(tls, "ca.crl"), authority.Revoke(identities["old"], identities["thief"]));
+        Start("old");
+        await cluster.ReadyAsync("old");
+        var backup = cluster.Backup("old");
+        await cluster.StopAsync("old");
+        await cluster.RequestRestoreAsync("new", backup);
+        Start("new", crl: Path.Combine(tls, "ca.crl"));
+        await cluster.ReadyAsync("new");
+
+        // The thief makes a still later generation at the old address, which the new member keeps calling.
+        await cluster.RequestRestoreAsync("thief", cluster.Backup("new"));
+        cluster.SetPeerUrl("thief", cluster.PeerUrl("old"));
+        Start("thief");
+        await cluster.ReadyAsync("thief");
+        await cluster.LogsAsync("new", "is in the revocation list");
+        await cluster.FillAsync("new", "k", 5);
+        await cluster.StopAsync("thief");
+
+        Start("old");
+        Assert.Contains("is fenced", await cluster.FailureAsync("old"), StringComparison.Ordinal);
+        await FormerMembersAreAsync(cluster, "new", []);
+        Assert.False(cluster["new"].Failed.IsCompleted);
+
+        void Start(string name, string crl = "")
+        {
+            identities[name].Write(tls, name);
+            cluster.SetPeerUrl(name, cluster.PeerUrl(name).Replace("http:", "https:", StringComparison.Ordinal));
+            var files = new TlsSettings
+            {
+                CertFile = Path.Combine(tls, $"{name}.crt"),
+                KeyFile = Path.Combine(tls, $"{name}.key"),
+                TrustedCaFile = Path.Combine(tls, "ca.crt"),
+                CrlFile = crl,
+            };
+            cluster.Start(name, [name], options: "peer-auto-tls = true", adjust: s => s with { PeerTls = files });
+        }
+    }
+
+    /// <summary>Leaves three stopped members with the color "old", and returns a backup.</summary>
+    private static async Task<byte[]> LoseAllAsync(InProcessCluster cluster)
+    {
+        await cluster.FoundAsync(Three);
+        await cluster.PutAsync("c", "color", "old");
+        await cluster.EqualDigestsAsync();
+        var backup = cluster.Backup("c");
+        await Task.WhenAll(Three.Select(cluster.StopAsync));
+        return backup;
+    }
+
+    /// <summary>Waits for the fence, stops the member, and checks that it does not start again.</summary>
+    private static async Task AssertFencedAsync(InProcessCluster cluster, string name, string by)
+    {
+        var reason = await cluster.FailureAsync(name);
+        Assert.Contains("is a later generation of this store", reason, StringComparison.Ordinal);
+        Assert.Contains($"--join {cluster.PeerUrl(by)}", reason, StringComparison.Ordinal);
+        await Assert.ThrowsAsync<KvException>(() => cluster.GetOnceAsync(name, "color"));
+        await cluster.StopAsync(name);
+
+        var refusal = Assert.Throws<MemberStartupException>(() => cluster.Start(name, [name]));
+        Assert.Contains(reason, refusal.Message, StringComparison.Ordinal);
+    }
+
+    private static Task FormerMembersAreAsync(InProcessCluster cluster, string name, string[] former) =>
+        cluster.EventuallyAsync($"{name} has the former members [{string.Join(", ", former)}]", () =>
+            cluster[name].Store.View.Cluster.FormerMembers.Select(member => member.Name).Order().SequenceEqual(former)
+        );
+}
