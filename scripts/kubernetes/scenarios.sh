@@ -251,7 +251,7 @@ scenario_lost_majority() {
   refused 'has no data' kubectl exec paxosstore-0 -- /chart/member recover
   page lost-majority
   eventually has_size 3
-  compgen -G "$(volume_of data-paxosstore-2)/before-recovery-*/identity"
+  compgen -G "$(volume_of data-paxosstore-2)/data.before-recovery-*/identity"
   stop_writer "recovered from the survivor"
 }
 

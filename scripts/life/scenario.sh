@@ -347,7 +347,7 @@ restore_offline() {
   stop m1 && stop m2 && stop m3 || return 1
   for member in "${members[@]}"; do
     rm -r "$(directory_of "$member")" &&
-      ctl offline restore backup.snapshot --config-file "${address[$member]}/paxosstore.conf" &&
+      ctl offline restore backup.snapshot --replace --config-file "${address[$member]}/paxosstore.conf" &&
       start_member "$member" || return 1
   done
 }

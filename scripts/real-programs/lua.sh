@@ -40,7 +40,7 @@ restore_offline() {
   local member
   for member in "${members[@]}"; do
     kill_host "$member" && rm -r "$member.data" &&
-      ctl offline restore backup.snapshot --data-dir "$member.data" --allow-open-access || return 1
+      ctl offline restore backup.snapshot --replace --data-dir "$member.data" --allow-open-access || return 1
   done
 }
 

@@ -36,7 +36,7 @@ public sealed record EndpointStatus
     /// <summary>Whether the member votes.</summary>
     public bool IsVoting { get; init; }
 
-    /// <summary>Whether the member is a read replica, which serves all requests and never votes.</summary>
+    /// <summary>Whether the member is a read replica, which serves all requests and has no vote.</summary>
     public bool IsReplica { get; init; }
 
     /// <summary>Alarms and other problems.</summary>

@@ -30,11 +30,13 @@ public partial class OperationsDocumentTests
         report = await ReportAsync(writers, "the rotation", N1);
         Assert.Equal((0, 0, 0), (report.StoreFailures, report.Store.Lost, report.Database.Lost));
 
+        await RehearseAsync(runner);
+
         await runner.ShellAsync($"for host in {N1} {N2} {N3}; do power_off $host & done; wait");
         await runner.FollowAsync("take-over", N4);
         await ReportAsync(writers, "the takeover", N1, N4);
 
-        await runner.ShellAsync($"boot {N1} {N2} {N3}");
+        await ReturnPowerBeforeLinkAsync(runner);
         await runner.FollowAsync("save-lost-writes", N1);
 
         // The operator skips a step, in a shell that goes on after an error.
@@ -48,6 +50,43 @@ public partial class OperationsDocumentTests
         await patroni.WaitForOnePrimaryAsync();
         report = await ReportAsync(writers, "the way back", N4, N1);
         Assert.Equal((0, 0), (report.Store.Lost, report.Database.Lost));
+
+        await SwitchSitesAsync(runner, patroni);
+        report = await ReportAsync(writers, "the planned switch", N1, N4);
+        Assert.Equal((0, 0), (report.Store.Lost, report.Database.Lost));
+    }
+
+    private static async Task RehearseAsync(DocumentRunner runner)
+    {
+        Assert.Contains("loop_wait", await runner.FollowAsync("rehearse", N4), StringComparison.Ordinal);
+        await runner.FollowAsync("end-rehearsal", N4);
+
+        // The operator runs the takeover by mistake.
+        var refusal = await runner.ShellAsync($"set +e\n{{\n{runner.TextOf("take-over")}\n}} 2>&1; true", N4);
+        Assert.Contains("still has a leader", refusal, StringComparison.Ordinal);
+        await runner.ShellAsync("systemctl start paxosstore; until paxosctl status; do sleep 0.2; done", N4);
+    }
+
+    /// <summary>Without the wait for the standby, the writers would find a second primary at the first site.</summary>
+    private static async Task ReturnPowerBeforeLinkAsync(DocumentRunner runner)
+    {
+        await runner.ShellAsync($"for host in {N1} {N2} {N3}; do ip route add blackhole $host; done", N4);
+        await runner.ShellAsync($"boot {N1} {N2} {N3}");
+        await runner.ShellAsync("until (paxosctl doctor || true) | grep 'paxosctl start-without-standby'; do :; done", N1);
+        await runner.ShellAsync($"for host in {N1} {N2} {N3}; do ip route del blackhole $host; done", N4);
+    }
+
+    private static async Task SwitchSitesAsync(DocumentRunner runner, PatroniHosts patroni)
+    {
+        var lease = await runner.ShellAsync($"boot {N5} {N6}; paxosctl lease grant 600 -w json");
+        await runner.FollowAsync("switch-voters");
+        await runner.FollowAsync("switch-primary", N4);
+        await runner.FollowAsync("switch-leave");
+        await AssertVotersAsync(runner, "r1", "r2", "r3");
+        await patroni.WaitForOnePrimaryAsync();
+        using var granted = System.Text.Json.JsonDocument.Parse(lease);
+        await runner.ShellAsync($"paxosctl lease list | grep {granted.RootElement.GetProperty("id").GetString()}");
+        await runner.ShellAsync("paxosctl member list | grep 'n1 .* standby'");
     }
 
     private async Task<Writers.Report> ReportAsync(Writers writers, string period, params string[] primaries)

@@ -19,6 +19,8 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
     private const string N2 = "10.0.0.2";
     private const string N3 = "10.0.0.3";
     private const string N4 = "10.0.0.4";
+    private const string N5 = "10.0.0.5";
+    private const string N6 = "10.0.0.6";
 
     private static readonly string[] Hosts = [N1, N2, N3];
 
@@ -215,10 +217,11 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         await runner.ShellAsync($"paxosctl --endpoints {N3}:2379 put last 3; destroy {N1}; destroy {N2}; boot {N1}");
         await runner.FollowAsync("lost-majority", N3);
         await AssertVotersAsync(runner, "n3");
-        await AssertFailsAsync(runner, "paxosctl tls revoke --gone n1 n2", "they can serve as a second cluster");
-        await AssertFailsAsync(runner, $"paxosctl member update n3 https://{N4}:2380", "its last member at an address");
+        await AssertFailsAsync(runner, "paxosctl doctor --skip flush", "2 former members may still serve old data");
         await runner.FollowAsync("rejoin");
         await AssertVotersAsync(runner, "n1", "n3");
+        await runner.FollowAsync("forget");
+        await runner.ShellAsync("(paxosctl doctor || true) | grep 'ok *fencing'");
         Assert.Equal("3", await runner.ShellAsync($"paxosctl --endpoints {N1}:2379 get last", N1));
     }
 

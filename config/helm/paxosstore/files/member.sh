@@ -119,14 +119,23 @@ prepare_founding() {
   fi
 }
 
+# The member refuses a recovery or a restore for good if the old members have a leader. The pod then returns to them.
+take_back_refused() {
+  local old
+  grep -qs '"refusal":"' $data/restore.json || return 0
+  old=$(sed -nE 's/.*"recoveredFrom":"([^"]+)".*/\1/p' $data/restore.json)
+  say "the old members have a leader, so this pod takes its recovery or restore back"
+  set_aside refused
+  [ -z "$old" ] || mv "$old" $data
+}
+
 start() {
   local id other peers='' is_reset=false
   [ "$ordinal" -lt "$CHART_MEMBERS" ] ||
     fail "the release has $CHART_MEMBERS members, and $pod is not one of them: scale the StatefulSet back to" \
       "$CHART_MEMBERS, and change the value 'members' instead"
 
-  # A recovery that the member has refused must not block every later start.
-  rm -f $data/recover.json
+  take_back_refused
 
   # The lost members may have returned since a request. It would then create a second cluster, or stop this member.
   if [[ -e $volume/recover.request || -e $volume/restore.request ]] && has_quorum; then
@@ -138,7 +147,6 @@ start() {
     set_aside before-restore
     mv $volume/restore.request $data
   elif take_request recover; then
-    cp -a $data "$volume/before-recovery-$(date --utc +%Y%m%dT%H%M%SZ)"
     paxosctl offline recover --i-accept-data-loss >/dev/null 2>/tmp/recover.log || fail "$(cat /tmp/recover.log)"
   elif [ ! -e $data/restore.json ] && id=$(find_id "$ordinal" 2>/dev/null) && [ -z "$id" ]; then
     say "the cluster has no member for this pod: adding one"
@@ -150,7 +158,7 @@ start() {
     is_reset=true
   fi
 
-  if [ -e $data/identity ]; then
+  if [ -e $data/identity ] || grep -qs '"recoveredFrom":"' $data/restore.json; then
     # The record may have been deleted. A member with data must start without the API server too.
     record_founding &
   else
@@ -230,5 +238,5 @@ restore() {
 case ${1:-} in
   start | stop | verify | recover | restore) "$@" ;;
   reset-password) reset_password ;;
-  *) fail "usage: /chart/member recover | reset-password | restore [BACKUP] [OPTION...]" ;;
+  *) fail "usage: /chart/member recover | reset-password | restore [BACKUP] --replace|--copy [OPTION...]" ;;
 esac
