@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
 using PaxosStore.Node;
 using PaxosStore.Platform;
 using PaxosStore.Platform.Options;

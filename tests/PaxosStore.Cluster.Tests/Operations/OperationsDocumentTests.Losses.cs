@@ -78,14 +78,15 @@ public partial class OperationsDocumentTests
 
     private static async Task SwitchSitesAsync(DocumentRunner runner, PatroniHosts patroni)
     {
-        var lease = await runner.ShellAsync($"boot {N5} {N6}; paxosctl lease grant 600 -w json");
+        const string Etcdctl = $"etcdctl --endpoints {N4}:2379 --cacert tls/ca.crt --cert tls/root.crt --key tls/root.key";
+        await runner.ShellAsync($"boot {N5} {N6}");
+        var lease = await runner.ShellAsync($"{Etcdctl} lease grant 600 | cut -d ' ' -f 2");
         await runner.FollowAsync("switch-voters");
         await runner.FollowAsync("switch-primary", N4);
         await runner.FollowAsync("switch-leave");
         await AssertVotersAsync(runner, "r1", "r2", "r3");
         await patroni.WaitForOnePrimaryAsync();
-        using var granted = System.Text.Json.JsonDocument.Parse(lease);
-        await runner.ShellAsync($"paxosctl lease list | grep {granted.RootElement.GetProperty("id").GetString()}");
+        await runner.ShellAsync($"{Etcdctl} lease keep-alive --once {lease}");
         await runner.ShellAsync("paxosctl member list | grep 'n1 .* standby'");
     }
 

@@ -72,7 +72,7 @@ internal sealed class World
             state.AddRange((long)generation.StoreId, generation.Number, store);
         }
 
-        state.AddRange(Clusters.Select(c => (c.Replaced.Bits << 8) | (c.Unfenced.Bits << 2) | Bits(c.IsTakenOver, c.HadWrongClock)));
+        state.AddRange(Clusters.Select(c => (c.Replaced.Bits << 8) + (c.Unfenced.Bits << 2) + Bits(c.IsTakenOver, c.HadWrongClock)));
         return MemoryMarshal.Read<UInt128>(SHA256.HashData(MemoryMarshal.AsBytes(CollectionsMarshal.AsSpan(state))));
 
         static long Bits(bool high, bool low) => (high ? 2 : 0) | (low ? 1 : 0);
