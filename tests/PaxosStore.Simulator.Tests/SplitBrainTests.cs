@@ -35,7 +35,7 @@ public class SplitBrainTests(ITestOutputHelper output)
     [Fact]
     public void No_short_history_breaks_a_guarantee()
     {
-        var steps = Profile.Choose(quick: 3, ci: 4, full: 6);
+        var steps = Profile.Choose(quick: 3, ci: 5, full: 6);
 
         var (states, violation) = SplitBrainModel.Check(new SplitBrainRules(), steps);
 
@@ -124,7 +124,7 @@ public class SplitBrainTests(ITestOutputHelper output)
             };
 
         protected override IEnumerable<string> GetCalledPeers(SplitBrainFacts member) =>
-            defect == Defect.CallsNoPeer ? [] : base.GetCalledPeers(member);
+            defect == Defect.CallsNoPeer && !member.IsCold ? [] : base.GetCalledPeers(member);
 
         protected override IEnumerable<string> GetCalledOnceFenced(SplitBrainFacts member) =>
             defect == Defect.TellsNoPeer ? [] : base.GetCalledOnceFenced(member);

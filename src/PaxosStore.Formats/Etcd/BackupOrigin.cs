@@ -13,15 +13,7 @@ public sealed record BackupOrigin(Generation Generation, ImmutableArray<FormerMe
     private const int MaxMembers = 256;
 
     /// <exception cref="FormatException">The bytes are malformed.</exception>
-    internal static BackupOrigin Decode(ReadOnlyMemory<byte> bytes)
-    {
-        var reader = new ByteReader(bytes) { MaxItems = MaxMembers };
-        var generation = new Generation(reader.Fixed64(), reader.Signed(), reader.Fixed64());
-        var members = reader.List(FormerMember.Read);
-        return generation.Number <= Generation.MaxNumber
-            ? new BackupOrigin(generation, members)
-            : throw new FormatException("its generation is too large");
-    }
+    internal static BackupOrigin Decode(ReadOnlyMemory<byte> bytes) => ByteCodec.Decode(bytes, Read);
 
     internal byte[] Encode() =>
         ByteCodec.Encode(writer =>
@@ -31,4 +23,13 @@ public sealed record BackupOrigin(Generation Generation, ImmutableArray<FormerMe
                 .Fixed64(Generation.ClusterId)
                 .List([.. Members.Take(MaxMembers)], FormerMember.Write)
         );
+
+    private static BackupOrigin Read(ref ByteReader reader)
+    {
+        var generation = new Generation(reader.Fixed64(), reader.Signed(), reader.Fixed64());
+        var members = reader.List(FormerMember.Read);
+        return generation.Number <= Generation.MaxNumber && members.Length <= MaxMembers
+            ? new BackupOrigin(generation, members)
+            : throw new FormatException("its generation or its list of members is too large");
+    }
 }

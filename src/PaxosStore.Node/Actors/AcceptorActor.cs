@@ -79,7 +79,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             case PeerMessage m when _roles is not null && _context.Routes.Accepts(m):
                 Dispatch(_roles.Step(Role.Acceptor, m.From, m.Message, _context.Now));
                 break;
-            case PeerMessage m when _roles is not null && m.ClusterId != _context.ClusterId && !_hasWarnedOfOtherCluster:
+            case PeerMessage m when _roles is not null && !_hasWarnedOfOtherCluster && IsFromStranger(m):
                 _hasWarnedOfOtherCluster = true;
                 _log.OtherCluster(m.From.Value, m.ClusterId, _context.ClusterId);
                 break;
@@ -170,6 +170,10 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 
         Delete(output.DeleteThroughWrite);
     }
+
+    /// <summary>Former members call until they are fenced, and the advice for a stranger would be wrong for them.</summary>
+    private bool IsFromStranger(PeerMessage message) =>
+        message.ClusterId != _context.ClusterId && _context.View.Cluster.FormerMembers.IsEmpty;
 
     private void Delete(long through)
     {

@@ -197,6 +197,12 @@ internal sealed class World
             return false;
         }
 
+        if (index == Standby)
+        {
+            Clusters[previous.Cluster] = Clusters[previous.Cluster] with { IsTakenOver = false };
+            Hosts = [.. Hosts.Select(host => host with { IsLate = host.IsLate && host.Cluster != previous.Cluster })];
+        }
+
         SetDisk(index, previous);
         Start(index);
         return true;
@@ -305,7 +311,7 @@ internal sealed class World
                 var newest = connected.Append(host).MaxBy(member => member.View.Version).View;
                 Hosts[index].Disk = host.Disk!.Value with { View = newest };
                 Hosts[index].IsCold = false;
-                Hosts[index].IsLate &= connected.TrueForAll(leader => leader.IsLate) && !AreConnected(host, Hosts[Standby]);
+                Hosts[index].IsLate &= connected.TrueForAll(leader => leader.IsLate);
             }
         }
 
@@ -333,7 +339,9 @@ internal sealed class World
             {
                 HasStarted = true,
                 HasRunThere = true,
-                IsConnected = AreConnected(host, Hosts[peer]),
+                
+                // A fenced member still answers its peers' requests for its status.
+                IsConnected = AreConnected(host with { Fence = null }, Hosts[peer] with { Fence = null }),
                 LastAnswer = answers[index, peer],
             };
     }
