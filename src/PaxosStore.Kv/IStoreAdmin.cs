@@ -46,7 +46,12 @@ public interface IStoreAdmin
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.PeerUrlExists"/>, or any error of <see cref="IKvStore.ExecuteAsync"/>.
     /// </exception>
-    ValueTask<MemberInfo> AddReplicaAsync(string peerUrl, CancellationToken cancellationToken, Author? author = null, bool isStandby = false);
+    ValueTask<MemberInfo> AddReplicaAsync(
+        string peerUrl,
+        CancellationToken cancellationToken,
+        Author? author = null,
+        bool isStandby = false
+    );
 
     /// <summary>
     /// Removes a member, which then shuts down. If it is the leader, it transfers leadership first. Given the ID of a

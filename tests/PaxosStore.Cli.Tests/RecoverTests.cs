@@ -105,9 +105,15 @@ public sealed class RecoverTests : IDisposable
         Assert.Equal(new(RevisionBump: null) { Replaces = true, IsForced = true }, ReadRequest("forced"));
 
         Task<Run> RestoreAsync(string directory, params string[] options) =>
-            Run.Async(
-                ["offline", "restore", _folder.At("backup"), "--allow-open-access", "--data-dir", _folder.At(directory), .. options]
-            );
+            Run.Async([
+                "offline",
+                "restore",
+                _folder.At("backup"),
+                "--allow-open-access",
+                "--data-dir",
+                _folder.At(directory),
+                .. options,
+            ]);
 
         RestoreRequest ReadRequest(string name) =>
             RestoreRequest.Parse(File.ReadAllText(_folder.At($"{name}/{DataFileNames.Restore}")));
@@ -134,7 +140,8 @@ public sealed class RecoverTests : IDisposable
                 .Select(file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))),
         ];
 
-    private static string? Read(PaxosMember member) => Testing.Commands.Text(member.Store.View.Range(Testing.Commands.Range("k")));
+    private static string? Read(PaxosMember member) =>
+        Testing.Commands.Text(member.Store.View.Range(Testing.Commands.Range("k")));
 
     private async Task<Diagnostics.MemberStatus> WriteAsync(string connection = "")
     {

@@ -156,7 +156,10 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
 
         var bytes = await File.ReadAllBytesAsync(file);
         Assert.Equal(bytes, await File.ReadAllBytesAsync(Path.Combine(directory, "restore.snapshot")));
-        Assert.Equal(new(RevisionBump: 500), RestoreRequest.Parse(File.ReadAllText(_folder.At("n1.data/restore.json"))));
+        Assert.Equal(
+            new(RevisionBump: 500),
+            RestoreRequest.Parse(File.ReadAllText(_folder.At("n1.data/restore.json")))
+        );
         Assert.Equal(2, Directory.GetFileSystemEntries(directory).Length);
 
         Assert.Contains("starts above revision 504", run.Output, StringComparison.Ordinal);

@@ -119,7 +119,13 @@ public class SplitBrainTests(ITestOutputHelper output)
             {
                 Defect.SecondBootstrapStays => null,
                 Defect.ClusterWithoutLeaderStopsBootstrap => base.FindOwnPlace(member, heard with { HasLeader = true }),
-                Defect.AnyMemberStopsForAnotherStore => base.FindOwnPlace(member with { IsAutoBootstrapped = true }, heard),
+                Defect.AnyMemberStopsForAnotherStore => base.FindOwnPlace(
+                    member with
+                    {
+                        IsAutoBootstrapped = true,
+                    },
+                    heard
+                ),
                 _ => base.FindOwnPlace(member, heard),
             };
 

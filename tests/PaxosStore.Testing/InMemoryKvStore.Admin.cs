@@ -133,7 +133,12 @@ public sealed partial class InMemoryKvStore
                 throw new KvException(KvErrorCode.NonVotingNotReady);
             }
 
-            Members = [.. Members.Select(m => m.Id == id ? new MemberInfo(id, m.Name, m.PeerUrls, m.ClientUrls, IsNonVoting: false) : m)];
+            Members =
+            [
+                .. Members.Select(m =>
+                    m.Id == id ? new MemberInfo(id, m.Name, m.PeerUrls, m.ClientUrls, IsNonVoting: false) : m
+                ),
+            ];
         }
     }
 

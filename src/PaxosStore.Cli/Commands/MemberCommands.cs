@@ -45,7 +45,12 @@ internal static class MemberCommands
                     + "--learner it waits for 'member promote', and with --replica or --standby it serves without a "
                     + "vote. A member with 'join' that nobody has added adds itself as with --learner."
             ),
-            CtlCommand.Online("promote", "Give a vote to a learner, a read replica or a standby.", PromoteAsync, [Member]),
+            CtlCommand.Online(
+                "promote",
+                "Give a vote to a learner, a read replica or a standby.",
+                PromoteAsync,
+                [Member]
+            ),
             CtlCommand.Online("update", "Change the peer URL of a member.", UpdateAsync, [Member, PeerUrl]),
             CtlCommand.Online(
                 "remove",

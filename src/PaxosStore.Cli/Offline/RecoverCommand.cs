@@ -88,17 +88,16 @@ internal static class RecoverCommand
                 Ownership.Copy(old.Path, target.Path);
             }
 
-            await RestoredDirectory.WriteAsync(
-                target,
-                request,
-                file => LogCommands.SaveAsync(backup, file, context.Cancellation)
+            await RestoredDirectory.WriteAsync(target, request, file =>
+                LogCommands.SaveAsync(backup, file, context.Cancellation)
             );
             if (given is null)
             {
                 Swap(old.Path, kept);
             }
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException && given is null && Path.Exists(old.Path))
+        catch (Exception e)
+            when (e is IOException or UnauthorizedAccessException && given is null && Path.Exists(old.Path))
         {
             DeleteUnfinished(old.Path);
             throw new CtlException(

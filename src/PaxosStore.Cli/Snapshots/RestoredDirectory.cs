@@ -14,7 +14,11 @@ internal static class RestoredDirectory
     /// <param name="request">What the member makes of the backup.</param>
     /// <param name="writeBackup">Writes the backup durably to a path.</param>
     /// <exception cref="CtlException">The directory is not empty.</exception>
-    internal static async Task WriteAsync(MemberDirectory target, RestoreRequest request, Func<string, Task> writeBackup)
+    internal static async Task WriteAsync(
+        MemberDirectory target,
+        RestoreRequest request,
+        Func<string, Task> writeBackup
+    )
     {
         var directory = target.Path;
         using var directoryLock = target.LockEmpty(

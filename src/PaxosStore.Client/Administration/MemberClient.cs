@@ -96,7 +96,11 @@ public sealed class MemberClient
             cancellationToken
         );
 
-    private async Task<ClusterMember> AddReplicaAsync(string peerUrl, bool isStandby, CancellationToken cancellationToken)
+    private async Task<ClusterMember> AddReplicaAsync(
+        string peerUrl,
+        bool isStandby,
+        CancellationToken cancellationToken
+    )
     {
         var request = new MemberAddRequest
         {

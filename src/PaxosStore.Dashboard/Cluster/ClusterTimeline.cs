@@ -53,7 +53,12 @@ internal sealed class ClusterTimeline
         );
 
         // A member without a name has never been heard, so it can't have become unreachable.
-        var known = named.Select(member => member with { IsUnreachable = member is { IsUnreachable: true, Name: not "" } });
+        var known = named.Select(member =>
+            member with
+            {
+                IsUnreachable = member is { IsUnreachable: true, Name: not "" },
+            }
+        );
         var next = new Roster(seen.Own.LeaderId, [.. known]);
 
         // The first leader is known a moment before its name. An event keeps its text, so it waits for the name.

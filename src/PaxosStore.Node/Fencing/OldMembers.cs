@@ -17,7 +17,7 @@ public sealed class OldMembers
     private readonly BackupOrigin _origin;
     private readonly GreetingCall[] _calls;
 
-    private OldMembers(BackupOrigin origin, GreetingCall[] calls) 
+    private OldMembers(BackupOrigin origin, GreetingCall[] calls)
     {
         _origin = origin;
         _calls = calls;

@@ -183,7 +183,9 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         KvBackupReader.CheckHash(read, length);
         var reader = new KvBackupReader(read, length);
         var replaced = request.Replaces ? reader.Origin : null;
-        var state = reader.Restore(new RestoreOptions(request.RevisionBump) { FormerMembers = replaced?.Members ?? [] });
+        var state = reader.Restore(
+            new RestoreOptions(request.RevisionBump) { FormerMembers = replaced?.Members ?? [] }
+        );
         var view = state.View;
         var restore = new PendingRestore(request, new Slot(view.AppliedSlot), view.LogTime, view.Revision, view.Term)
         {

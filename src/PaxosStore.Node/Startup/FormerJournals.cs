@@ -18,7 +18,9 @@ internal static class FormerJournals
         var replaced = plan.Backup?.Replaced;
         var succeeds = replaced?.Members.Any(member => member.PeerUrl == plan.PeerUrl) == true;
         var journals = disk
-            .Rows.Where(row => IsOwnCluster(plan, row) || succeeds || row.Owner?.ClusterId == replaced?.Generation.ClusterId)
+            .Rows.Where(row =>
+                IsOwnCluster(plan, row) || succeeds || row.Owner?.ClusterId == replaced?.Generation.ClusterId
+            )
             .ToImmutableDictionary(row => row.PersistenceId, row => row.LastWrite);
         return plan with { Identity = plan.Identity with { FormerJournals = journals } };
     }

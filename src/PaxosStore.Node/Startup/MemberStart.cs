@@ -212,7 +212,12 @@ internal sealed class MemberStart
         {
             var answers = await AskOldMembersAsync(plan.Backup, tls, cancellation).ConfigureAwait(false);
             var replaced = plan.Backup?.Replaced?.Generation;
-            var generation = new SplitBrainRules().CreateGeneration(replaced, answers, clusterId, context.Now.WallClock);
+            var generation = new SplitBrainRules().CreateGeneration(
+                replaced,
+                answers,
+                clusterId,
+                context.Now.WallClock
+            );
             plan = plan with { Identity = plan.Identity with { Generation = generation } };
         }
 

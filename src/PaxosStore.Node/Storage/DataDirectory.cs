@@ -113,7 +113,8 @@ internal sealed class DataDirectory : IDisposable
     public void MarkAsLost() => WriteJoining(new JoiningDirectory(MemberIdentity.CreateRandomId(), IsOutdated: true));
 
     /// <summary>Reads the file <see cref="DataFileNames.Fenced"/>. Returns null if it is missing.</summary>
-    public string? ReadFence() => Has(DataFileNames.Fenced) ? File.ReadAllText(PathOf(DataFileNames.Fenced)).Trim() : null;
+    public string? ReadFence() =>
+        Has(DataFileNames.Fenced) ? File.ReadAllText(PathOf(DataFileNames.Fenced)).Trim() : null;
 
     /// <summary>Durably records why the member must not start again.</summary>
     public void WriteFence(string reason) => WriteMarkerFile(DataFileNames.Fenced, reason + "\n");

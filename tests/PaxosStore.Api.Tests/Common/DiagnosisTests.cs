@@ -97,7 +97,12 @@ public sealed class DiagnosisTests
     public void A_later_generation_is_the_reference_whoever_answers_first()
     {
         Start(3);
-        var recovered = _statuses[3].Status with { ClusterId = 0xB, LeaderId = 3, Generation = new(StoreId: 0, Number: 1, ClusterId: 0xB) };
+        var recovered = _statuses[3].Status with
+        {
+            ClusterId = 0xB,
+            LeaderId = 3,
+            Generation = new(StoreId: 0, Number: 1, ClusterId: 0xB),
+        };
 
         var diagnosis = new Diagnosis([Observe(1), new Observation(recovered, [_members[3]], [])], [], Now);
 
@@ -110,7 +115,9 @@ public sealed class DiagnosisTests
     {
         Start(1);
         FormerMember[] former = [new("a", "http://a:1"), new("b", "http://b:1")];
-        Change(1, status => MemberStatus.TryDecode((status with { State = State with { FormerMembers = former } }).Encode())!);
+        Change(1, status =>
+            MemberStatus.TryDecode((status with { State = State with { FormerMembers = former } }).Encode())!
+        );
 
         var problem = Assert.Single(Problems("fencing"));
 

@@ -304,7 +304,10 @@ public sealed class BucketTests : IDisposable
     private async Task AssertRefusedAsync(string message, string user, params string[] source)
     {
         var directory = Path.Combine(_folder, "restored");
-        var run = await CtlAsync(user, ["offline", "restore", "--copy", .. source, "--identity", Key, "--data-dir", directory]);
+        var run = await CtlAsync(
+            user,
+            ["offline", "restore", "--copy", .. source, "--identity", Key, "--data-dir", directory]
+        );
         Assert.Contains(message, run.Error, StringComparison.Ordinal);
         Assert.False(Directory.Exists(directory));
     }

@@ -72,13 +72,17 @@ public partial class OperationsDocumentTests
     {
         await runner.ShellAsync($"for host in {N1} {N2} {N3}; do ip route add blackhole $host; done", N4);
         await runner.ShellAsync($"boot {N1} {N2} {N3}");
-        await runner.ShellAsync("until (paxosctl doctor || true) | grep 'paxosctl start-without-standby'; do :; done", N1);
+        await runner.ShellAsync(
+            "until (paxosctl doctor || true) | grep 'paxosctl start-without-standby'; do :; done",
+            N1
+        );
         await runner.ShellAsync($"for host in {N1} {N2} {N3}; do ip route del blackhole $host; done", N4);
     }
 
     private static async Task SwitchSitesAsync(DocumentRunner runner, PatroniHosts patroni)
     {
-        const string Etcdctl = $"etcdctl --endpoints {N4}:2379 --cacert tls/ca.crt --cert tls/root.crt --key tls/root.key";
+        const string Etcdctl =
+            $"etcdctl --endpoints {N4}:2379 --cacert tls/ca.crt --cert tls/root.crt --key tls/root.key";
         await runner.ShellAsync($"boot {N5} {N6}");
         var lease = await runner.ShellAsync($"{Etcdctl} lease grant 600 | cut -d ' ' -f 2");
         await runner.FollowAsync("switch-voters");

@@ -44,7 +44,7 @@ public sealed class StoredFormatTests
                     "offline",
                     "restore",
                     "--replace",
-"--allow-open-access",
+                    "--allow-open-access",
                     backup,
                     "--data-dir",
                     member.Process.DataDirectory
@@ -74,7 +74,7 @@ public sealed class StoredFormatTests
                 "offline",
                 "restore",
                 "--replace",
-"--allow-open-access",
+                "--allow-open-access",
                 newest,
                 "--data-dir",
                 member.Process.DataDirectory

@@ -181,7 +181,10 @@ public sealed class SplitBrainScenarios
 
             // A lone voter would lead at once, and this line comes after a second.
             await cluster.EventuallyAsync("a names the override", () =>
-                cluster.LogOf("a").Skip(earlier).Any(line => line.EndsWith("start-without-standby", StringComparison.Ordinal))
+                cluster
+                    .LogOf("a")
+                    .Skip(earlier)
+                    .Any(line => line.EndsWith("start-without-standby", StringComparison.Ordinal))
             );
             var status = cluster["a"].Status.Observe().Own;
             Assert.Equal(0UL, status.LeaderId);
@@ -215,9 +218,15 @@ public sealed class SplitBrainScenarios
         await using var cluster = new InProcessCluster();
         using var authority = new TestAuthority("ca");
         var tls = Directory.CreateDirectory(cluster.DirectoryOf("tls")).FullName;
-        var identities = ((string[])["old", "new", "thief"]).ToDictionary(n => n, n => authority.Issue(n, ["127.0.0.1"]));
+        var identities = ((string[])["old", "new", "thief"]).ToDictionary(
+            n => n,
+            n => authority.Issue(n, ["127.0.0.1"])
+        );
         await File.WriteAllTextAsync(Path.Combine(tls, "ca.crt"), authority.Pem);
-        await File.WriteAllTextAsync(Path.Combine(tls, "ca.crl"), authority.Revoke(identities["old"], identities["thief"]));
+        await File.WriteAllTextAsync(
+            Path.Combine(tls, "ca.crl"),
+            authority.Revoke(identities["old"], identities["thief"])
+        );
         Start("old");
         await cluster.ReadyAsync("old");
         var backup = cluster.Backup("old");

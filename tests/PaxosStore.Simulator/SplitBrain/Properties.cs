@@ -60,12 +60,17 @@ internal static class Properties
     {
         var cluster = world.Clusters[caller.Cluster];
         var isListed = caller.View.Members.Has(member.Index);
-        var isOtherGeneration = caller.Cluster != member.Cluster && cluster.Store == world.Clusters[member.Cluster].Store;
+        var isOtherGeneration =
+            caller.Cluster != member.Cluster && cluster.Store == world.Clusters[member.Cluster].Store;
         var knowsAddress = isListed || cluster.Unfenced.Has(member.Index);
         Check(!(caller.MayServe && isOtherGeneration && knowsAddress), "two generations serve", member);
 
         var isFencedByLaterGeneration = caller.Fence?.By.StoreId == cluster.Generation.StoreId;
-        Check(!(isFencedByLaterGeneration && isListed && caller.Cluster == member.Cluster), "not told by a peer", member);
+        Check(
+            !(isFencedByLaterGeneration && isListed && caller.Cluster == member.Cluster),
+            "not told by a peer",
+            member
+        );
         Check(!(ListsAsVoter(world, caller, member) && member.View.Voters.Count == 1), "bootstrapped twice", member);
     }
 

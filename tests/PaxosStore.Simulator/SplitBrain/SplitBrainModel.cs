@@ -60,13 +60,17 @@ internal static class SplitBrainModel
         {
             yield return ($"{World.NameOf(host)} stops", world => world.Stop(host));
             yield return ($"{World.NameOf(host)} starts", world => world.Start(host));
-            yield return ($"{World.NameOf(host)} is cut off", world => world.Cut((from, to) => from == host || to == host));
+            yield return ($"{World.NameOf(host)} is cut off", world =>
+                world.Cut((from, to) => from == host || to == host)
+            );
         }
 
         yield return ("all links work", world => world.Cut((_, _) => false));
         yield return ("nobody can call S", world => world.Cut((_, to) => to == Standby));
         yield return ("S can call nobody", world => world.Cut((from, _) => from == Standby));
-        yield return ("only A has a link to S", world => world.Cut((x, y) => (x, y) is (Standby, > A) or ( > A, Standby)));
+        yield return ("only A has a link to S", world =>
+            world.Cut((x, y) => (x, y) is (Standby, > A) or (> A, Standby))
+        );
         yield return ("A loses its disk, and bootstraps", world => world.Bootstrap(A, Clock.Right));
         yield return ("A loses its disk and its time, and bootstraps", world => world.Bootstrap(A, Clock.Behind));
     }
@@ -77,7 +81,9 @@ internal static class SplitBrainModel
         {
             var name = World.NameOf(host);
             yield return ($"{name} is recovered", world => world.Recover(host, Clock.Right, isForced: false));
-            yield return ($"{name} is recovered in the past", world => world.Recover(host, Clock.Behind, isForced: false));
+            yield return ($"{name} is recovered in the past", world =>
+                world.Recover(host, Clock.Behind, isForced: false)
+            );
             yield return ($"{name} is removed", world => world.Remove(host));
         }
 

@@ -72,15 +72,19 @@ internal sealed class World
             state.AddRange((long)generation.StoreId, generation.Number, store);
         }
 
-        state.AddRange(Clusters.Select(c => (c.Replaced.Bits << 8) + (c.Unfenced.Bits << 2) + Bits(c.IsTakenOver, c.HadWrongClock)));
+        state.AddRange(
+            Clusters.Select(c => (c.Replaced.Bits << 8) + (c.Unfenced.Bits << 2) + Bits(c.IsTakenOver, c.HadWrongClock))
+        );
         return MemoryMarshal.Read<UInt128>(SHA256.HashData(MemoryMarshal.AsBytes(CollectionsMarshal.AsSpan(state))));
 
         static long Bits(bool high, bool low) => (high ? 2 : 0) | (low ? 1 : 0);
 
         static long Pack(Disk? disk) =>
             disk is var (cluster, (version, voters, replicas, former), isAutoBootstrapped, isFenced)
-                ? ((long[])[cluster, version, voters.Bits, replicas.Bits, former.Bits, Bits(isAutoBootstrapped, isFenced)])
-                    .Aggregate(1L, (packed, part) => (packed << 8) | part)
+                ? (
+                    (long[])
+                        [cluster, version, voters.Bits, replicas.Bits, former.Bits, Bits(isAutoBootstrapped, isFenced)]
+                ).Aggregate(1L, (packed, part) => (packed << 8) | part)
                 : 0;
     }
 
@@ -164,7 +168,13 @@ internal sealed class World
             Hosts[index].Disk = null;
         }
 
-        Change(leader, view => view with { Voters = view.Voters.Without(index), Replicas = view.Replicas.Without(index) });
+        Change(leader, view =>
+            view with
+            {
+                Voters = view.Voters.Without(index),
+                Replicas = view.Replicas.Without(index),
+            }
+        );
         return true;
     }
 
@@ -276,7 +286,12 @@ internal sealed class World
         var facts = GetFacts(index, answers);
         if (_rules.FindFenced(facts, heard) is { } former && Hosts[index].HasLeader)
         {
-            Change(Hosts[index], view => view with { Former = view.Former.Without(Array.IndexOf(Urls, former.PeerUrl)) });
+            Change(Hosts[index], view =>
+                view with
+                {
+                    Former = view.Former.Without(Array.IndexOf(Urls, former.PeerUrl)),
+                }
+            );
         }
 
         if (facts.Fence is null && _rules.Judge(facts, heard) is { } fence)
@@ -293,7 +308,10 @@ internal sealed class World
         {
             Hosts[host.Index].Fence = host.Fence! with { IsDurable = true };
             Hosts[host.Index].Disk = host.Disk!.Value with { IsFenced = true };
-            Clusters = [.. Clusters.Select(cluster => cluster with { Unfenced = cluster.Unfenced.Without(host.Index) })];
+            Clusters =
+            [
+                .. Clusters.Select(cluster => cluster with { Unfenced = cluster.Unfenced.Without(host.Index) }),
+            ];
         }
     }
 
@@ -339,7 +357,7 @@ internal sealed class World
             {
                 HasStarted = true,
                 HasRunThere = true,
-                
+
                 // A fenced member still answers its peers' requests for its status.
                 IsConnected = AreConnected(host with { Fence = null }, Hosts[peer] with { Fence = null }),
                 LastAnswer = answers[index, peer],
@@ -350,7 +368,9 @@ internal sealed class World
     {
         Stop(index);
         var listed = source.View.Members | source.View.Former;
-        var asked = Hosts.Where(host => listed.Has(host.Index) && host.IsRunning && CanCall(index, host.Index)).ToList();
+        var asked = Hosts
+            .Where(host => listed.Has(host.Index) && host.IsRunning && CanCall(index, host.Index))
+            .ToList();
         var none = new Generation?[Names.Length, Names.Length];
         Elect(none, hasCalled: false);
         var answers = asked.ConvertAll(host => _rules.Introduce(GetFacts(host.Index, none)));
@@ -384,7 +404,12 @@ internal sealed class World
 
     /// <summary>The IDs fall, so that a tie between two generations favors the wrong one.</summary>
     private Generation Name(Generation? replaced, List<Greeting> answers, Clock clock) =>
-        _rules.CreateGeneration(replaced, answers, (ulong)(100 - Clusters.Length), 1000 + (10 * Clusters.Length) + (long)clock);
+        _rules.CreateGeneration(
+            replaced,
+            answers,
+            (ulong)(100 - Clusters.Length),
+            1000 + (10 * Clusters.Length) + (long)clock
+        );
 
     private void SetDisk(int index, Disk disk)
     {

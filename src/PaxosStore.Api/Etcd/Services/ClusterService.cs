@@ -28,9 +28,10 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     {
         var url = PeerUrls.GetSingle(request.PeerURLs);
         var author = context.Store().Client;
-        var added = request.IsReplica || request.IsStandby
-            ? await admin.AddReplicaAsync(url, context.CancellationToken, author, request.IsStandby)
-            : await admin.AddMemberAsync(url, request.IsLearner, context.CancellationToken, author);
+        var added =
+            request.IsReplica || request.IsStandby
+                ? await admin.AddReplicaAsync(url, context.CancellationToken, author, request.IsStandby)
+                : await admin.AddMemberAsync(url, request.IsLearner, context.CancellationToken, author);
         var status = store.Status;
         var reply = new MemberAddResponse { Header = CreateHeader(status), Member = ToWire(added) };
 
