@@ -9,7 +9,9 @@ public static class DataFileNames
     /// <summary>The file that holds the directory's ID until a cluster names it.</summary>
     public const string Joining = "joining";
 
-    /// <summary>The file that keeps a member stopped after another cluster has fenced it. It holds the reason.</summary>
+    /// <summary>
+    /// The file that keeps a member stopped after another cluster has fenced it. It holds the reason.
+    /// </summary>
     public const string Fenced = "fenced";
 
     /// <summary>The copy of a backup written by <c>paxosctl offline restore</c> or <c>recover</c>.</summary>

@@ -7,8 +7,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Http;
 
 /// <summary>
-/// Writes keys and values as JSON. Bytes that are UTF-8 become a string in <c>key</c> or <c>value</c>. Other bytes would
-/// be damaged that way, so they go into <c>keyBase64</c> or <c>valueBase64</c> instead.
+/// Writes keys and values as JSON. Bytes that are UTF-8 become a string in <c>key</c> or <c>value</c>. Other bytes
+/// would be damaged that way, so they go into <c>keyBase64</c> or <c>valueBase64</c> instead.
 /// </summary>
 internal static class EntryJson
 {

@@ -25,7 +25,8 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
 
     internal async Task WatchAsync(HttpCall call)
     {
-        // A member that has lost its leader learns of no more changes. The end of the stream sends its client elsewhere.
+        // A member that has lost its leader learns of no more changes. The end of the stream sends its client
+        // elsewhere.
         using var end = streams.Begin(requiresLeader: true, call.Aborted);
         try
         {
@@ -110,7 +111,9 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
         }
     }
 
-    /// <summary>Writes the next batch. It returns no part of the batch, so that a slow client keeps no values alive.</summary>
+    /// <summary>
+    /// Writes the next batch. It returns no part of the batch, so that a slow client keeps no values alive.
+    /// </summary>
     private static async Task<(bool IsCaughtUp, bool IsProgressDue)> WriteChangesAsync(
         HttpCall call,
         IKvWatcher watcher,

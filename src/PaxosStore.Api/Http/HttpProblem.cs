@@ -17,7 +17,9 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
 
     internal int Status => status;
 
-    /// <summary>Gets the store's reason, or <see cref="KvErrorCode.None"/> if the facade has refused the request.</summary>
+    /// <summary>
+    /// Gets the store's reason, or <see cref="KvErrorCode.None"/> if the facade has refused the request.
+    /// </summary>
     internal KvErrorCode Code { get; init; }
 
     /// <summary>Gets whether the request may have changed a key, or may still do so.</summary>
@@ -56,7 +58,9 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
             Outcome = hasWritten ? KvOutcome.Unknown : KvOutcome.DidNotHappen,
         };
 
-    /// <summary>Converts an error of the store. Only an unknown outcome gets 504, and 503 is always safe to repeat.</summary>
+    /// <summary>
+    /// Converts an error of the store. Only an unknown outcome gets 504, and 503 is always safe to repeat.
+    /// </summary>
     internal static HttpProblem From(KvException error)
     {
         var (status, detail) = error switch

@@ -6,7 +6,9 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Http;
 
-/// <summary>Runs the operation that a request names, answers a failure with a problem, and records the request.</summary>
+/// <summary>
+/// Runs the operation that a request names, answers a failure with a problem, and records the request.
+/// </summary>
 internal sealed class HttpRouter(
     Authenticator authenticator,
     KeyOperations keys,

@@ -32,7 +32,9 @@ internal readonly record struct Preconditions(ETagSet? IfMatch, ETagSet? IfNoneM
         return IfNoneMatch is { } excluded ? new TxnOp(excluded.MatchesNone(key), [write], Failure: []) : write;
     }
 
-    /// <summary>Returns the result of the write that <see cref="Guard"/> has wrapped, or null if it did not run.</summary>
+    /// <summary>
+    /// Returns the result of the write that <see cref="Guard"/> has wrapped, or null if it did not run.
+    /// </summary>
     internal static KvOpResult? Unwrap(KvOpResult result) =>
         result switch
         {
@@ -43,7 +45,9 @@ internal readonly record struct Preconditions(ETagSet? IfMatch, ETagSet? IfNoneM
 }
 
 /// <summary>The entity tags of one header.</summary>
-/// <param name="Revisions">The revisions that the tags name, or null for <c>*</c>, which matches any existing key.</param>
+/// <param name="Revisions">
+/// The revisions that the tags name, or null for <c>*</c>, which matches any existing key.
+/// </param>
 internal sealed record ETagSet(IReadOnlyList<long>? Revisions)
 {
     // Each tag becomes a comparison that every member evaluates.

@@ -168,10 +168,11 @@ internal static class RestoreCommand
 
         if (origin is not null && !context.Get(Replace) && !context.Get(Copy))
         {
+            var names = string.Join(", ", origin.Members.Select(member => member.Name));
             throw new UsageException(
-                $"say what the restore is for. With --replace, it takes the place of cluster "
-                    + $"{origin.Generation.ClusterId:x} ({string.Join(", ", origin.Members.Select(m => m.Name))}), whose "
-                    + "members then stop for good. With --copy, it makes another store, as for a drill"
+                "say what the restore is for. With --replace, it takes the place of cluster "
+                    + $"{origin.Generation.ClusterId:x} ({names}), whose members then stop for good. With --copy, it "
+                    + "makes another store, as for a drill"
             );
         }
 

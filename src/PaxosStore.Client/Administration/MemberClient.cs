@@ -20,7 +20,9 @@ public sealed record ClusterMember(
     /// <summary>Whether the member is a read replica, which serves all requests and has no vote.</summary>
     public bool IsReplica { get; init; }
 
-    /// <summary>Whether the member is a read replica that may take over; see <see cref="MemberClient.AddStandbyAsync"/>.</summary>
+    /// <summary>
+    /// Whether the member is a read replica that may take over; see <see cref="MemberClient.AddStandbyAsync"/>.
+    /// </summary>
     public bool IsStandby { get; init; }
 }
 
@@ -69,7 +71,9 @@ public sealed class MemberClient
     public Task<ClusterMember> AddStandbyAsync(string peerUrl, CancellationToken cancellationToken = default) =>
         AddReplicaAsync(peerUrl, isStandby: true, cancellationToken);
 
-    /// <summary>Promotes a learner or a read replica to a voter. The member must have caught up with the leader.</summary>
+    /// <summary>
+    /// Promotes a learner or a read replica to a voter. The member must have caught up with the leader.
+    /// </summary>
     public Task PromoteAsync(ulong memberId, CancellationToken cancellationToken = default) =>
         _connection.CallAsync(
             CallKind.Write,

@@ -12,12 +12,14 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="ClusterId">The random ID of the cluster, which orders two generations with the same number.</param>
 /// <remarks>
 /// A plain counter would not do: two survivors of generation 4 that are recovered one after the other would both get 5,
-/// and the abandoned one could fence the one in use. With the clock, the second recovery is the later one. A wrong clock
-/// can only swap two such clusters, because each stays later than the generation that it replaced.
+/// and the abandoned one could fence the one in use. With the clock, the second recovery is the later one. A wrong
+/// clock can only swap two such clusters, because each stays later than the generation that it replaced.
 /// </remarks>
 public readonly record struct Generation(ulong StoreId, long Number, ulong ClusterId)
 {
-    /// <summary>Gets the highest number that a file or a peer may name. It leaves space for later generations.</summary>
+    /// <summary>
+    /// Gets the highest number that a file or a peer may name. It leaves space for later generations.
+    /// </summary>
     public static long MaxNumber => long.MaxValue / 2;
 
     /// <summary>Returns the first generation of a new store.</summary>

@@ -171,7 +171,9 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         Delete(output.DeleteThroughWrite);
     }
 
-    /// <summary>Former members call until they are fenced, and the advice for a stranger would be wrong for them.</summary>
+    /// <summary>
+    /// Former members call until they are fenced, and the advice for a stranger would be wrong for them.
+    /// </summary>
     private bool IsFromStranger(PeerMessage message) =>
         message.ClusterId != _context.ClusterId && _context.View.Cluster.FormerMembers.IsEmpty;
 

@@ -11,8 +11,8 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Fencing;
 
 /// <summary>
-/// Applies the <see cref="SplitBrainRules"/> to a running member: it makes and answers the calls, fences the member, and
-/// tells the proposer when it may run for leader. It is no actor, because the transport needs an answer at once.
+/// Applies the <see cref="SplitBrainRules"/> to a running member: it makes and answers the calls, fences the member,
+/// and tells the proposer when it may run for leader. It is no actor, because the transport needs an answer at once.
 /// </summary>
 /// <param name="context">The member.</param>
 /// <param name="directory">Its data directory.</param>

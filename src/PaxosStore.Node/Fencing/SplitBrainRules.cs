@@ -43,7 +43,9 @@ internal class SplitBrainRules
     public virtual Greeting? FindLeader(Generation replaced, IEnumerable<Greeting> answers) =>
         answers.FirstOrDefault(answer => IsOldMember(replaced, answer) && answer.HasLeader);
 
-    /// <summary>Returns whether an answer comes from a member of the store that has a leader or may elect one.</summary>
+    /// <summary>
+    /// Returns whether an answer comes from a member of the store that has a leader or may elect one.
+    /// </summary>
     public static bool IsOldMember(Generation replaced, Greeting answer) =>
         answer.Generation.StoreId == replaced.StoreId && answer.Fence is null;
 
@@ -73,7 +75,8 @@ internal class SplitBrainRules
     /// <summary>Rule 4: returns the standbys that must answer before the member may run for leader.</summary>
     /// <remarks>
     /// The first site loses its power, and the standby takes over. Then the power returns before the link. If the old
-    /// voters elected a leader, Patroni would start a second primary there, and a later fence could not undo its writes.
+    /// voters elected a leader, Patroni would start a second primary there, and a later fence could not undo its
+    /// writes.
     /// <para>
     /// Only the last call counts. A voter may hear from the standby while it has no quorum, and the takeover may come
     /// between that answer and the start of the other voters.

@@ -94,5 +94,7 @@ internal sealed record ListedVoter(string Name, string Token);
 /// <summary>The reason for which a member has stopped serving for good.</summary>
 /// <param name="By">The cluster that has caused it.</param>
 /// <param name="PeerUrl">The peer URL of a member of that cluster.</param>
-/// <param name="IsDurable">Whether the data directory records it, so that the member stays fenced after a restart.</param>
+/// <param name="IsDurable">
+/// Whether the data directory records it, so that the member stays fenced after a restart.
+/// </param>
 internal sealed record Fence(Generation By, string PeerUrl, bool IsDurable = false);

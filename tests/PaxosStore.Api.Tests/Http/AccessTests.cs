@@ -101,7 +101,9 @@ public sealed class AccessTests : FacadeTest
         }
     }
 
-    /// <summary>A client of the Consul API could otherwise read any key from the output of its own health check.</summary>
+    /// <summary>
+    /// A client of the Consul API could otherwise read any key from the output of its own health check.
+    /// </summary>
     [Fact]
     public async Task A_health_check_reads_no_key()
     {

@@ -4,7 +4,9 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Http;
 
-/// <summary>The base of the HTTP facade's tests. It holds every error against RFC 9457 and the OpenAPI document.</summary>
+/// <summary>
+/// The base of the HTTP facade's tests. It holds every error against RFC 9457 and the OpenAPI document.
+/// </summary>
 public abstract class FacadeTest : IAsyncLifetime, IDisposable
 {
     private readonly FacadeClient _facade = new();
@@ -69,7 +71,9 @@ public abstract class FacadeTest : IAsyncLifetime, IDisposable
         return reply;
     }
 
-    /// <summary>Sends a request that must get an error, say that nothing happened, and leave the store as it is.</summary>
+    /// <summary>
+    /// Sends a request that must get an error, say that nothing happened, and leave the store as it is.
+    /// </summary>
     private protected async Task<FacadeReply> AssertRefusedAsync(
         int status,
         string method,

@@ -103,7 +103,9 @@ public sealed partial class ReadmeTests : IDisposable
         return result.Output;
     }
 
-    /// <summary>Returns a script that runs the command as a new user's terminal would, and keeps its variables.</summary>
+    /// <summary>
+    /// Returns a script that runs the command as a new user's terminal would, and keeps its variables.
+    /// </summary>
     private string InShell(PageCommand command) =>
         $$"""
             set -ea

@@ -3,7 +3,9 @@ using PaxosStore.Node.Tests.Startup;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
-/// <summary>Tests initial members that return with an empty disk or an old image, and so begin a second history.</summary>
+/// <summary>
+/// Tests initial members that return with an empty disk or an old image, and so begin a second history.
+/// </summary>
 [Trait("Suite", "Long")]
 public sealed class SecondHistoryScenarios
 {

@@ -1,11 +1,14 @@
 namespace PaxosStore.Simulator.SplitBrain;
 
 /// <summary>
-/// What the guarantees promise about split brain. The checks read only what has really happened, and never a generation.
+/// What the guarantees promise about split brain. The checks read only what has really happened, and never a
+/// generation.
 /// </summary>
 internal static class Properties
 {
-    /// <summary>No member stops without a cause: its cluster was replaced, or it has bootstrapped in another's place.</summary>
+    /// <summary>
+    /// No member stops without a cause: its cluster was replaced, or it has bootstrapped in another's place.
+    /// </summary>
     public static void CheckCause(World world, Host member)
     {
         var own = world.Clusters[member.Cluster];

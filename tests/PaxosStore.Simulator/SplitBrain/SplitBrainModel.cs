@@ -3,8 +3,8 @@ using PaxosStore.Node.Fencing;
 namespace PaxosStore.Simulator.SplitBrain;
 
 /// <summary>
-/// Enumerates all short histories of operators and faults over the product's <see cref="SplitBrainRules"/>, the shortest
-/// first. <see cref="World"/> plays each step, and <see cref="Properties"/> judges the result.
+/// Enumerates all short histories of operators and faults over the product's <see cref="SplitBrainRules"/>, the
+/// shortest first. <see cref="World"/> plays each step, and <see cref="Properties"/> judges the result.
 /// </summary>
 internal static class SplitBrainModel
 {

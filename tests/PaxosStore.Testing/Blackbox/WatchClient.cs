@@ -38,7 +38,9 @@ internal sealed record WatchClientOptions(string Prefix)
     /// <summary>Gets a value indicating whether the client passes its events to the log recorder.</summary>
     public bool RecordsLog { get; init; }
 
-    /// <summary>Gets the credentials of a client that uses the HTTP facade, or null for a client of etcd's API.</summary>
+    /// <summary>
+    /// Gets the credentials of a client that uses the HTTP facade, or null for a client of etcd's API.
+    /// </summary>
     public Credentials? HttpCredentials { get; init; }
 }
 

@@ -86,7 +86,9 @@ public sealed class CertificateTests
         Assert.Equal(facade, (await client.SendAsync("GET", $"{api.Endpoint}/kv/k", body: null, headers)).Status);
     }
 
-    /// <summary>With <c>--cors</c> such a request passes the browser policy, and must not have the browser's rights.</summary>
+    /// <summary>
+    /// With <c>--cors</c> such a request passes the browser policy, and must not have the browser's rights.
+    /// </summary>
     [Theory]
     [InlineData("https://member:2379", "cn")]
     [InlineData("https://other.example", null)]
