@@ -215,7 +215,8 @@ internal static class StartDecision
         var revision = $"{backup.Revision}{(request.RevisionBump is null ? "+clock" : "")}";
         var replaced = string.Join(',', backup.Replaced?.Members ?? []);
         var founding = DeriveId($"{flags.Founding} {backup.Slot.Number} {revision} {backup.Term} {replaced}");
-        return Join(founding, disk, flags) with { Backup = backup };
+        var plan = Join(founding, disk, flags) with { Backup = backup };
+        return plan;
     }
 
     /// <summary>
