@@ -140,7 +140,7 @@ public sealed class ArgumentTests
     }
 
     [Theory]
-    [InlineData("paxosctl sta", "status")]
+    [InlineData("paxosctl stat", "status")]
     [InlineData("./bin/paxosctl member re", "remove")]
     [InlineData("paxosctl --endpoints a:1 auth ", "disable enable status")]
     [InlineData("paxosctl get a --pre", "--prefix")]

@@ -16,6 +16,26 @@ namespace PaxosStore.Kv.Tests;
 public class BackupTests
 {
     [Fact]
+    public void The_members_in_a_backup_stay_former_members_until_they_are_replaced_or_forgotten()
+    {
+        FormerMember[] members = [new("a", "http://a:1"), new("b", "http://b:1"), new("c", "http://c:1")];
+        var generation = new Generation(ulong.MaxValue, Generation.MaxNumber, ClusterId: 3);
+        var old = new StateMachineHarness();
+        using var backup = new KvBackup(old.State.PinView(), new BackupOrigin(generation, [.. members]));
+        var bytes = Join(backup);
+        var origin = new KvBackupReader(From(bytes), bytes.Length).Origin!;
+        var restored = Read(bytes, new RestoreOptions { FormerMembers = origin.Members });
+        var machine = old.On(Bytes.Restore(Bytes.Snapshot(restored.View)));
+        Assert.Equal(generation, origin.Generation);
+        Assert.Equal(members, machine.View.Cluster.FormerMembers);
+
+        machine.Run(new PublishMemberCommand(MemberId: 1, "new", [], "http://a:1"));
+        machine.Run(new ForgetMemberCommand(members[1].Id));
+
+        Assert.Equal([members[2]], machine.View.Cluster.FormerMembers);
+    }
+
+    [Fact]
     public void A_restored_state_returns_the_same_results_as_the_original() =>
         Gen.Select(Gens.Batch.Array[0, 25], Gens.HistoricRange.Array[6])
             .Sample(

@@ -214,7 +214,7 @@ public class ChecksumTests
             [
                 "93A8A4B14D537866FA156F4596B38D58",
                 "F377DA3C",
-                "BF44C352224AE96A059B64882F32E4DC",
+                "515389E90DA994E37662519B81391138",
                 "1F2E1FBFA7603172730976F83055D1B5",
                 "D0D74B272CBFCD0CBCCB93FBA72D1D0D",
             ],

@@ -75,6 +75,7 @@ public sealed class SplitBrainScenarios
         await using var cluster = new InProcessCluster("snapshot-count = 40");
         await cluster.RequestRestoreAsync("x", await LoseAllAsync(cluster));
         cluster.Start("x", ["x"]);
+        await cluster.ReadyAsync("x");
         await cluster.FillUntilTruncatedAsync("x");
         var gone = cluster["x"].Store.View.Cluster.FormerMembers.Single(former => former.Name == "c");
         await cluster["x"].Admin.RemoveMemberAsync(gone.Id, cluster.End);
@@ -157,7 +158,7 @@ public sealed class SplitBrainScenarios
 
         await RestartAndAssertWaitAsync();
         cluster.Start("standby", ["a", "standby"], existing: true);
-        await cluster.PutAsync("a", "color", "green");
+        await cluster.PutAsync("standby", "color", "green");
 
         await cluster.StopAsync("standby");
         await RestartAndAssertWaitAsync();

@@ -54,7 +54,7 @@ internal static class SplitBrainModel
     private static IEnumerable<(string, Func<World, bool>)> ListFaults()
     {
         yield return ("A, B and C lose their power", world => world.Stop(A) | world.Stop(B) | world.Stop(C));
-        yield return ("all hosts start", world => world.Hosts.Count(host => world.Start(host.Index)) > 0);
+        yield return ("all hosts start", world => world.StartAll());
         yield return ("the disk of A refuses writes", world => world.BreakDisk(A));
         foreach (var host in (int[])[A, C, Standby])
         {

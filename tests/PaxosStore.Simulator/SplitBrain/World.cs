@@ -139,6 +139,8 @@ internal sealed class World
         return true;
     }
 
+    public bool StartAll() => Enumerable.Range(0, Hosts.Length).Select(Start).ToList().Contains(true);
+
     public bool BreakDisk(int index) => !Hosts[index].IsDiskBroken && (Hosts[index].IsDiskBroken = true);
 
     public bool Bootstrap(int index, Clock clock) => Create(index, source: null, clock, isAutoBootstrapped: true);
