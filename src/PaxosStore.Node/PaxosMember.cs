@@ -217,7 +217,6 @@ public sealed class PaxosMember : IAsyncDisposable
         _context.Routes.Connect(system);
         var services = new MemberServices(_state, _store, _directory, start, _guard, _log, Fail, _stopping.Token)
         {
-            Tls = _tls,
             History = _history,
             Values = _values,
         };

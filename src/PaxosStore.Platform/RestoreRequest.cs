@@ -10,7 +10,7 @@ public sealed partial record RestoreRequest(long? RevisionBump)
     /// <summary>Gets whether the cluster is a later generation of the backup's store, or else another store.</summary>
     public bool Replaces { get; init; }
 
-    /// <summary>Gets whether the replacement takes effect although the old members have a leader.</summary>
+    /// <summary>Gets whether the replacement takes effect although the old members object.</summary>
     public bool IsForced { get; init; }
 
     /// <summary>
@@ -18,6 +18,19 @@ public sealed partial record RestoreRequest(long? RevisionBump)
     /// alone, whichever peers its options name.
     /// </summary>
     public string? RecoveredFrom { get; init; }
+
+    /// <summary>
+    /// Gets the cluster token of the recovered directory, which overrides the options as it did there.
+    /// </summary>
+    public string? Token { get; init; }
+
+    /// <summary>Gets the peer URL of the recovered directory. It applies unless the options name one.</summary>
+    public string? PeerUrl { get; init; }
+
+    /// <summary>
+    /// Gets whether the recovered directory is that of a voter, and could start in its cluster again.
+    /// </summary>
+    public bool SurvivorVotes { get; init; }
 
     /// <summary>Gets why the member has refused the request for good, or null.</summary>
     public string? Refusal { get; init; }

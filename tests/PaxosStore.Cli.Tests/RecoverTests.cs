@@ -95,7 +95,7 @@ public sealed class RecoverTests : IDisposable
 
         (await RestoreAsync("a")).AssertFailure(Ctl.Usage, "With --replace");
         (await RestoreAsync("a", "--replace", "--copy")).AssertFailure(Ctl.Usage, "a copy replaces no cluster");
-        (await RestoreAsync("a", "--replace")).AssertFailure(Ctl.Failure, "still has a leader");
+        (await RestoreAsync("a", "--replace")).AssertFailure(Ctl.Failure, "has a leader");
         Assert.False(Directory.Exists(_folder.At("a")));
         (await Run.Async(Confirmed)).AssertFailure(Ctl.Failure, "is in use by a running member");
 

@@ -19,6 +19,7 @@ public class SplitBrainTests(ITestOutputHelper output)
         GenerationTrustsClock,
         GenerationIgnoresAnswers,
         ReplacesBesideLeader,
+        ReplacesBesideMajority,
         IgnoresLaterGeneration,
         CallsNoPeer,
         CallsNoFormerMember,
@@ -52,6 +53,7 @@ public class SplitBrainTests(ITestOutputHelper output)
     [InlineData(Defect.GenerationTrustsClock, "stopped without cause")]
     [InlineData(Defect.GenerationIgnoresAnswers, "stopped without cause")]
     [InlineData(Defect.ReplacesBesideLeader, "replaced beside a leader")]
+    [InlineData(Defect.ReplacesBesideMajority, "replaced beside a majority")]
     [InlineData(Defect.IgnoresLaterGeneration, "two generations serve")]
     [InlineData(Defect.CallsNoPeer, "two generations serve")]
     [InlineData(Defect.CallsNoFormerMember, "two generations serve")]
@@ -92,8 +94,18 @@ public class SplitBrainTests(ITestOutputHelper output)
                 _ => base.CreateGeneration(replaced, answers, clusterId, unixMs),
             };
 
-        public override Greeting? FindLeader(Generation replaced, IEnumerable<Greeting> answers) =>
-            defect == Defect.ReplacesBesideLeader ? null : base.FindLeader(replaced, answers);
+        public override string? FindObjection(Generation replaced, IEnumerable<Greeting> answers, bool survivorVotes) =>
+            base.FindObjection(
+                replaced,
+                answers.Select(answer =>
+                    answer with
+                    {
+                        HasLeader = answer.HasLeader && defect != Defect.ReplacesBesideLeader,
+                        VoterCount = defect == Defect.ReplacesBesideMajority ? 0 : answer.VoterCount,
+                    }
+                ),
+                survivorVotes
+            );
 
         public override FormerMember? FindFenced(SplitBrainFacts member, Greeting heard) =>
             defect == Defect.StrikesOffBeforeFenceIsDurable && heard.Fence is { } fence

@@ -42,7 +42,7 @@ internal static class RecoverCommand
             [.. MemberDirectory.Options, NewDirectory, RevisionBump, AcceptDataLoss, Replacement.Force],
             "Use this only if you cannot restart a majority of the members. Writes that did not reach the surviving "
                 + "member are lost, so choose the member with the highest applied slot. The command refuses while the "
-                + "old members have a leader. It renames the data directory to DIR.before-recovery-N, and writes a new "
+                + "old members have a leader or a majority. It renames the data directory to DIR.before-recovery-N, and writes a new "
                 + "one in its place. The new cluster fences each old member that it reaches."
         );
 
@@ -72,14 +72,12 @@ internal static class RecoverCommand
         }
 
         using var backup = LogCommands.Export(context, log);
-        await Replacement.AskOldMembersAsync(context, log.Origin!, member, "Start this member again, and it rejoins");
-
-        var request = new RestoreRequest(context.Get(RevisionBump))
+        var request = log.RequestRecovery(context.Get(RevisionBump), kept) with
         {
-            Replaces = true,
             IsForced = context.Get(Replacement.Force),
-            RecoveredFrom = kept,
         };
+        const string advice = "Start this member again, and it rejoins";
+        await Replacement.AskOldMembersAsync(context, log.Origin!, request, member, advice);
         try
         {
             if (!Path.Exists(target.Path))
@@ -106,6 +104,7 @@ internal static class RecoverCommand
             );
         }
 
+        Durable.FlushDirectory(Path.GetDirectoryName(target.Path)!);
         var created = given is null ? old : target;
         context.Output.Result(
             FormatNextSteps(created, kept, log.LastSlot),
@@ -133,9 +132,12 @@ internal static class RecoverCommand
         string[] dataFiles = ["identity", "journal", "snapshots"];
         if (File.Exists(directory.PathOf(DataFileNames.Restore)))
         {
+            var request = ReadRequest(directory.Path);
+            var old = request.RecoveredFrom is { } path ? $", and put {path} back in its place" : "";
             throw new CtlException(
-                $"{directory.Path} is already prepared for a new cluster: {directory.HowToStart}. To take a recovery "
-                    + $"back, delete that directory, and put {directory.Path}.before-recovery-N in its place"
+                request.Refusal
+                    ?? $"{directory.Path} is already prepared for a new cluster: {directory.HowToStart}. To cancel "
+                        + $"that, delete the directory{old}"
             );
         }
 
@@ -163,7 +165,6 @@ internal static class RecoverCommand
     {
         Directory.Move(directory, kept);
         Directory.Move(directory + Unfinished, directory);
-        Durable.FlushDirectory(Path.GetDirectoryName(directory)!);
     }
 
     /// <summary>
@@ -172,10 +173,9 @@ internal static class RecoverCommand
     /// </summary>
     private static void UndoInterruptedSwap(CommandContext context, string directory)
     {
-        var request = Path.Combine(directory + Unfinished, DataFileNames.Restore);
-        if (!Path.Exists(directory) && File.Exists(request))
+        if (!Path.Exists(directory) && File.Exists(Path.Combine(directory + Unfinished, DataFileNames.Restore)))
         {
-            var kept = RestoreRequest.Parse(File.ReadAllText(request)).RecoveredFrom!;
+            var kept = ReadRequest(directory + Unfinished).RecoveredFrom!;
             context.Output.Warn($"warning: an earlier recovery was interrupted, so this one begins again from {kept}");
             Directory.Move(kept, directory);
         }
@@ -191,6 +191,19 @@ internal static class RecoverCommand
         {
             Array.ForEach(Directory.GetFiles(unfinished, "restore.*"), File.Delete);
             Directory.Delete(unfinished);
+        }
+    }
+
+    private static RestoreRequest ReadRequest(string directory)
+    {
+        var path = Path.Combine(directory, DataFileNames.Restore);
+        try
+        {
+            return RestoreRequest.Parse(File.ReadAllText(path));
+        }
+        catch (FormatException e)
+        {
+            throw new CtlException($"{path} is damaged ({e.Message}): move {directory} away, and begin again");
         }
     }
 
@@ -234,7 +247,7 @@ internal static class RecoverCommand
             member with an empty data directory. Its configuration must name a running member, in 'initial-cluster'
             or in 'join'. 'paxosctl doctor' lists the old members that are not fenced yet.
 
-            The old data is unchanged in {kept}. To take the recovery back, stop the member, delete the new
-            directory, and start the member on the old data. Delete the old data once the new cluster has a backup.
+            The old data is unchanged in {kept}. Delete it once the new cluster has a backup. To take the
+            recovery back, see 'A fenced member' in docs/operate/recovery.md.
             """;
 }

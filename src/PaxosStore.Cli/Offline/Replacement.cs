@@ -11,7 +11,7 @@ internal static class Replacement
 {
     internal static readonly Option<bool> Force = Symbols.Switch(
         "--force",
-        "Replace the old cluster although it has a leader. It is fenced, and its later writes are lost."
+        "Replace the old cluster although it has a leader or a majority. It is fenced, and its later writes are lost."
     );
 
     /// <summary>
@@ -19,12 +19,14 @@ internal static class Replacement
     /// </summary>
     /// <param name="context">The command.</param>
     /// <param name="origin">The cluster to replace.</param>
+    /// <param name="request">The replacement.</param>
     /// <param name="member">The settings of the new member.</param>
     /// <param name="advice">What the operator may have meant, as sentences without the last period.</param>
-    /// <exception cref="CtlException">The old members have a leader.</exception>
+    /// <exception cref="CtlException">The old members object.</exception>
     internal static async Task AskOldMembersAsync(
         CommandContext context,
         BackupOrigin origin,
+        RestoreRequest request,
         MemberSettings member,
         string advice
     )
@@ -32,17 +34,22 @@ internal static class Replacement
         OldMembers old;
         try
         {
-            old = await OldMembers.AskAsync(origin, member, context.Cancellation);
+            old = await OldMembers.AskAsync(origin, member.PeerTls, context.Cancellation);
         }
         catch (MemberStartupException e)
         {
             throw new CtlException($"{e.Message}; the command needs the member's certificate to ask the old members");
         }
 
-        if (old.Objection is { } objection)
+        foreach (var (silent, reason) in old.Silent.Where(found => found.Member.PeerUrl != request.PeerUrl))
+        {
+            context.Output.Warn($"no answer from {silent}: {reason}");
+        }
+
+        if (old.FindObjection(request) is { } objection)
         {
             context.Output.Warn(
-                context.Get(Force)
+                request.IsForced
                     ? $"warning: {objection}; the new cluster will fence it"
                     : throw new CtlException(
                         $"{objection}, so nothing was changed. {advice}. To fence that cluster and lose its later "

@@ -114,17 +114,17 @@ internal static class RestoreCommand
         }
 
         AccessChange.RequireClosed(context, view, directory.Config);
-        if (replaced is not null)
-        {
-            const string advice = "To give it the backup's data, run 'paxosctl restore'. For a drill, use --copy";
-            await Replacement.AskOldMembersAsync(context, replaced, directory.ReadSettings(context), advice);
-        }
-
         var request = new RestoreRequest(bump)
         {
             Replaces = replaced is not null,
             IsForced = context.Get(Replacement.Force),
         };
+        if (replaced is not null)
+        {
+            const string advice = "To give it the backup's data, run 'paxosctl restore'. For a drill, use --copy";
+            await Replacement.AskOldMembersAsync(context, replaced, request, directory.ReadSettings(context), advice);
+        }
+
         await RestoredDirectory.WriteAsync(directory, request, path => snapshot.CopyAsync(path, context.Cancellation));
         var summary = bump switch
         {

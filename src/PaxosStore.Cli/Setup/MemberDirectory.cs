@@ -30,8 +30,6 @@ internal sealed record MemberDirectory(string Path, ConfigFile? Config)
         "peer-cert-file",
         "peer-key-file",
         "peer-trusted-ca-file",
-        "election-timeout",
-        "heartbeat-interval",
     ];
 
     private static readonly Option<string> DataDirectory = Symbols.Text(

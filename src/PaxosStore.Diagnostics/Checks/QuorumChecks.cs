@@ -35,14 +35,14 @@ internal static class QuorumChecks
 
         if (former.Count == 0)
         {
-            return [Ok("no member of an earlier generation is left")];
+            return [Ok("no known member of an earlier generation is left")];
         }
 
         var problem = Problem(
             $"{Units.Count(former.Count, "former member")} may still serve old data: {string.Join(", ", former)}",
             "This cluster has replaced theirs by a recovery or a restore. It keeps calling them, and fences each one "
-                + "that answers. Keep their clients away until then. Once you are sure that a member can't start "
-                + "again with its data, strike it off."
+                + "that answers. Keep their clients away until then. Strike a member off once its data is gone, or its "
+                + "data directory has the file 'fenced'."
         );
         var names = string.Join(' ', former.Select(member => member.Name).Distinct());
         return [problem with { Command = cluster.HasQuorum ? $"paxosctl member forget {names}" : null }];

@@ -13,7 +13,6 @@ using PaxosStore.Node.Joining;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
-using PaxosStore.Node.Tls;
 using PaxosStore.Node.Values;
 using PaxosStore.Node.Wire;
 
@@ -141,7 +140,7 @@ internal sealed class MemberSupervisor : UntypedActor
                     _context,
                     system,
                     joined,
-                    _services.Tls,
+                    _services.Guard,
                     _services.History,
                     _services.Values,
                     _services.Stopping
@@ -309,9 +308,6 @@ internal sealed record MemberServices(
     CancellationToken Stopping
 )
 {
-    /// <summary>The certificates of the peer port, or null.</summary>
-    public PeerTls? Tls { get; init; }
-
     /// <summary>Keeps the compacted history.</summary>
     public HistoryWorker? History { get; init; }
 

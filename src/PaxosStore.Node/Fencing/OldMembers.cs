@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Machine;
@@ -9,11 +8,8 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Fencing;
 
 /// <summary>What the members of a store answer when a recovery or a restore is about to replace them.</summary>
-public sealed class OldMembers
+public sealed record OldMembers
 {
-    // A healthy cluster that has just lost its leader has the next one within this time.
-    private const int WaitInElections = 3;
-
     private readonly BackupOrigin _origin;
     private readonly GreetingCall[] _calls;
 
@@ -23,55 +19,54 @@ public sealed class OldMembers
         _calls = calls;
     }
 
-    /// <summary>Gets the clause that says who has a leader, or null if nobody who answered has one.</summary>
-    public string? Objection =>
-        new SplitBrainRules().FindLeader(_origin.Generation, Answers) is { } answer
-            ? $"the old cluster {answer.Generation.ClusterId:x} still has a leader, as {answer.PeerUrl} reports"
-            : null;
+    /// <summary>Gets the members that have not answered, each with the reason.</summary>
+    public IEnumerable<(FormerMember Member, string Reason)> Silent =>
+        from member in _origin.Members
+        join call in _calls on member.PeerUrl equals call.PeerUrl
+        where call.Error is not null
+        select (member, call.Error!);
 
-    internal IEnumerable<Greeting> TrustedAnswers => _calls.Select(call => call.TrustedAnswer).OfType<Greeting>();
+    /// <summary>Gets the greetings of the members that have called meanwhile.</summary>
+    internal IReadOnlyList<Greeting> Callers { get; init; } = [];
 
-    // An answer that forbids the replacement counts without a valid certificate, because the operator can override it.
-    private IEnumerable<Greeting> Answers => _calls.Select(call => call.Answer).OfType<Greeting>();
+    internal IEnumerable<Greeting> TrustedAnswers =>
+        _calls.Select(call => call.TrustedAnswer).OfType<Greeting>().Concat(Callers);
+
+    private bool HasCertificate { get; init; } = true;
 
     /// <summary>Asks the members that a backup lists. It takes a few seconds if some don't answer.</summary>
     /// <param name="origin">The cluster that wrote the backup.</param>
-    /// <param name="settings">The certificates for the peer port, if any, and the election timeout.</param>
+    /// <param name="tls">The files for the peer port. Without any, a member that demands one counts as silent.</param>
     /// <param name="cancellation">Ends the wait.</param>
     /// <exception cref="MemberStartupException">A certificate file is missing or invalid.</exception>
-    public static async Task<OldMembers> AskAsync(
-        BackupOrigin origin,
-        MemberSettings settings,
-        CancellationToken cancellation
-    )
+    public static async Task<OldMembers> AskAsync(BackupOrigin origin, TlsSettings tls, CancellationToken cancellation)
     {
-        using var tls = PeerTls.OpenFiles(settings.PeerTls, NullLogger.Instance, TimeProvider.System);
-        return await AskAsync(origin, settings, tls, cancellation).ConfigureAwait(false);
+        using var files = PeerTls.OpenFiles(tls, NullLogger.Instance, TimeProvider.System);
+        var old = await AskAsync(origin, files, cancellation).ConfigureAwait(false);
+        return old with { HasCertificate = files is not null };
     }
 
-    internal static async Task<OldMembers> AskAsync(
-        BackupOrigin origin,
-        MemberSettings settings,
-        PeerTls? tls,
-        CancellationToken cancellation
-    )
+    /// <summary>Returns the clause that says why the replacement must not happen, or null.</summary>
+    /// <param name="request">The replacement.</param>
+    public string? FindObjection(RestoreRequest request)
     {
-        var watch = Stopwatch.StartNew();
-        while (true)
-        {
-            var calls = origin.Members.Select(CallAsync);
-            var round = new OldMembers(origin, await Task.WhenAll(calls).ConfigureAwait(false));
-            var mayBeElecting = round.Answers.Any(answer => SplitBrainRules.IsOldMember(origin.Generation, answer));
-            var hasWaited = watch.Elapsed >= WaitInElections * settings.ElectionTimeout;
-            if (round.Objection is not null || !mayBeElecting || hasWaited)
-            {
-                return round;
-            }
+        // An answer that forbids the replacement counts without a valid certificate, because --force overrides it.
+        var answers = _calls.Select(call => call.Answer).OfType<Greeting>().Concat(Callers).DistinctBy(a => a.PeerUrl);
 
-            await Task.Delay(settings.ElectionTimeout / 4, cancellation).ConfigureAwait(false);
-        }
+        // A standby whose certificate has expired sees the first site as lost. Its takeover would then serve beside
+        // production, and fence it as soon as the operator renews that certificate.
+        var rejected = _calls.FirstOrDefault(call => call.IsRejected && HasCertificate);
+        return new SplitBrainRules().FindObjection(_origin.Generation, answers, request.SurvivorVotes)
+            ?? (
+                rejected is null
+                    ? null
+                    : $"{rejected.PeerUrl} runs, but refuses this member's certificate, so the old cluster may have a leader"
+            );
+    }
 
-        Task<GreetingCall> CallAsync(FormerMember member) =>
-            GreetingCall.MakeAsync(member.PeerUrl, greeting: null, tls, cancellation);
+    internal static async Task<OldMembers> AskAsync(BackupOrigin origin, PeerTls? tls, CancellationToken cancellation)
+    {
+        var calls = origin.Members.Select(member => GreetingCall.MakeAsync(member.PeerUrl, null, tls, cancellation));
+        return new OldMembers(origin, await Task.WhenAll(calls).ConfigureAwait(false));
     }
 }

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
@@ -29,6 +30,8 @@ internal sealed class SplitBrainGuard(
     CancellationToken stopping
 )
 {
+    private const int MaxCallers = 256;
+
     private static readonly TimeSpan CallInterval = TimeSpan.FromSeconds(1);
 
     // The time for which a fenced member tells its peers, and confirms the fence to the later generation.
@@ -38,6 +41,7 @@ internal sealed class SplitBrainGuard(
     private readonly Lock _gate = new();
     private readonly HashSet<string> _calling = [];
     private readonly Dictionary<string, Generation?> _lastAnswers = [];
+    private Dictionary<string, Greeting>? _callers;
     private Configuration? _members;
     private bool _isOverridden;
     private Fence? _fence;
@@ -58,18 +62,43 @@ internal sealed class SplitBrainGuard(
         _ = ReportFailureAsync(RunAsync());
     }
 
+    /// <summary>
+    /// Asks the members of a cluster that this one is about to replace, and listens to their calls. A firewall may let
+    /// only those through, and the first of them after the replacement would fence its sender.
+    /// </summary>
+    public async Task<OldMembers> AskOldMembersAsync(BackupOrigin origin)
+    {
+        lock (_gate)
+        {
+            _callers = [];
+        }
+
+        var listening = Task.Delay(1.5 * CallInterval, stopping);
+        var old = await OldMembers.AskAsync(origin, tls, stopping).ConfigureAwait(false);
+        await listening.ConfigureAwait(false);
+        lock (_gate)
+        {
+            return old with { Callers = [.. _callers.Values] };
+        }
+    }
+
     /// <summary>Hears a caller's greeting, and returns this member's. Both are null without a cluster.</summary>
     public Greeting? Answer(Greeting? heard)
     {
-        if (context.Generation is null)
-        {
-            return null;
-        }
-
         lock (_gate)
         {
-            Hear(heard, isTrusted: true);
-            return _rules.Introduce(GetFacts());
+            if (context.Generation is not null)
+            {
+                Hear(heard, isTrusted: true);
+                return SplitBrainRules.Introduce(GetFacts());
+            }
+
+            if (heard is not null && _callers?.Count < MaxCallers)
+            {
+                _callers[heard.PeerUrl] = heard;
+            }
+
+            return null;
         }
     }
 
@@ -189,17 +218,23 @@ internal sealed class SplitBrainGuard(
         }
     }
 
+    /// <summary>
+    /// The learner passes through older configurations while it replays the journal or follows a snapshot.
+    /// </summary>
+    private Configuration GetMembers() =>
+        _members is null || context.Newest.Version > _members.Version ? context.Newest : _members;
+
     private SplitBrainFacts GetFacts()
     {
         var (identity, facts, view) = (directory.Identity, context.Facts.Value, context.View);
-
-        // The learner passes through older configurations while it replays the journal or follows a snapshot.
-        var members = _members is null || context.Newest.Version > _members.Version ? context.Newest : _members;
+        var members = GetMembers();
         var peerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
         return new SplitBrainFacts(identity.Generation, identity.Name, peerUrl, identity.Token)
         {
             IsVoter = members.IsVoter(context.Self),
-            IsAutoBootstrapped = identity.IsAutoBootstrapped,
+
+            // Until it has read its journal, a member of a grown cluster would look as alone as its options say.
+            IsAutoBootstrapped = identity.IsAutoBootstrapped && _members is not null,
             HasLeader = facts.Leader != 0,
             IsCold = !facts.HasHadLeader && !_isOverridden,
             Peers = [.. members.Members.Where(member => member.Id != context.Self).Select(Describe)],
@@ -226,12 +261,17 @@ internal sealed class SplitBrainGuard(
         var file = directory.PathOf(DataFileNames.Fenced);
         var other = $"cluster {fence.By.ClusterId:x} at {fence.PeerUrl}";
         var rejoin = $"move {directory.Path} away, and start the member with --join {fence.PeerUrl}";
+        var kind = GetMembers().Find(context.Self)?.Kind switch
+        {
+            MemberKind.Standby => "--standby ",
+            MemberKind.ReadReplica => "--replica ",
+            _ => "",
+        };
         return fence.By.IsLaterThan(member.Generation)
             ? $"'{member.Name}' is fenced, and keeps its data: {other} is a later generation of this store, and has "
                 + $"replaced cluster {member.Generation.ClusterId:x} by a recovery or a restore. To rejoin, run "
-                + $"'paxosctl member add {member.PeerUrl}' in that cluster unless it lists this address, {rejoin}. To "
-                + "take the replacement back instead, stop all members of that cluster and move their directories "
-                + $"away, then delete {file} on each old member"
+                + $"'paxosctl member add {kind}{member.PeerUrl}' in that cluster unless it lists this address, "
+                + $"{rejoin}. To take the replacement back instead, see 'A fenced member' in docs/operate/recovery.md"
             : $"'{member.Name}' is fenced, and keeps its data: it has bootstrapped cluster "
                 + $"{member.Generation.ClusterId:x}, but {other} has a voter with the same name and address. To return "
                 + $"to that cluster, {rejoin}. If that cluster is obsolete, stop its members or remove this one from "

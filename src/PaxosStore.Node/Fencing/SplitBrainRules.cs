@@ -27,31 +27,71 @@ internal class SplitBrainRules
         IEnumerable<Greeting> answers,
         ulong clusterId,
         long unixMs
-    ) =>
-        replaced is { } known
-            ? answers
-                .Select(answer => answer.Generation)
-                .Aggregate(known, (latest, other) => other.IsLaterThan(latest) ? other : latest)
-                .Next(clusterId, unixMs)
-            : Generation.First(clusterId, unixMs);
+    )
+    {
+        if (replaced is not { } latest)
+        {
+            return Generation.First(clusterId, unixMs);
+        }
 
-    /// <summary>Rule 2: returns the answer of an old member that forbids the replacement of a store, or null.</summary>
+        // A directory that has lost its identity file knows only its cluster's ID, so a member of that one knows
+        // better.
+        foreach (var other in answers.Select(answer => answer.Generation))
+        {
+            latest = other.ClusterId == latest.ClusterId || other.IsLaterThan(latest) ? other : latest;
+        }
+
+        return latest.Next(clusterId, unixMs);
+    }
+
+    /// <summary>Rule 2: returns why the old members forbid the replacement of their cluster, or null.</summary>
+    /// <param name="replaced">The generation of the data from which the new cluster starts.</param>
+    /// <param name="answers">One greeting of each process that has answered or called.</param>
+    /// <param name="survivorVotes">
+    /// Whether that data is the intact directory of a voter, which could start again.
+    /// </param>
     /// <remarks>
     /// Suppose that an operator runs the takeover on the standby while the first site is healthy. The later generation
     /// would fence production, and serve without the writes since the standby stopped.
+    /// <para>
+    /// A majority without a leader objects too, because the operator's own first step may keep the leader away: cold
+    /// voters wait for the standby that the operator has just stopped, or the stopped survivor completed the majority.
+    /// </para>
     /// </remarks>
-    public virtual Greeting? FindLeader(Generation replaced, IEnumerable<Greeting> answers) =>
-        answers.FirstOrDefault(answer => IsOldMember(replaced, answer) && answer.HasLeader);
+    public virtual string? FindObjection(Generation replaced, IEnumerable<Greeting> answers, bool survivorVotes)
+    {
+        var running = answers
+            .Where(answer =>
+                answer.Generation.StoreId == replaced.StoreId || answer.Generation.ClusterId == replaced.ClusterId
+            )
+            .Where(answer => answer.Fence is null)
+            .ToList();
+        if (running.Find(answer => answer.HasLeader) is { } led)
+        {
+            return $"the old cluster {led.Generation.ClusterId:x} has a leader, as {led.PeerUrl} reports";
+        }
 
-    /// <summary>
-    /// Returns whether an answer comes from a member of the store that has a leader or may elect one.
-    /// </summary>
-    public static bool IsOldMember(Generation replaced, Greeting answer) =>
-        answer.Generation.StoreId == replaced.StoreId && answer.Fence is null;
+        foreach (var voters in running.Where(answer => answer.VoterCount > 0).GroupBy(a => a.Generation.ClusterId))
+        {
+            var count = voters.Count() + (survivorVotes && voters.Key == replaced.ClusterId ? 1 : 0);
+            if (voters.Any(voter => 2 * count > voter.VoterCount))
+            {
+                return $"the old cluster {voters.Key:x} can elect a leader, because a majority of its voters is intact "
+                    + $"(running: {string.Join(", ", voters.Select(voter => voter.PeerUrl))})";
+            }
+        }
+
+        return null;
+    }
 
     /// <summary>Returns what a member answers to every caller.</summary>
-    public virtual Greeting Introduce(SplitBrainFacts member) =>
-        new(member.PeerUrl, member.Generation) { HasLeader = member.HasLeader, Fence = member.Fence };
+    public static Greeting Introduce(SplitBrainFacts member) =>
+        new(member.PeerUrl, member.Generation)
+        {
+            HasLeader = member.HasLeader,
+            VoterCount = member.IsVoter ? 1 + member.Peers.Count(peer => peer.Kind == MemberKind.Voter) : 0,
+            Fence = member.Fence,
+        };
 
     /// <summary>Returns the calls that a member makes once a second.</summary>
     public IEnumerable<(string PeerUrl, Greeting Greeting)> GetCalls(SplitBrainFacts member) =>

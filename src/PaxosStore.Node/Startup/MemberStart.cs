@@ -12,7 +12,6 @@ using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
-using PaxosStore.Node.Tls;
 using PaxosStore.Node.Values;
 using PaxosStore.Node.Wire;
 
@@ -159,7 +158,7 @@ internal sealed class MemberStart
     /// <param name="context">The context, which receives the final identity.</param>
     /// <param name="system">The member's ActorSystem, which reads a journal in a database.</param>
     /// <param name="joined">The last step of the member's <see cref="JoinAttempt"/>, or null if it needed none.</param>
-    /// <param name="tls">The certificates with which a replacement asks the old members, or null.</param>
+    /// <param name="guard">Asks the members of a cluster that this one replaces.</param>
     /// <param name="history">Gets the history that the replay compacts.</param>
     /// <param name="values">Gets the large values of the replay.</param>
     /// <param name="cancellation">Ends the start.</param>
@@ -167,7 +166,7 @@ internal sealed class MemberStart
         MemberContext context,
         ActorSystem system,
         JoinStep? joined,
-        PeerTls? tls,
+        SplitBrainGuard guard,
         HistoryWorker? history,
         ValueWorker? values,
         CancellationToken cancellation
@@ -210,7 +209,7 @@ internal sealed class MemberStart
         // The identity file makes the new cluster real, so the old members are asked after all slow work.
         if (joined is JoinStep.Found)
         {
-            var answers = await AskOldMembersAsync(plan.Backup, tls, cancellation).ConfigureAwait(false);
+            var answers = await AskOldMembersAsync(plan.Backup, guard).ConfigureAwait(false);
             var replaced = plan.Backup?.Replaced?.Generation;
             var generation = new SplitBrainRules().CreateGeneration(
                 replaced,
@@ -353,20 +352,16 @@ internal sealed class MemberStart
     /// Returns what the members of a replaced cluster answer. A refusal stays in the request file. Otherwise a service
     /// manager would keep restarting this member, and it would take over in the next outage with its outdated data.
     /// </summary>
-    /// <exception cref="MemberStartupException">They have a leader.</exception>
-    private async Task<IEnumerable<Greeting>> AskOldMembersAsync(
-        PendingRestore? restore,
-        PeerTls? tls,
-        CancellationToken cancellation
-    )
+    /// <exception cref="MemberStartupException">They object.</exception>
+    private async Task<IEnumerable<Greeting>> AskOldMembersAsync(PendingRestore? restore, SplitBrainGuard guard)
     {
         if (restore is not { Replaced: { } origin, Request: var request })
         {
             return [];
         }
 
-        var old = await OldMembers.AskAsync(origin, Settings, tls, cancellation).ConfigureAwait(false);
-        if (old.Objection is { } objection && !request.IsForced)
+        var old = await guard.AskOldMembersAsync(origin).ConfigureAwait(false);
+        if (!request.IsForced && old.FindObjection(request) is { } objection)
         {
             var reason = Refusals.StillRuns(_directory.Path, request, objection).Reason;
             _directory.WriteMarkerFile(DataFileNames.Restore, (request with { Refusal = reason }).ToJson());

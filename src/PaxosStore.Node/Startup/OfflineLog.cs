@@ -63,6 +63,10 @@ public sealed class OfflineLog : IDisposable
     /// <summary>Describes what <see cref="Export"/> has left out for damaged values; null if nothing.</summary>
     public string? Loss { get; private set; }
 
+    private string? Token { get; init; }
+
+    private Member? Self { get; init; }
+
     private bool HasJournal { get; init; }
 
     private ulong ClusterId { get; init; }
@@ -92,6 +96,21 @@ public sealed class OfflineLog : IDisposable
             { LastSlot: 0 } => "it has never received the cluster's data",
             { HasJournal: false } => "its journal is missing, and only 'paxosctl offline export' can save a part",
             _ => null,
+        };
+
+    /// <summary>
+    /// Returns the request that makes a single-member cluster from the export. Call it after the export.
+    /// </summary>
+    /// <param name="revisionBump">See <see cref="RestoreRequest.RevisionBump"/>.</param>
+    /// <param name="keptAt">Where this directory will be.</param>
+    public RestoreRequest RequestRecovery(long? revisionBump, string keptAt) =>
+        new(revisionBump)
+        {
+            Replaces = true,
+            RecoveredFrom = keptAt,
+            Token = Token,
+            PeerUrl = Self?.Address,
+            SurvivorVotes = Self?.Kind == MemberKind.Voter && (Damage ?? Loss) is null && Generation is not null,
         };
 
     /// <summary>Closes the connection to the journal's database.</summary>
@@ -221,6 +240,8 @@ public sealed class OfflineLog : IDisposable
             HasJournal = journal.Summary.LastWrite > 0,
             Generation = identity?.Generation,
             ClusterId = member.ClusterId,
+            Token = identity?.Token,
+            Self = log.Members.Find(member.Self),
             Database = database,
         };
     }

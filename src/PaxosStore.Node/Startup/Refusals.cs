@@ -42,17 +42,17 @@ internal static class Refusals
     public static StartRefusal Fenced(StartFlags flags, string reason) =>
         new($"the file '{DataFileNames.Fenced}' in {flags.Directory} keeps this member stopped: {reason}");
 
+    /// <summary>The text stays in the request file, so it must still be true on a later day.</summary>
     public static StartRefusal StillRuns(string directory, RestoreRequest request, string objection) =>
         new(
-            $"{objection}, so this member does not replace it, and has changed no data. "
+            $"this member has refused to replace its cluster, and has changed no data. When it asked, it found that "
+                + $"{objection}. "
                 + (
                     request.RecoveredFrom is { } old
-                        ? $"To return to that cluster, delete {directory} and start the member on the data in {old}. "
-                            + "To fence that cluster and lose its later writes, run 'paxosctl offline recover "
-                            + "--force' on that data"
-                        : $"To keep that cluster, empty {directory}. To give it the backup's data, run 'paxosctl "
-                            + "restore'. To fence it, empty the directory, and run 'paxosctl offline restore --replace "
-                            + "--force'"
+                        ? $"Stop the member, delete {directory}, and put {old} back in its place. Then start the member "
+                            + "to rejoin that cluster, or run 'paxosctl offline recover' again if it is lost by now"
+                        : $"Stop the member and empty {directory}. Then start the member to rejoin that cluster, or run "
+                            + "'paxosctl offline restore' again if it is lost by now"
                 )
         );
 

@@ -203,8 +203,11 @@ internal static class StartDecision
         var listed = founder.Start.Configurations[^1].Configuration;
         if (request.RecoveredFrom is not null)
         {
-            var alone = new Configuration(listed.Version, listed.Alpha, [listed.Find(founder.Owner.Self)!]);
-            flags = flags with { Founder = founder with { Start = LogBase.Initial(alone) } };
+            var peerUrl = flags.PeerUrlIsGiven ? flags.PeerUrl : request.PeerUrl ?? flags.PeerUrl;
+            var self = new Member(founder.Owner.Self, MemberKind.Voter, peerUrl);
+            var alone = LogBase.Initial(new Configuration(listed.Version, listed.Alpha, [self]));
+            founder = founder with { Start = alone, Token = request.Token ?? founder.Token };
+            flags = flags with { Founder = founder, PeerUrl = peerUrl };
         }
         else if (flags.JoinsByUrl || (flags.Joins && listed.Members.Length == 1))
         {

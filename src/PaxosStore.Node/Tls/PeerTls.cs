@@ -51,17 +51,17 @@ internal sealed class PeerTls : IDisposable
         settings.HasFiles ? new PeerTls(TlsFiles.Open(settings, log, time), acceptsAnyPeer: false, log, time) : null;
 
     /// <summary>
-    /// Secures a connection whatever certificate the other side shows, and tells whether a member would accept it.
+    /// Secures a connection whatever certificate the other side shows, and reports whether a member would accept it.
     /// </summary>
     [SuppressMessage("Security", "CA5359", Justification = "The caller gets the result of the check.")]
-    public static async Task<(Stream Stream, bool IsTrusted)> SecureGreetingAsync(
+    public static async Task<Stream> SecureGreetingAsync(
         PeerTls? tls,
         Stream connection,
         string host,
+        Action<bool> onCertificate,
         CancellationToken cancellation
     )
     {
-        var isTrusted = false;
         var options = new SslClientAuthenticationOptions
         {
             TargetHost = host,
@@ -69,7 +69,7 @@ internal sealed class PeerTls : IDisposable
             RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
             {
                 var shown = certificate as X509Certificate2;
-                isTrusted = tls is not null && tls.Verify(shown, chain, host, CertificateUse.Server).Refusal is null;
+                onCertificate(tls is not null && tls.Verify(shown, chain, host, CertificateUse.Server).Refusal is null);
                 return true;
             },
         };
@@ -77,7 +77,7 @@ internal sealed class PeerTls : IDisposable
         try
         {
             await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
-            return (stream, isTrusted);
+            return stream;
         }
         catch
         {

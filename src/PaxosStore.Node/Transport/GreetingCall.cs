@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using System.Security.Authentication;
 using PaxosStore.Node.Tls;
 using PaxosStore.Node.Wire;
 using PaxosStore.Platform.Options;
@@ -26,6 +25,9 @@ internal sealed record GreetingCall(string PeerUrl)
     /// <summary>Why the call has failed, or null.</summary>
     public string? Error { get; init; }
 
+    /// <summary>Whether a process has shown its certificate, and has then refused the call.</summary>
+    public bool IsRejected { get; init; }
+
     /// <summary>The answer, if it can be believed.</summary>
     public Greeting? TrustedAnswer => IsTrusted ? Answer : null;
 
@@ -50,6 +52,8 @@ internal sealed record GreetingCall(string PeerUrl)
             return call with { Error = "it is no valid URL" };
         }
 
+        // It stays null unless the callee shows a certificate.
+        bool? isTrusted = null;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         try
         {
@@ -57,21 +61,28 @@ internal sealed record GreetingCall(string PeerUrl)
             using var socket = await Dialer.ConnectAsync(url.DnsSafeHost, url.Port, limit.Token).ConfigureAwait(false);
             limit.CancelAfter(AnswerTimeout);
             await using var connection = new NetworkStream(socket);
-            var (stream, isTrusted) = MemberSettings.IsTls(url)
-                ? await PeerTls.SecureGreetingAsync(tls, connection, url.DnsSafeHost, limit.Token).ConfigureAwait(false)
-                : (connection, tls is null);
+            var stream = MemberSettings.IsTls(url)
+                ? await PeerTls
+                    .SecureGreetingAsync(tls, connection, url.DnsSafeHost, valid => isTrusted = valid, limit.Token)
+                    .ConfigureAwait(false)
+                : connection;
             await using (stream.ConfigureAwait(false))
             {
-                var sent = isTrusted || greeting is null ? greeting : greeting with { Callee = null };
+                call = call with { IsTrusted = isTrusted ?? tls is null };
+                var sent = call.IsTrusted || greeting is null ? greeting : greeting with { Callee = null };
                 var answer = await PeerPreface.GreetAsync(stream, sent, limit.Token).ConfigureAwait(false);
-                return call with { Answer = answer, IsTrusted = isTrusted };
+                return call with { Answer = answer };
             }
         }
         catch (Exception e)
-            when (e is SocketException or IOException or AuthenticationException or OperationCanceledException)
         {
+            // Anybody may run at the address. A malformed certificate, for example, throws a type of its own.
             cancellation.ThrowIfCancellationRequested();
-            return call with { Error = PeerTransport.Describe(e) };
+            return call with
+            {
+                Error = PeerTransport.Describe(e),
+                IsRejected = isTrusted is not null && e is not OperationCanceledException,
+            };
         }
     }
 }

@@ -15,6 +15,9 @@ internal sealed record Greeting(string PeerUrl, Generation Generation)
     /// <summary>Whether the sender knows a leader of its cluster.</summary>
     public bool HasLeader { get; init; }
 
+    /// <summary>The number of voters in the sender's cluster if the sender is one of them, or else 0.</summary>
+    public int VoterCount { get; init; }
+
     /// <summary>The voter that the sender's cluster lists at the called address, or null.</summary>
     public ListedVoter? Callee { get; init; }
 
@@ -34,6 +37,7 @@ internal sealed record Greeting(string PeerUrl, Generation Generation)
             PeerUrl = greeting.PeerUrl,
             Generation = ToWire(greeting.Generation),
             HasLeader = greeting.HasLeader,
+            VoterCount = greeting.VoterCount,
             Callee = callee is null ? null : new() { Name = callee.Name, Token = callee.Token },
         };
         if (fence is not null)
@@ -62,6 +66,7 @@ internal sealed record Greeting(string PeerUrl, Generation Generation)
         return new Greeting(ReadUrl(wire.PeerUrl), FromWire(wire.Generation))
         {
             HasLeader = wire.HasLeader,
+            VoterCount = wire.VoterCount,
             Callee = wire.Callee is { } callee ? new ListedVoter(callee.Name, callee.Token) : null,
             Fence = wire.Fence is { } fence ? new(FromWire(fence.By), ReadUrl(fence.PeerUrl), fence.IsDurable) : null,
         };

@@ -63,7 +63,7 @@ public partial class OperationsDocumentTests
 
         // The operator runs the takeover by mistake.
         var refusal = await runner.ShellAsync($"set +e\n{{\n{runner.TextOf("take-over")}\n}} 2>&1; true", N4);
-        Assert.Contains("still has a leader", refusal, StringComparison.Ordinal);
+        Assert.Contains("has a leader, as", refusal, StringComparison.Ordinal);
         await runner.ShellAsync("systemctl start paxosstore; until paxosctl status; do sleep 0.2; done", N4);
     }
 

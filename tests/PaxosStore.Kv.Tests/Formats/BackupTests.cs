@@ -32,7 +32,7 @@ public class BackupTests
         machine.Run(new PublishMemberCommand(MemberId: 1, "new", [], "http://a:1"));
         machine.Run(new ForgetMemberCommand(members[1].Id));
 
-        Assert.Equal([members[2]], machine.View.Cluster.FormerMembers);
+        Assert.Equal(members[2], Assert.Single(machine.View.Cluster.FormerMembers));
     }
 
     [Fact]

@@ -1,6 +1,13 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Startup;
+using PaxosStore.Node.Transport;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
@@ -105,7 +112,7 @@ public sealed class SplitBrainScenarios
         cluster.Start("c", Three);
 
         var refusal = await cluster.FailureAsync("c");
-        Assert.Contains("still has a leader", refusal, StringComparison.Ordinal);
+        Assert.Contains("has refused to replace", refusal, StringComparison.Ordinal);
         Assert.Contains(kept, refusal, StringComparison.Ordinal);
         await cluster.StopAsync("c");
         Assert.Equal(refusal, Assert.Throws<MemberStartupException>(() => cluster.Start("c", Three)).Message);
@@ -114,6 +121,92 @@ public sealed class SplitBrainScenarios
         await cluster.RequestRestoreAsync("x", backup, new(RevisionBump: null) { Replaces = true, IsForced = true });
         cluster.Start("x", ["x"]);
         await Task.WhenAll(Lost.Select(name => AssertFencedAsync(cluster, name, by: "x")));
+    }
+
+    /// <summary>
+    /// In each case the first step of the procedure, which stops the survivor, keeps the leader away.
+    /// </summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_majority_that_lacks_only_the_stopped_survivor_is_not_replaced(bool isStandby)
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", isStandby ? ["a"] : ["a", "s"]);
+        if (isStandby)
+        {
+            await cluster["a"].Admin.AddReplicaAsync(cluster.PeerUrl("s"), cluster.End, isStandby: true);
+            cluster.Start("s", ["a", "s"], existing: true);
+        }
+
+        await cluster.PutAsync("s", "color", "red");
+        await cluster.StopAsync("s");
+        await cluster.StopAsync("a");
+        cluster.Start("a", ["a"]);
+        await cluster.RequestRecoveryAsync("s");
+
+        cluster.Start("s", ["s"]);
+
+        Assert.Contains("can elect a leader", await cluster.FailureAsync("s"), StringComparison.Ordinal);
+        Assert.False(cluster["a"].Failed.IsCompleted);
+    }
+
+    /// <summary>The backup is older than the present members, so only their calls show that they run.</summary>
+    [Fact]
+    public async Task A_replacement_hears_a_leader_that_it_can_not_call()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        var backup = cluster.Backup("a");
+        await cluster.JoinAsync("b", via: "a");
+        await cluster.VotesAsync("b", voters: 2);
+        await cluster.JoinAsync("c", via: "a");
+        await cluster.VotesAsync("c", voters: 3);
+        await cluster.StopAsync("a");
+        await cluster.EventuallyAsync("b misses a", () => cluster["b"].Store.Status.Members.Any(m => m.IsUnreachable));
+        cluster.Wipe("a");
+        await cluster.RequestRestoreAsync("a", backup);
+
+        cluster.Start("a", ["a"]);
+
+        Assert.Contains("has refused to replace", await cluster.FailureAsync("a"), StringComparison.Ordinal);
+        await cluster.PutAsync("b", "color", "red");
+    }
+
+    [Fact]
+    public async Task A_recovery_keeps_the_token_and_the_peer_URL_that_only_the_directory_knew()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("initial-cluster-token = secret", "a");
+        await cluster.StopAsync("a");
+        await cluster.RequestRecoveryAsync("a");
+
+        cluster.Start("a", ["a"], adjust: settings =>
+            TestMember.Settings($"name = a, data-dir = \"{settings.DataDirectory}\"")
+        );
+
+        await cluster.ReadyAsync("a");
+        await cluster.JoinAsync("b", via: "a");
+        await cluster.VotesAsync("b", voters: 2);
+    }
+
+    [Fact]
+    public async Task A_malformed_certificate_at_a_called_address_fails_only_the_call()
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest("CN=stranger", key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(new X509Extension("2.5.29.32", [0x05, 0x00], critical: false));
+        using var certificate = request.CreateSelfSigned(
+            DateTimeOffset.UnixEpoch,
+            DateTimeOffset.UnixEpoch.AddYears(99)
+        );
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+
+        var call = GreetingCall.MakeAsync($"https://{listener.LocalEndpoint}", null, null, CancellationToken.None);
+        using var client = await listener.AcceptTcpClientAsync();
+        await using var stream = new SslStream(client.GetStream());
+        var handshake = Task.Run(() => stream.AuthenticateAsServerAsync(certificate));
+
+        Assert.NotNull((await call).Error);
+        await Task.WhenAny(handshake);
     }
 
     [Fact]
@@ -169,6 +262,9 @@ public sealed class SplitBrainScenarios
         await cluster.StopAsync("a");
         await File.WriteAllTextAsync(Path.Combine(cluster.DirectoryOf("a"), DataFileNames.WithoutStandby), "");
         await cluster.RequestRecoveryAsync("standby");
+        cluster.Start("standby", ["a", "standby"], existing: true);
+        await cluster.ReadyAsync("standby");
+        await cluster.StopAsync("standby");
         await RestartAndAssertWaitAsync();
         cluster.Start("standby", ["a", "standby"], existing: true);
         await AssertFencedAsync(cluster, "a", by: "standby");
@@ -237,12 +333,27 @@ public sealed class SplitBrainScenarios
         await cluster.ReadyAsync("new");
 
         // The thief makes a still later generation at the old address, which the new member keeps calling.
-        await cluster.RequestRestoreAsync("thief", cluster.Backup("new"));
+        backup = cluster.Backup("new");
+        await cluster.RequestRestoreAsync("thief", backup);
         cluster.SetPeerUrl("thief", cluster.PeerUrl("old"));
         Start("thief");
+        Assert.Contains(
+            "refuses this member's certificate",
+            await cluster.FailureAsync("thief"),
+            StringComparison.Ordinal
+        );
+        await cluster.StopAsync("thief");
+        cluster.Wipe("thief");
+        await cluster.RequestRestoreAsync(
+            "thief",
+            backup,
+            new(RevisionBump: null) { Replaces = true, IsForced = true }
+        );
+        Start("thief");
         await cluster.ReadyAsync("thief");
-        await cluster.LogsAsync("new", "is in the revocation list");
-        await cluster.FillAsync("new", "k", 5);
+
+        // The new member calls every second, and the thief's answers have no effect.
+        Assert.False(await Poll.TryUntilAsync(() => cluster["new"].Failed.IsCompleted, TimeSpan.FromSeconds(2.5)));
         await cluster.StopAsync("thief");
 
         Start("old");

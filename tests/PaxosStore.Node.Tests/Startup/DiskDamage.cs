@@ -19,19 +19,21 @@ internal static class DiskDamage
     public static async Task<string> RecoverAsync(string directory, IJournalDatabase? sql, long? revisionBump = null)
     {
         byte[] bytes;
+        RestoreRequest request;
+        var kept = $"{directory}.before-recovery-{Guid.NewGuid():N}";
         var settings = TestMember.Settings($"data-dir = \"{directory}\"") with { Sql = sql };
         using (var log = OfflineLog.Read(settings, long.MaxValue))
         {
             Assert.Null(log.FindObstacleToRecovery());
             using var backup = log.Export(CancellationToken.None);
             bytes = [.. backup.Chunks().SelectMany(chunk => chunk.ToArray())];
+            request = log.RequestRecovery(revisionBump, kept);
         }
 
         // A pooled connection would keep using a SQLite file that has moved with the directory.
         Microsoft.Data.Sqlite.SqliteConnection.ClearAllPools();
-        var kept = $"{directory}.before-recovery-{Guid.NewGuid():N}";
         Directory.Move(directory, kept);
-        await RestoreAsync(directory, bytes, new(revisionBump) { Replaces = true, RecoveredFrom = kept });
+        await RestoreAsync(directory, bytes, request);
         return kept;
     }
 

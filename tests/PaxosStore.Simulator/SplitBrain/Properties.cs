@@ -30,12 +30,22 @@ internal static class Properties
         Check(isReplaced || isInOthersPlace, "stopped without cause", member);
     }
 
-    /// <summary>A replacement that reaches a leader of its store does not happen, unless it is forced.</summary>
-    public static void CheckReplacement(IEnumerable<Host> reached, bool isForced)
+    /// <summary>A replacement that is not forced does not happen beside a leader or a majority of its store.</summary>
+    /// <param name="reached">The members of the store that it can call, or that can call it.</param>
+    /// <param name="survivorsCluster">The cluster in which the recovered directory could vote again, or null.</param>
+    public static void CheckReplacement(List<Host> reached, int? survivorsCluster)
     {
+        var voters = reached.FindAll(host => host.View.Voters.Has(host.Index));
         foreach (var member in reached)
         {
-            Check(isForced || !member.HasLeader, "replaced beside a leader", member);
+            var intact =
+                voters.Count(voter => voter.Cluster == member.Cluster) + (member.Cluster == survivorsCluster ? 1 : 0);
+            Check(!member.HasLeader, "replaced beside a leader", member);
+            Check(
+                !voters.Contains(member) || 2 * intact <= member.View.Voters.Count,
+                "replaced beside a majority",
+                member
+            );
         }
     }
 

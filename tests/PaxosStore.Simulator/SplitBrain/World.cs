@@ -148,11 +148,12 @@ internal sealed class World
     // Commands.
 
     public bool Recover(int index, Clock clock, bool isForced) =>
-        Hosts[index].Disk is { IsFenced: false } source && Replace(index, source, clock, isForced);
+        Hosts[index].Disk is { IsFenced: false } source
+        && Replace(index, source, clock, isForced, source.View.Voters.Has(index));
 
     public bool Restore(int index, bool replaces) =>
         replaces
-            ? Replace(index, new Disk(Cluster: 0, FirstView), Clock.Right, isForced: false)
+            ? Replace(index, new Disk(Cluster: 0, FirstView), Clock.Right, isForced: false, survivorVotes: false)
             : Create(index, source: null, Clock.Right, isAutoBootstrapped: false);
 
     /// <summary>The oldest cluster that can do so removes a member, which stops if it hears of that.</summary>
@@ -276,7 +277,7 @@ internal sealed class World
             if (Hosts[callee].IsRunning && CanCall(caller, callee))
             {
                 Hear(callee, greeting, answers);
-                var answer = _rules.Introduce(GetFacts(callee, answers));
+                var answer = SplitBrainRules.Introduce(GetFacts(callee, answers));
                 answers[caller, callee] = answer.Generation;
                 Hear(caller, answer, answers);
             }
@@ -366,24 +367,22 @@ internal sealed class World
             };
     }
 
-    private bool Replace(int index, Disk source, Clock clock, bool isForced)
+    private bool Replace(int index, Disk source, Clock clock, bool isForced, bool survivorVotes)
     {
         Stop(index);
         var listed = source.View.Members | source.View.Former;
-        var asked = Hosts
-            .Where(host => listed.Has(host.Index) && host.IsRunning && CanCall(index, host.Index))
-            .ToList();
+        var asked = Hosts.Where(host => host.IsRunning && (IsCalled(host) || Calls(host))).ToList();
         var none = new Generation?[Names.Length, Names.Length];
         Elect(none, hasCalled: false);
-        var answers = asked.ConvertAll(host => _rules.Introduce(GetFacts(host.Index, none)));
+        var answers = asked.ConvertAll(host => SplitBrainRules.Introduce(GetFacts(host.Index, none)));
         var old = Clusters[source.Cluster];
-        if (!isForced && _rules.FindLeader(old.Generation, answers) is not null)
+        if (!isForced && _rules.FindObjection(old.Generation, answers, survivorVotes) is not null)
         {
             return true;
         }
 
         var related = asked.Select(host => Hosts[host.Index]).Where(host => Clusters[host.Cluster].Store == old.Store);
-        Properties.CheckReplacement(related, isForced);
+        Properties.CheckReplacement(isForced ? [] : [.. related], survivorVotes ? source.Cluster : null);
         var replaced = related.Select(host => host.Cluster).Append(source.Cluster);
         var cluster = new Cluster(Name(old.Generation, answers, clock), old.Store)
         {
@@ -393,6 +392,10 @@ internal sealed class World
         var isTakeover = HasStandby && index == Standby && source.View.Replicas.Has(Standby);
         Clusters[source.Cluster] = old with { IsTakenOver = old.IsTakenOver || isTakeover };
         return Create(index, (cluster, listed.Without(index)), clock, isAutoBootstrapped: false);
+
+        bool IsCalled(Host host) => listed.Has(host.Index) && CanCall(index, host.Index);
+
+        bool Calls(Host host) => (host.View.Members | host.View.Former).Has(index) && CanCall(host.Index, index);
     }
 
     private bool Create(int index, (Cluster Cluster, Set Former)? source, Clock clock, bool isAutoBootstrapped)

@@ -119,12 +119,18 @@ prepare_founding() {
   fi
 }
 
-# The member refuses a recovery or a restore for good if the old members have a leader. The pod then returns to them.
+# A recovery and a restore ask the old members, which demand a certificate.
+offline() {
+  local tls=/run/paxosstore/peer-tls
+  PAXOSSTORE_PEER_CERT_FILE=$tls/tls.crt PAXOSSTORE_PEER_KEY_FILE=$tls/tls.key paxosctl offline "$@"
+}
+
+# The member refuses a recovery or a restore for good if the old members object. The pod then returns to them.
 take_back_refused() {
   local old
   grep -qs '"refusal":"' $data/restore.json || return 0
   old=$(sed -nE 's/.*"recoveredFrom":"([^"]+)".*/\1/p' $data/restore.json)
-  say "the old members have a leader, so this pod takes its recovery or restore back"
+  say "the old members still run, so this pod takes its recovery or restore back"
   set_aside refused
   [ -z "$old" ] || mv "$old" $data
 }
@@ -147,7 +153,7 @@ start() {
     set_aside before-restore
     mv $volume/restore.request $data
   elif take_request recover; then
-    paxosctl offline recover --i-accept-data-loss >/dev/null 2>/tmp/recover.log || fail "$(cat /tmp/recover.log)"
+    offline recover --i-accept-data-loss >/dev/null 2>/tmp/recover.log || fail "$(cat /tmp/recover.log)"
   elif [ ! -e $data/restore.json ] && id=$(find_id "$ordinal" 2>/dev/null) && [ -z "$id" ]; then
     say "the cluster has no member for this pod: adding one"
     set_aside removed
@@ -229,7 +235,7 @@ restore() {
   [[ -n ${PAXOSCTL_PASSWORD:-} || $* == *--allow-open-access* ]] || set -- "$@" --allow-open-access
 
   # The volume has room for the download, and the pod's /tmp may not.
-  TMPDIR=$volume paxosctl offline restore --data-dir $volume/restore.part "$@" >/dev/null
+  TMPDIR=$volume offline restore --data-dir $volume/restore.part "$@" >/dev/null
   rm -rf $volume/restore.request
   mv $volume/restore.part $volume/restore.request
   say "$pod founds a cluster from the backup at its next start. To cancel, delete $volume/restore.request"
