@@ -42,8 +42,8 @@ internal static class RecoverCommand
             [.. MemberDirectory.Options, NewDirectory, RevisionBump, AcceptDataLoss, Replacement.Force],
             "Use this only if you cannot restart a majority of the members. Writes that did not reach the surviving "
                 + "member are lost, so choose the member with the highest applied slot. The command refuses while the "
-                + "old members have a leader or a majority. It renames the data directory to DIR.before-recovery-N, and writes a new "
-                + "one in its place. The new cluster fences each old member that it reaches."
+                + "old members have a leader or a majority. It renames the data directory to DIR.before-recovery-N, "
+                + "and writes a new one in its place. The new cluster fences each old member that it reaches."
         );
 
     private static async Task<int> RunAsync(CommandContext context)

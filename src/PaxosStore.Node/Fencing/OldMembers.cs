@@ -55,13 +55,11 @@ public sealed record OldMembers
 
         // A standby whose certificate has expired sees the first site as lost. Its takeover would then serve beside
         // production, and fence it as soon as the operator renews that certificate.
-        var rejected = _calls.FirstOrDefault(call => call.IsRejected && HasCertificate);
+        var rejections = _calls
+            .Where(call => call.IsRejected && HasCertificate)
+            .Select(call => $"{call.PeerUrl} refuses this member's certificate, so the old cluster may have a leader");
         return new SplitBrainRules().FindObjection(_origin.Generation, answers, request.SurvivorVotes)
-            ?? (
-                rejected is null
-                    ? null
-                    : $"{rejected.PeerUrl} runs, but refuses this member's certificate, so the old cluster may have a leader"
-            );
+            ?? rejections.FirstOrDefault();
     }
 
     internal static async Task<OldMembers> AskAsync(BackupOrigin origin, PeerTls? tls, CancellationToken cancellation)

@@ -49,10 +49,10 @@ internal static class Refusals
                 + $"{objection}. "
                 + (
                     request.RecoveredFrom is { } old
-                        ? $"Stop the member, delete {directory}, and put {old} back in its place. Then start the member "
-                            + "to rejoin that cluster, or run 'paxosctl offline recover' again if it is lost by now"
-                        : $"Stop the member and empty {directory}. Then start the member to rejoin that cluster, or run "
-                            + "'paxosctl offline restore' again if it is lost by now"
+                        ? $"Stop the member, delete {directory}, and put {old} back in its place. Then start the "
+                            + "member to rejoin that cluster, or run 'paxosctl offline recover' again if it is lost"
+                        : $"Stop the member and empty {directory}. Then start the member to rejoin that cluster, or "
+                            + "run 'paxosctl offline restore' again if it is lost"
                 )
         );
 
