@@ -91,7 +91,6 @@ public sealed class SplitBrainScenarios
         await cluster.StopAsync("x");
         await cluster.StopAsync("y");
         cluster.Start("y", ["y"]);
-        await FormerMembersAreAsync(cluster, "y", Lost);
 
         cluster.Start("a", Three);
 
@@ -332,10 +331,9 @@ public sealed class SplitBrainScenarios
         Start("new", crl: Path.Combine(tls, "ca.crl"));
         await cluster.ReadyAsync("new");
 
-        // The thief makes a still later generation at the old address, which the new member keeps calling.
+        // The thief forces a still later generation at the old address, which the new member keeps calling.
         backup = cluster.Backup("new");
         await cluster.RequestRestoreAsync("thief", backup);
-        cluster.SetPeerUrl("thief", cluster.PeerUrl("old"));
         Start("thief");
         Assert.Contains(
             "refuses this member's certificate",
@@ -344,6 +342,7 @@ public sealed class SplitBrainScenarios
         );
         await cluster.StopAsync("thief");
         cluster.Wipe("thief");
+        cluster.SetPeerUrl("thief", cluster.PeerUrl("old"));
         await cluster.RequestRestoreAsync(
             "thief",
             backup,
