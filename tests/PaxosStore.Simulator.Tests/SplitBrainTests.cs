@@ -21,7 +21,7 @@ public class SplitBrainTests(ITestOutputHelper output)
         ReplacesBesideLeader,
         ReplacesBesideMajority,
         IgnoresLaterGeneration,
-        CallsNoPeer,
+        CallsNoReplica,
         CallsNoFormerMember,
         TellsNoPeer,
         StrikesOffBeforeFenceIsDurable,
@@ -36,7 +36,7 @@ public class SplitBrainTests(ITestOutputHelper output)
     [Fact]
     public void No_short_history_breaks_a_guarantee()
     {
-        var steps = Profile.Choose(quick: 3, ci: 5, full: 6);
+        var steps = Profile.Choose(quick: 3, ci: 4, full: 5);
 
         var (states, violation) = SplitBrainModel.Check(new SplitBrainRules(), steps);
 
@@ -55,7 +55,7 @@ public class SplitBrainTests(ITestOutputHelper output)
     [InlineData(Defect.ReplacesBesideLeader, "replaced beside a leader")]
     [InlineData(Defect.ReplacesBesideMajority, "replaced beside a majority")]
     [InlineData(Defect.IgnoresLaterGeneration, "two generations serve")]
-    [InlineData(Defect.CallsNoPeer, "two generations serve")]
+    [InlineData(Defect.CallsNoReplica, "two generations serve")]
     [InlineData(Defect.CallsNoFormerMember, "two generations serve")]
     [InlineData(Defect.TellsNoPeer, "not told by a peer")]
     [InlineData(Defect.StrikesOffBeforeFenceIsDurable, "two generations serve")]
@@ -142,7 +142,9 @@ public class SplitBrainTests(ITestOutputHelper output)
             };
 
         protected override IEnumerable<string> GetCalledPeers(SplitBrainFacts member) =>
-            defect == Defect.CallsNoPeer && !member.IsCold ? [] : base.GetCalledPeers(member);
+            defect == Defect.CallsNoReplica && !member.IsCold
+                ? base.GetCalledPeers(member with { Peers = member.Peers.RemoveAll(p => p.Kind != MemberKind.Voter) })
+                : base.GetCalledPeers(member);
 
         protected override IEnumerable<string> GetCalledOnceFenced(SplitBrainFacts member) =>
             defect == Defect.TellsNoPeer ? [] : base.GetCalledOnceFenced(member);

@@ -20,10 +20,14 @@ internal static class SplitBrainModel
     /// <returns>The number of different states, and the first history that violates a property, or null.</returns>
     public static (int States, string? Violation) Check(SplitBrainRules rules, int maxSteps)
     {
+        // Most disasters begin with an outage, so it costs no step.
+        var outage = new World(rules, hasStandby: true);
+        outage.StopFirstSite();
         List<(World World, string History)> frontier =
         [
             (new World(rules, hasStandby: true), "A, B and C vote, and S is their standby"),
             (new World(rules, hasStandby: false), "A, B and C vote, and S is their read replica"),
+            (outage.Settle(), "A, B and C have lost their power, and S is their standby"),
         ];
         var seen = frontier.Select(start => start.World.GetKey()).ToHashSet();
         for (var length = 1; length <= maxSteps; length++)
@@ -53,7 +57,7 @@ internal static class SplitBrainModel
 
     private static IEnumerable<(string, Func<World, bool>)> ListFaults()
     {
-        yield return ("A, B and C lose their power", world => world.Stop(A) | world.Stop(B) | world.Stop(C));
+        yield return ("A, B and C lose their power", world => world.StopFirstSite());
         yield return ("all hosts start", world => world.StartAll());
         yield return ("the disk of A refuses writes", world => world.BreakDisk(A));
         foreach (var host in (int[])[A, C, Standby])

@@ -139,6 +139,8 @@ internal sealed class World
         return true;
     }
 
+    public bool StopFirstSite() => Stop(0) | Stop(1) | Stop(2);
+
     public bool StartAll() => Enumerable.Range(0, Hosts.Length).Select(Start).ToList().Contains(true);
 
     public bool BreakDisk(int index) => !Hosts[index].IsDiskBroken && (Hosts[index].IsDiskBroken = true);
