@@ -29,6 +29,7 @@ public sealed class GeneratedIdTests
                     await PaxosctlAsync(
                         "offline",
                         "restore",
+                        "--replace",
                         "--allow-open-access",
                         backup,
                         "--data-dir",

@@ -54,6 +54,7 @@ public sealed class LargeValueTests
             await PaxosctlAsync(
                 "offline",
                 "restore",
+                "--copy",
                 "--allow-open-access",
                 backup,
                 "--data-dir",

@@ -126,9 +126,9 @@ public sealed class ValueFileTests(ITestOutputHelper output)
             member.Kill();
             var export = await OfflineAsync(member, "export", Path.Combine(cluster.Directory, "export"));
             Assert.Contains("the keys victim (1 in all)", export.Error, StringComparison.Ordinal);
-            await OfflineAsync(member, "recover", "--i-accept-data-loss");
+            var recovery = await OfflineAsync(member, "recover", "--i-accept-data-loss");
+            Assert.Contains("the keys victim (1 in all)", recovery.Error, StringComparison.Ordinal);
             await cluster.StartAllAsync();
-            Assert.Contains("the keys victim (1 in all)", member.LogSinceStart, StringComparison.Ordinal);
             Assert.Empty((await kv.RangeAsync(new RangeRequest { Key = Victim })).Kvs);
             await load.AssertNoLostWritesAsync();
         });
