@@ -46,7 +46,7 @@ public sealed partial class ReadmeTests : IDisposable
 
         Assert.Equal([Server, AllTests], commands.Take(2).Select(command => command.Text));
 
-        // Whoever runs the long suite runs the quick one too, so only the full profile repeats it.
+        // CI runs the quick suite as a step of its own, so only the full profile repeats it here.
         await RunAsync(commands.Where(command => Profile.IsFull || command.Text != AllTests));
     }
 

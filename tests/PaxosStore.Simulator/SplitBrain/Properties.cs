@@ -1,8 +1,8 @@
 namespace PaxosStore.Simulator.SplitBrain;
 
 /// <summary>
-/// What the guarantees promise about split brain. The checks read only what has really happened, and never a
-/// generation.
+/// Checks the promises that the guarantees make about split brain. The checks read only the recorded history. They
+/// never read a generation, so a wrong generation cannot excuse itself.
 /// </summary>
 internal static class Properties
 {
