@@ -217,6 +217,7 @@ public sealed class EmbeddedTests : IDisposable
         builder.Services.AddPaxosStoreSql();
         using var host = builder.Build();
         await host.StartAsync();
+        await Member(host).Ready.WaitAsync(Limit);
 
         await Store(host).PutAsync("k", "v");
 

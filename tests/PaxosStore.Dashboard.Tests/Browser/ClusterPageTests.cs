@@ -45,7 +45,7 @@ public class ClusterPageTests(Chromium chromium)
                 .ToHaveTextAsync([Positive, Positive, Positive]);
             await Expect(page.Having(".clients tr", "consul/load/")).ToContainTextAsync("consul");
             await Expect(page.Having(".clients tr", "app/")).ToContainTextAsync("root · 127.0.0.1 · http");
-            await Expect(page.Having(".clients tr", "127.0.0.1 · etcd")).ToContainTextAsync("load/");
+            await Expect(page.Having(".clients tr", "root · 127.0.0.1 · etcd")).ToContainTextAsync("load/");
             await Expect(page.Locator(".members .requests")).ToHaveTextAsync([Percentiles, Percentiles, Percentiles]);
             await Expect(page.Locator(".members .flushes")).ToHaveTextAsync([Percentiles, Percentiles, Percentiles]);
             await Expect(page.Having(".links .success", " ms")).ToHaveCountAsync(6);
