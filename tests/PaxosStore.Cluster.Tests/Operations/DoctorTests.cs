@@ -93,7 +93,7 @@ public sealed class DoctorTests : IDisposable
             await ExpectAsync([.. planted]);
 
             cluster.Members[1].Kill();
-            await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "check the network"));
+            await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "Check the network"));
             third.Kill();
             await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "paxosctl offline recover"));
 
