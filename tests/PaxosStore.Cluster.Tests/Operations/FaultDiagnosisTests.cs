@@ -56,7 +56,7 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
             [Fault("partition", "n2"), Fault("partition", "n3"), Fault("delay", "n4", 50), Fault("reset", "n4", 10)],
             new(
                 ["n1", "n2", "n3", "n4", "n5"],
-                new("the cluster has no quorum", "check the network"),
+                new("the cluster has no quorum", "Check the network"),
                 CutOff("n3"),
                 CutOff("n4")
             )
