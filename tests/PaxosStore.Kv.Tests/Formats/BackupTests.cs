@@ -29,6 +29,8 @@ public class BackupTests
         Assert.Equal(generation, origin.Generation);
         Assert.Equal(members, machine.View.Cluster.FormerMembers);
 
+        // A restore drops the client sessions.
+        machine.Run(new OpenClientSessionCommand());
         machine.Run(new PublishMemberCommand(MemberId: 1, "new", [], "http://a:1"));
         machine.Run(new ForgetMemberCommand(members[1].Id));
 
