@@ -54,6 +54,10 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint)
         "TOTAL SIZE",
     ];
 
+    // etcdctl signs in within its dial timeout of 2 s. Beside other tests, one bcrypt check of either server can take
+    // longer. The comparison is about output, so both servers get the same, longer time.
+    private static readonly string[] Timeouts = ["--dial-timeout", "20s", "--command-timeout", "20s"];
+
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(3);
     private string _lease = "";
     private string _member = "";
@@ -64,7 +68,7 @@ internal sealed partial class EtcdctlSession(TestCluster cluster, int endpoint)
         var endpoints = step.AllEndpoints
             ? string.Join(',', cluster.Members.Select(n => n.ClientUrl))
             : cluster.Members[endpoint].ClientUrl;
-        string[] all = step.Tool == "etcdctl" ? ["--endpoints", endpoints, .. arguments] : arguments;
+        string[] all = step.Tool == "etcdctl" ? ["--endpoints", endpoints, .. Timeouts, .. arguments] : arguments;
         var result = await RunAsync(step, Target.Etcd.Tool(step.Tool), all);
         if (GrantedLeaseRegex().Match(result.Output) is { Success: true } lease)
         {
