@@ -19,6 +19,7 @@ public class ArchitectureTests
         $"{Root}.Storage",
         $"{Root}.Journal",
         $"{Root}.History",
+        $"{Root}.Snapshots",
         $"{Root}.Integrity",
         $"{Root}.Transport",
         $"{Root}.Hosting",

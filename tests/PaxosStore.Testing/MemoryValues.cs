@@ -18,22 +18,22 @@ public sealed class MemoryValues : IValueWriter, IValueSource
     /// <inheritdoc/>
     public LargeValue Add(ReadOnlySpan<byte> bytes)
     {
-        long place = _values.Count;
-        _values[place] = bytes.ToArray();
-        return LargeValue.Of(bytes, this, place);
+        long location = _values.Count;
+        _values[location] = bytes.ToArray();
+        return LargeValue.Of(bytes, this, location);
     }
 
     /// <inheritdoc/>
-    public bool TryRead(long place, Span<byte> into, IReadBudget? budget)
+    public bool TryRead(long location, Span<byte> into, IReadBudget? budget)
     {
         Interlocked.Add(ref _readBytes, into.Length);
-        _values[place].CopyTo(into);
+        _values[location].CopyTo(into);
         return true;
     }
 
     /// <inheritdoc/>
-    public void OnDamaged(long place) { }
+    public void OnDamaged(long location) { }
 
     /// <summary>Flips a bit of the value that was added as the given one, counted from 0.</summary>
-    public void Damage(long place) => _values[place][0] ^= 1;
+    public void Damage(long location) => _values[location][0] ^= 1;
 }

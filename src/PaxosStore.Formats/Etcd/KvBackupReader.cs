@@ -527,13 +527,13 @@ public sealed class KvBackupReader
     /// <summary>Reads large values from the database, so that no state holds a second copy of them.</summary>
     private sealed class FileValues(ReadAt read) : IValueSource
     {
-        public bool TryRead(long place, Span<byte> into, IReadBudget? budget)
+        public bool TryRead(long location, Span<byte> into, IReadBudget? budget)
         {
-            read(place, into);
+            read(location, into);
             return true;
         }
 
-        public void OnDamaged(long place) =>
-            throw new IOException($"the backup has changed at byte {place} while it was in use");
+        public void OnDamaged(long location) =>
+            throw new IOException($"the backup has changed at byte {location} while it was in use");
     }
 }

@@ -12,15 +12,15 @@ public interface IValueWriter
 /// <summary>Holds the bytes of large values, in a member's files or in a backup. It is thread-safe.</summary>
 public interface IValueSource
 {
-    /// <summary>Reads the bytes at a place. Returns false if that place has been freed.</summary>
-    /// <param name="place">The <see cref="LargeValue.Place"/>.</param>
+    /// <summary>Reads the bytes at a location. Returns false if that location has been freed.</summary>
+    /// <param name="location">The <see cref="LargeValue.Location"/>.</param>
     /// <param name="into">Receives the bytes.</param>
     /// <param name="budget">Gets <see cref="IReadBudget.DiskAccessBytes"/> before a wait for the disk; or null.</param>
     /// <exception cref="KvException"><see cref="KvErrorCode.ValueDamaged"/>: the bytes can't be read.</exception>
-    bool TryRead(long place, Span<byte> into, IReadBudget? budget);
+    bool TryRead(long location, Span<byte> into, IReadBudget? budget);
 
-    /// <summary>Learns that the bytes at a place fail their hash.</summary>
-    void OnDamaged(long place);
+    /// <summary>Learns that the bytes at a location fail their hash.</summary>
+    void OnDamaged(long location);
 
     /// <summary>Returns whether a reader may go on with damaged bytes. Only the replay of a rescue may.</summary>
     bool TolerateDamage() => false;
@@ -28,7 +28,7 @@ public interface IValueSource
 
 /// <summary>
 /// Refers to a value outside memory, as in WiscKey (Lu et al., FAST 2016). Its length and hash are replicated state.
-/// Its place is local, and may change. See <c>docs/reference/storage.md</c>.
+/// Its location is local, and may change. See <c>docs/reference/storage.md</c>.
 /// </summary>
 /// <param name="length">The length in bytes.</param>
 /// <param name="hash">The <see cref="ComputeHash"/> of the bytes.</param>
@@ -44,7 +44,7 @@ public sealed class LargeValue(int length, ulong hash)
     internal const int Overhead = 24;
 
     private IValueSource? _source;
-    private long _place;
+    private long _location;
 
     /// <summary>Gets the length in bytes.</summary>
     public int Length => length;
@@ -53,22 +53,22 @@ public sealed class LargeValue(int length, ulong hash)
     public ulong Hash => hash;
 
     /// <summary>Gets the position of the bytes, in the terms of their source.</summary>
-    public long Place => Volatile.Read(ref _place);
+    public long Location => Volatile.Read(ref _location);
 
     /// <summary>Hashes a value with XXH3. Snapshots store the result, so it must never change.</summary>
 #pragma warning disable RS0030 // The namespace is banned for its I/O, but this function is pure.
     public static ulong ComputeHash(ReadOnlySpan<byte> bytes) => System.IO.Hashing.XxHash3.HashToUInt64(bytes);
 #pragma warning restore RS0030
 
-    /// <summary>Refers to bytes that a source holds at a place.</summary>
-    public static LargeValue Of(ReadOnlySpan<byte> bytes, IValueSource source, long place) =>
-        new(bytes.Length, ComputeHash(bytes)) { _source = source, _place = place };
+    /// <summary>Refers to bytes that a source holds at a location.</summary>
+    public static LargeValue Of(ReadOnlySpan<byte> bytes, IValueSource source, long location) =>
+        new(bytes.Length, ComputeHash(bytes)) { _source = source, _location = location };
 
-    /// <summary>Sets the place. Once other threads can read the value, the source must stay the same.</summary>
-    public void MoveTo(IValueSource source, long place)
+    /// <summary>Sets the location. Once other threads can read the value, the source must stay the same.</summary>
+    public void MoveTo(IValueSource source, long location)
     {
         _source = source;
-        Volatile.Write(ref _place, place);
+        Volatile.Write(ref _location, location);
     }
 
     /// <summary>Fills a span of <see cref="Length"/> bytes, and checks them.</summary>
@@ -89,13 +89,13 @@ public sealed class LargeValue(int length, ulong hash)
     /// </summary>
     public bool TryCopyTo(Span<byte> into, IReadBudget? budget = null)
     {
-        var source = _source ?? throw new InvalidOperationException("The value has no place yet.");
-        var place = Place;
+        var source = _source ?? throw new InvalidOperationException("The value has no location yet.");
+        var location = Location;
         try
         {
-            while (!source.TryRead(place, into, budget))
+            while (!source.TryRead(location, into, budget))
             {
-                place = place != Place ? Place : throw new KvException(KvErrorCode.Compacted);
+                location = location != Location ? Location : throw new KvException(KvErrorCode.Compacted);
             }
         }
         catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged)
@@ -106,7 +106,7 @@ public sealed class LargeValue(int length, ulong hash)
         var isIntact = ComputeHash(into) == hash;
         if (!isIntact)
         {
-            source.OnDamaged(place);
+            source.OnDamaged(location);
         }
 
         return isIntact;

@@ -43,7 +43,7 @@ public sealed class KvSnapshotReader : IDisposable
     public IValueWriter? Files { get; set; }
 
     /// <summary>
-    /// Receives the values of a detached snapshot, in the order of their records. The caller must give each its place.
+    /// Receives the values of a detached snapshot, in the order of their records. The caller must locate each.
     /// If null, the snapshot must hold all its values.
     /// </summary>
     public List<LargeValue>? Detached { get; init; }

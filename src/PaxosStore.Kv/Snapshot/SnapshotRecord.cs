@@ -212,7 +212,7 @@ internal static class SnapshotRecord
     public static void WriteDetached(ByteWriter writer, LargeValue value) =>
         writer.Signed(value.Length).Fixed64(value.Hash);
 
-    /// <summary>Reads the value at the end of a record. A detached one has no place yet.</summary>
+    /// <summary>Reads the value at the end of a record. A detached one has no location yet.</summary>
     public static StoredValue ReadValue(ref ByteReader reader, bool isDetached)
     {
         if (!isDetached)

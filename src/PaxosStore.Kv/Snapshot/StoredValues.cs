@@ -54,7 +54,7 @@ public static class StoredValues
 
     /// <summary>
     /// Reads the pieces of an unfinished restore again, which can take long. Call it after a snapshot was loaded, once
-    /// its values have their places. Otherwise the restore's next command does it.
+    /// its values have their locations. Otherwise the restore's next command does it.
     /// </summary>
     /// <exception cref="FormatException">The pieces are damaged.</exception>
     public static void ResumeRestore(this KvStateMachine machine) =>

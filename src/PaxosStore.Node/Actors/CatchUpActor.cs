@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Snapshots;
 
 namespace PaxosStore.Node.Actors;
 

@@ -8,6 +8,7 @@ using PaxosStore.Node.History;
 using PaxosStore.Node.Integrity;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;

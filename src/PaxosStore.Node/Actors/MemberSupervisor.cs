@@ -11,6 +11,7 @@ using PaxosStore.Node.Fencing;
 using PaxosStore.Node.History;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;

@@ -9,6 +9,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Startup;

@@ -11,6 +11,7 @@ using PaxosStore.Node.History;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;
 using PaxosStore.Node.Wire;
@@ -427,7 +428,7 @@ internal sealed class MemberStart
     }
 
     private static HashSet<int> GetValueFiles(SnapshotSurvey snapshots) =>
-        [.. snapshots.Usable.SelectMany(snapshot => snapshot.Places.Files)];
+        [.. snapshots.Usable.SelectMany(snapshot => snapshot.Locations.Files)];
 
     /// <summary>Returns a state whose large values are durable in new files, so that it needs no older ones.</summary>
     private KvStateMachine CopyValues(KvStateMachine state)

@@ -10,6 +10,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;
 
@@ -211,7 +212,7 @@ public sealed class OfflineLog : IDisposable
         var manifests = files.List().Where(manifest => manifest.Slot <= maxSnapshot);
         var snapshots = SnapshotSurvey
             .Read(files, manifests, member.DirectoryId, NullLogger.Instance)
-            .ForRescue(files, journal.Summary);
+            .ForRescue(files, journal.Summary.Base?.Through.Number ?? 0);
         var start = identity?.Start ?? LogBase.Initial(new Configuration([member.Self]));
         var log = new LogOutline(start, journal.Summary, snapshots.LatestSnapshot?.Base);
         if (log.LacksState)

@@ -16,7 +16,7 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
     private readonly Lock _gate = new();
     private readonly Lock _writeGate = new();
 
-    // In the order of their places. Only the last one can be open.
+    // In the order of their locations. Only the last one can be open.
     private readonly List<Chunk> _chunks = [];
     private readonly Stack<byte[]> _freeBuffers = [];
     private readonly List<ValueFile> _provisional = [];
@@ -58,7 +58,7 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
 
     public LargeValue Add(ReadOnlySpan<byte> bytes)
     {
-        long place;
+        long location;
         bool isFull;
         lock (_gate)
         {
@@ -74,7 +74,7 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
                 _chunks.Add(_open = new Chunk(file, file.Bytes, RentBuffer(bytes.Length)));
             }
 
-            place = file.PlaceOf(file.Bytes);
+            location = file.LocationOf(file.Bytes);
             bytes.CopyTo(_open.Buffer.AsSpan(_open.Length));
             _open.Length += bytes.Length;
             files.Grow(file, bytes.Length);
@@ -91,7 +91,7 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
             OnBufferFull?.Invoke();
         }
 
-        return LargeValue.Of(bytes, files, place);
+        return LargeValue.Of(bytes, files, location);
     }
 
     /// <summary>Copies a value from the buffers. Returns false if it has been written meanwhile.</summary>

@@ -77,7 +77,7 @@ internal sealed class ValueCollection
     {
         foreach (var value in _candidates.Count > 0 ? StoredValues.Of(_view) : [])
         {
-            var number = ValueFile.NumberOf(value.Place);
+            var number = ValueFile.NumberOf(value.Location);
             _liveBytes[number] = _liveBytes.GetValueOrDefault(number) + value.Length;
         }
 
@@ -109,12 +109,12 @@ internal sealed class ValueCollection
         var appender = _files.CreateAppender(_view.Cluster.ErasedAtSlot);
         try
         {
-            var values = StoredValues.Of(_view).Where(value => sparse.Contains(ValueFile.NumberOf(value.Place)));
-            var moves = Copy(values.OrderBy(value => value.Place), appender, cancellation);
+            var values = StoredValues.Of(_view).Where(value => sparse.Contains(ValueFile.NumberOf(value.Location)));
+            var moves = Copy(values.OrderBy(value => value.Location), appender, cancellation);
             appender.Flush();
-            foreach (var (value, place) in moves)
+            foreach (var (value, location) in moves)
             {
-                value.MoveTo(_files, place);
+                value.MoveTo(_files, location);
             }
 
             _hasMoved = moves.Count > 0;
@@ -130,21 +130,21 @@ internal sealed class ValueCollection
     }
 
     /// <summary>
-    /// Copies values in the order of their places. A damaged one stays where it is, and keeps its file.
+    /// Copies values in the order of their locations. A damaged one stays where it is, and keeps its file.
     /// </summary>
-    private static List<(LargeValue Value, long Place)> Copy(
+    private static List<(LargeValue Value, long Location)> Copy(
         IEnumerable<LargeValue> values,
         ValueAppender appender,
         CancellationToken cancellation
     )
     {
-        var moves = new List<(LargeValue Value, long Place)>();
+        var moves = new List<(LargeValue Value, long Location)>();
         byte[] buffer = [];
         foreach (var value in values)
         {
-            if (moves is [.., var last] && last.Value.Place == value.Place)
+            if (moves is [.., var last] && last.Value.Location == value.Location)
             {
-                moves.Add((value, last.Place));
+                moves.Add((value, last.Location));
                 continue;
             }
 
@@ -152,7 +152,7 @@ internal sealed class ValueCollection
             var bytes = buffer.AsSpan(0, value.Length);
             if (value.TryCopyTo(bytes))
             {
-                moves.Add((value, appender.Add(bytes).Place));
+                moves.Add((value, appender.Add(bytes).Location));
             }
 
             cancellation.ThrowIfCancellationRequested();
@@ -207,7 +207,7 @@ internal sealed class ValueCollection
             {
                 foreach (var value in values)
                 {
-                    unused.Remove(ValueFile.NumberOf(value.Place));
+                    unused.Remove(ValueFile.NumberOf(value.Location));
                 }
             }
             catch (KvException e) when (e.Code == KvErrorCode.Compacted)

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace PaxosStore.Node.Values;
 
-/// <summary>A file of large values, one after the other. Only the snapshots know their places and hashes.</summary>
+/// <summary>A file of large values, one after the other. Only the snapshots know their locations and hashes.</summary>
 /// <param name="number">The number, which no other file of this process has had.</param>
 /// <param name="erasedAtSlot">The last erasure of the history whose values the file is sure to lack.</param>
 internal sealed class ValueFile(int number, long erasedAtSlot)
@@ -60,9 +60,9 @@ internal sealed class ValueFile(int number, long erasedAtSlot)
         set => Volatile.Write(ref field, value);
     }
 
-    public static int NumberOf(long place) => (int)(place >> 32);
+    public static int NumberOf(long location) => (int)(location >> 32);
 
-    public static long OffsetOf(long place) => (uint)place;
+    public static long OffsetOf(long location) => (uint)location;
 
     /// <summary>Returns the file that a name stands for, or null if it is not that of a value file.</summary>
     public static ValueFile? Parse(string name) =>
@@ -74,5 +74,5 @@ internal sealed class ValueFile(int number, long erasedAtSlot)
             ? file
             : null;
 
-    public long PlaceOf(long offset) => ((long)number << 32) | offset;
+    public long LocationOf(long offset) => ((long)number << 32) | offset;
 }

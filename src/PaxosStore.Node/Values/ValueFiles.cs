@@ -86,24 +86,24 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         return appender;
     }
 
-    /// <summary>Gives a value of a snapshot its place. Returns false if no file reaches that far.</summary>
-    public bool TryAttach(LargeValue value, long place)
+    /// <summary>Gives a value of a snapshot its location. Returns false if no file reaches that far.</summary>
+    public bool TryAttach(LargeValue value, long location)
     {
-        value.MoveTo(this, place);
-        var number = ValueFile.NumberOf(place);
+        value.MoveTo(this, location);
+        var number = ValueFile.NumberOf(location);
         _lastNumber = Math.Max(_lastNumber, number);
-        return IsRescuing || Find(place)?.Bytes >= ValueFile.OffsetOf(place) + value.Length;
+        return IsRescuing || Find(location)?.Bytes >= ValueFile.OffsetOf(location) + value.Length;
     }
 
     /// <inheritdoc/>
-    public bool TryRead(long place, Span<byte> into, IReadBudget? budget)
+    public bool TryRead(long location, Span<byte> into, IReadBudget? budget)
     {
-        if (Find(place) is not { } file)
+        if (Find(location) is not { } file)
         {
             return IsRescuing ? throw new KvException(KvErrorCode.ValueDamaged) : NotFound();
         }
 
-        var offset = ValueFile.OffsetOf(place);
+        var offset = ValueFile.OffsetOf(location);
         if (offset >= file.WrittenBytes && file.Appender?.TryRead(file, offset, into) == true)
         {
             return true;
@@ -125,13 +125,13 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         }
         catch (IOException e)
         {
-            OnDamaged(place, $"can't be read ({e.Message})");
+            OnDamaged(location, $"can't be read ({e.Message})");
             throw new KvException(KvErrorCode.ValueDamaged);
         }
     }
 
     /// <inheritdoc/>
-    public void OnDamaged(long place) => OnDamaged(place, "fails its checksum");
+    public void OnDamaged(long location) => OnDamaged(location, "fails its checksum");
 
     /// <inheritdoc/>
     public bool TolerateDamage()
@@ -256,15 +256,15 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         }
     }
 
-    private ValueFile? Find(long place) => _files.GetValueOrDefault(ValueFile.NumberOf(place));
+    private ValueFile? Find(long location) => _files.GetValueOrDefault(ValueFile.NumberOf(location));
 
     private bool NotFound() => _isDisposed ? throw new KvException(KvErrorCode.Stopped) : false;
 
-    private void OnDamaged(long place, string what)
+    private void OnDamaged(long location, string what)
     {
-        if (Find(place) is { Damage: null } file)
+        if (Find(location) is { Damage: null } file)
         {
-            file.Damage = $"the value at byte {ValueFile.OffsetOf(place)} of values/{file.Name} {what}";
+            file.Damage = $"the value at byte {ValueFile.OffsetOf(location)} of values/{file.Name} {what}";
             _damaged[file.Number] = file;
             Damaged?.Invoke(file.Damage);
         }

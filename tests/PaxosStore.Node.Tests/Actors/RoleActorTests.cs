@@ -9,6 +9,7 @@ using PaxosStore.Node.Facade;
 using PaxosStore.Node.Fencing;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;

@@ -6,6 +6,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Journal;
+using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 

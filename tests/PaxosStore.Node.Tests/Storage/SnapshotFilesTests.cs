@@ -4,6 +4,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
+using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;
 

@@ -4,6 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Watch;
+using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;
@@ -56,7 +57,7 @@ internal sealed class ValueMember : IDisposable
     public bool IsBusy => _snapshot is not null || _received is not null;
 
     private HashSet<int> KeptFiles =>
-        _defect == ValueDefect.DeletesUnderSnapshot ? [] : [.. _kept.SelectMany(manifest => manifest.Places.Files)];
+        _defect == ValueDefect.DeletesUnderSnapshot ? [] : [.. _kept.SelectMany(manifest => manifest.Locations.Files)];
 
     /// <summary>Loads a snapshot. Each kept one must be usable, since the log may begin there.</summary>
     /// <param name="skipsNewest">Whether the newest of two counts as damaged.</param>
@@ -83,7 +84,7 @@ internal sealed class ValueMember : IDisposable
         }
 
         _kept.AddRange(survey.Usable);
-        var kept = _kept.SelectMany(manifest => manifest.Places.Files).ToHashSet();
+        var kept = _kept.SelectMany(manifest => manifest.Locations.Files).ToHashSet();
         Values.All.Where(file => !kept.Contains(file.Number)).ToList().ForEach(Values.Delete);
         if (survey.State is { } loaded)
         {

@@ -4,7 +4,7 @@ using Google.Protobuf;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Wire;
 
-namespace PaxosStore.Node.Storage;
+namespace PaxosStore.Node.Snapshots;
 
 /// <summary>Describes the content of a snapshot file.</summary>
 /// <param name="Base">The part of the log that the snapshot replaces; its last slot names the snapshot.</param>
@@ -27,16 +27,16 @@ internal sealed record SnapshotManifest(
     public ulong DirectoryId { get; init; }
 
     /// <summary>The table that follows the content.</summary>
-    public PlaceTable Places { get; init; } = PlaceTable.Empty;
+    public LocationTable Locations { get; init; } = LocationTable.Empty;
 
     /// <summary>The number of pieces of the content.</summary>
     public int Pieces => Checksums.Length;
 
     /// <summary>The number of pieces that a peer gets: those of the content, then those of the large values.</summary>
-    public int TransferPieces => Pieces + Places.Pieces.Length;
+    public int TransferPieces => Pieces + Locations.Pieces.Length;
 
     /// <summary>The size of the content and the table.</summary>
-    public long FileBytes => Bytes + Places.Bytes;
+    public long FileBytes => Bytes + Locations.Bytes;
 
     public byte[] Encode()
     {
@@ -46,10 +46,10 @@ internal sealed record SnapshotManifest(
             Bytes = Bytes,
             Sha256 = UnsafeByteOperations.UnsafeWrap(Sha256),
             Owner = DirectoryId,
-            Places = Places.Count,
-            ValueFiles = { Places.Files },
-            PieceEntries = { Places.Pieces.Select(piece => piece.Entry) },
-            PieceOffsets = { Places.Pieces.Select(piece => piece.Offset) },
+            Locations = Locations.Count,
+            ValueFiles = { Locations.Files },
+            PieceEntries = { Locations.Pieces.Select(piece => piece.Entry) },
+            PieceOffsets = { Locations.Pieces.Select(piece => piece.Offset) },
         };
         wire.Checksums.AddRange(Checksums);
         return wire.ToByteArray();
@@ -67,8 +67,8 @@ internal sealed record SnapshotManifest(
         )
         {
             DirectoryId = wire.Owner,
-            Places = new PlaceTable(
-                wire.Places,
+            Locations = new LocationTable(
+                wire.Locations,
                 [.. wire.ValueFiles],
                 [.. wire.PieceEntries.Zip(wire.PieceOffsets, (entry, offset) => new ValuePiece(entry, offset))]
             ),

@@ -3,7 +3,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Values;
 
-namespace PaxosStore.Node.Storage;
+namespace PaxosStore.Node.Snapshots;
 
 /// <summary>A complete snapshot from a peer.</summary>
 /// <param name="Manifest">Its manifest on this member's disk.</param>

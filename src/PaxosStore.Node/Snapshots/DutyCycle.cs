@@ -1,6 +1,6 @@
 using System.Diagnostics;
 
-namespace PaxosStore.Node.Storage;
+namespace PaxosStore.Node.Snapshots;
 
 /// <summary>
 /// Throttles background work to a 50% duty cycle, leaving the disk and the CPU to requests half of the time.

@@ -3,33 +3,33 @@ using System.Collections.Immutable;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Values;
 
-namespace PaxosStore.Node.Storage;
+namespace PaxosStore.Node.Snapshots;
 
 /// <summary>Where a piece of a snapshot's values begins.</summary>
-/// <param name="Entry">The index of its first value in the <see cref="PlaceTable"/>.</param>
+/// <param name="Entry">The index of its first value in the <see cref="LocationTable"/>.</param>
 /// <param name="Offset">The bytes of that value which the earlier pieces hold.</param>
 internal readonly record struct ValuePiece(int Entry, int Offset);
 
 /// <summary>
-/// Tells where the large values of a snapshot lie. It has an entry for each, in the order of the content: the place,
+/// Tells where the large values of a snapshot lie. It has an entry for each, in the order of the content: the location,
 /// the hash, the length, and a checksum of these. The content itself is equal on all members.
 /// </summary>
 /// <param name="Count">The number of entries.</param>
 /// <param name="Files">The numbers of the files that hold the values.</param>
 /// <param name="Pieces">The pieces in which a peer gets the values, one after the other.</param>
-internal sealed record PlaceTable(int Count, ImmutableArray<int> Files, ImmutableArray<ValuePiece> Pieces)
+internal sealed record LocationTable(int Count, ImmutableArray<int> Files, ImmutableArray<ValuePiece> Pieces)
 {
     public const int EntryBytes = 24;
 
     private const int CheckedBytes = EntryBytes - sizeof(uint);
     private const int EntriesPerBuffer = 2_048;
 
-    public static PlaceTable Empty { get; } = new(0, [], []);
+    public static LocationTable Empty { get; } = new(0, [], []);
 
     public long Bytes => (long)Count * EntryBytes;
 
-    /// <summary>Writes the table of values that have their places.</summary>
-    public static PlaceTable Write(Stream output, IReadOnlyList<LargeValue> values, int pieceBytes)
+    /// <summary>Writes the table of values that have their locations.</summary>
+    public static LocationTable Write(Stream output, IReadOnlyList<LargeValue> values, int pieceBytes)
     {
         var files = new SortedSet<int>();
         var pieces = ImmutableArray.CreateBuilder<ValuePiece>();
@@ -44,41 +44,43 @@ internal sealed record PlaceTable(int Count, ImmutableArray<int> Files, Immutabl
                 pieces.Add(new ValuePiece(index, (int)(((long)pieces.Count * pieceBytes) - start)));
             }
 
-            var place = value.Place;
-            files.Add(ValueFile.NumberOf(place));
+            var location = value.Location;
+            files.Add(ValueFile.NumberOf(location));
             var filled = ((index % EntriesPerBuffer) + 1) * EntryBytes;
-            Encode(buffer.AsSpan(filled - EntryBytes, EntryBytes), value, place);
+            Encode(buffer.AsSpan(filled - EntryBytes, EntryBytes), value, location);
             if (filled == buffer.Length || index + 1 == values.Count)
             {
                 output.Write(buffer, 0, filled);
             }
         }
 
-        return new PlaceTable(values.Count, [.. files], pieces.ToImmutable());
+        return new LocationTable(values.Count, [.. files], pieces.ToImmutable());
     }
 
-    /// <summary>Gives the values of a snapshot's content their places.</summary>
+    /// <summary>Gives the values of a snapshot's content their locations.</summary>
     /// <param name="input">The stream, at the start of the table.</param>
     /// <param name="values">The detached values of the content.</param>
-    /// <param name="attach">Takes a value and its place, and returns whether a file has that.</param>
+    /// <param name="attach">Takes a value and its location, and returns whether a file has that.</param>
     /// <exception cref="SnapshotCorruptException">The table is damaged, or a file is missing or too short.</exception>
     public void Attach(Stream input, IReadOnlyList<LargeValue> values, Func<LargeValue, long, bool> attach)
     {
         if (values.Count != Count)
         {
-            throw new SnapshotCorruptException($"it has {Count} places for {values.Count} values");
+            throw new SnapshotCorruptException($"it has {Count} locations for {values.Count} values");
         }
 
-        foreach (var (index, (place, hash, length)) in Read(input, first: 0).Index())
+        foreach (var (index, (location, hash, length)) in Read(input, first: 0).Index())
         {
             if (hash != values[index].Hash || length != values[index].Length)
             {
-                throw new SnapshotCorruptException($"place {index} belongs to another value");
+                throw new SnapshotCorruptException($"location {index} belongs to another value");
             }
 
-            if (!attach(values[index], place))
+            if (!attach(values[index], location))
             {
-                throw new SnapshotCorruptException($"value file {ValueFile.NumberOf(place)} is missing or too short");
+                throw new SnapshotCorruptException(
+                    $"value file {ValueFile.NumberOf(location)} is missing or too short"
+                );
             }
         }
     }
@@ -95,18 +97,18 @@ internal sealed record PlaceTable(int Count, ImmutableArray<int> Files, Immutabl
         var piece = GC.AllocateUninitializedArray<byte>(pieceBytes);
         var filled = 0;
         var (first, offset) = Pieces[index];
-        foreach (var (place, hash, length) in Read(input, first))
+        foreach (var (location, hash, length) in Read(input, first))
         {
             var part = piece.AsSpan(filled, Math.Min(length - offset, pieceBytes - filled));
             if (offset == 0)
             {
                 var value = new LargeValue(length, hash);
-                value.MoveTo(files, place);
+                value.MoveTo(files, location);
                 var whole = part.Length == length ? part : new byte[length];
                 value.CopyTo(whole);
                 whole[..part.Length].CopyTo(part);
             }
-            else if (!files.TryRead(place + offset, part, budget: null))
+            else if (!files.TryRead(location + offset, part, budget: null))
             {
                 throw new KvException(KvErrorCode.Compacted);
             }
@@ -122,24 +124,24 @@ internal sealed record PlaceTable(int Count, ImmutableArray<int> Files, Immutabl
         return piece.AsMemory(0, filled);
     }
 
-    private static void Encode(Span<byte> entry, LargeValue value, long place)
+    private static void Encode(Span<byte> entry, LargeValue value, long location)
     {
-        BinaryPrimitives.WriteInt64LittleEndian(entry, place);
+        BinaryPrimitives.WriteInt64LittleEndian(entry, location);
         BinaryPrimitives.WriteUInt64LittleEndian(entry[8..], value.Hash);
         BinaryPrimitives.WriteInt32LittleEndian(entry[16..], value.Length);
         BinaryPrimitives.WriteUInt32LittleEndian(entry[CheckedBytes..], Crc32C.Compute(entry[..CheckedBytes]));
     }
 
-    private static (long Place, ulong Hash, int Length) Decode(ReadOnlySpan<byte> entry) =>
+    private static (long Location, ulong Hash, int Length) Decode(ReadOnlySpan<byte> entry) =>
         BinaryPrimitives.ReadUInt32LittleEndian(entry[CheckedBytes..]) == Crc32C.Compute(entry[..CheckedBytes])
             ? (
                 BinaryPrimitives.ReadInt64LittleEndian(entry),
                 BinaryPrimitives.ReadUInt64LittleEndian(entry[8..]),
                 BinaryPrimitives.ReadInt32LittleEndian(entry[16..])
             )
-            : throw new SnapshotCorruptException("the place of a value fails its checksum");
+            : throw new SnapshotCorruptException("the location of a value fails its checksum");
 
-    private IEnumerable<(long Place, ulong Hash, int Length)> Read(Stream input, int first)
+    private IEnumerable<(long Location, ulong Hash, int Length)> Read(Stream input, int first)
     {
         input.Position += (long)first * EntryBytes;
         var buffer = new byte[Math.Min(Count - first, EntriesPerBuffer) * EntryBytes];

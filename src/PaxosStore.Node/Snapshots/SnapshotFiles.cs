@@ -7,12 +7,13 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
+using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;
 
-namespace PaxosStore.Node.Storage;
+namespace PaxosStore.Node.Snapshots;
 
 /// <summary>
-/// Stores each snapshot in a file named after its slot. A file holds the content, the <see cref="PlaceTable"/>, the
+/// Stores each snapshot in a file named after its slot. A file holds the content, the <see cref="LocationTable"/>, the
 /// <see cref="SnapshotManifest"/>, and the manifest's length and checksum. A file gets its final name after all of it
 /// is durable and has been read back, so a snapshot exists as a whole or not at all. The methods block while they use
 /// the disk.
@@ -102,8 +103,8 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         if (index >= manifest.Pieces)
         {
             var bytes = ReadOnlyMemory<byte>.Empty;
-            ReadPlaces(GetFileName(manifest.Slot), manifest, table =>
-                bytes = manifest.Places.ReadPiece(table, index - manifest.Pieces, PieceBytes, values)
+            ReadLocations(GetFileName(manifest.Slot), manifest, table =>
+                bytes = manifest.Locations.ReadPiece(table, index - manifest.Pieces, PieceBytes, values)
             );
             return bytes;
         }
@@ -141,8 +142,8 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         }
 
         var state = reader.Complete();
-        ReadPlaces(GetFileName(manifest.Slot), manifest, table =>
-            manifest.Places.Attach(table, reader.Detached, values.TryAttach)
+        ReadLocations(GetFileName(manifest.Slot), manifest, table =>
+            manifest.Locations.Attach(table, reader.Detached, values.TryAttach)
         );
         return state;
 
@@ -187,7 +188,7 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         return into.AsMemory(0, piece.Length);
     }
 
-    internal static void ReadPlaces(string file, SnapshotManifest manifest, Action<Stream> read)
+    internal static void ReadLocations(string file, SnapshotManifest manifest, Action<Stream> read)
     {
         try
         {
@@ -196,7 +197,7 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         }
         catch (IOException e)
         {
-            throw new SnapshotCorruptException($"the places in {file} can't be read: {e.Message}");
+            throw new SnapshotCorruptException($"the locations in {file} can't be read: {e.Message}");
         }
     }
 
@@ -327,7 +328,7 @@ internal sealed class SnapshotWriter : IDisposable
 
     /// <summary>Ends the content, and frees the room that was taken beyond the table of so many values.</summary>
     public void ReleaseRoom(int values) =>
-        _file.SetLength(Math.Min(_file.Length, Bytes + ((long)values * PlaceTable.EntryBytes)));
+        _file.SetLength(Math.Min(_file.Length, Bytes + ((long)values * LocationTable.EntryBytes)));
 
     /// <summary>
     /// Makes the snapshot durable and reads it back. The log may be truncated as soon as this returns, so the snapshot
@@ -335,7 +336,7 @@ internal sealed class SnapshotWriter : IDisposable
     /// </summary>
     /// <param name="covers">The part of the log that the snapshot replaces.</param>
     /// <param name="sha256">Digest of the content.</param>
-    /// <param name="values">The detached values of the content, which must be durable at their places.</param>
+    /// <param name="values">The detached values of the content, which must be durable at their locations.</param>
     /// <param name="source">
     /// The view that was written, to decode the file against; null if the caller has decoded the content.
     /// </param>
@@ -356,7 +357,7 @@ internal sealed class SnapshotWriter : IDisposable
         var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums])
         {
             DirectoryId = DirectoryId,
-            Places = PlaceTable.Write(_file, values, SnapshotFiles.PieceBytes),
+            Locations = LocationTable.Write(_file, values, SnapshotFiles.PieceBytes),
         };
         var encoded = manifest.Encode();
         _file.Write(encoded);
@@ -379,8 +380,8 @@ internal sealed class SnapshotWriter : IDisposable
             KvSnapshotReader.Verify(source, Enumerable.Range(0, manifest.Pieces).Select(ReadBack));
         }
 
-        SnapshotFiles.ReadPlaces(_part, manifest, table =>
-            manifest.Places.Attach(table, values, static (value, place) => value.Place == place)
+        SnapshotFiles.ReadLocations(_part, manifest, table =>
+            manifest.Locations.Attach(table, values, static (value, location) => value.Location == location)
         );
         Durable.Rename(_part, _name);
         _isComplete = true;

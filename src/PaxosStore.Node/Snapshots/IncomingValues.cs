@@ -1,8 +1,9 @@
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Values;
 
-namespace PaxosStore.Node.Values;
+namespace PaxosStore.Node.Snapshots;
 
-/// <summary>Stores the large values of a peer's snapshot, which follow its content, and gives each its place.</summary>
+/// <summary>Stores the large values of a peer's snapshot, which follow its content, and gives each its location.</summary>
 /// <param name="files">The value files.</param>
 /// <param name="appender">Takes the values.</param>
 /// <param name="values">The detached values of the content.</param>
@@ -43,7 +44,7 @@ internal sealed class IncomingValues(ValueFiles files, ValueAppender appender, I
             throw new FormatException($"value {_next} fails its checksum");
         }
 
-        value.MoveTo(files, stored.Place);
+        value.MoveTo(files, stored.Location);
         _filled = 0;
         _next++;
     }

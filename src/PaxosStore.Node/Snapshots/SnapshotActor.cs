@@ -9,7 +9,7 @@ using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;
 
-namespace PaxosStore.Node.Actors;
+namespace PaxosStore.Node.Snapshots;
 
 /// <summary>
 /// Collects the garbage of the value files, writes a snapshot of a pinned state, and releases the pin.
@@ -195,7 +195,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         SnapshotManifest? Write()
         {
             Collect(m.Collection, kept);
-            var isAsGood = existing is not null && !_files.Values.HasRetired(existing.Places.Files);
+            var isAsGood = existing is not null && !_files.Values.HasRetired(existing.Locations.Files);
             return isAsGood ? null : _files.Write(m.Pin.View, m.Base, _disk, _stopping);
         }
     }
@@ -221,7 +221,7 @@ internal sealed class SnapshotActor : UntypedActor, IDisposable
         }
     }
 
-    private HashSet<int> GetKeptValueFiles() => [.. _manifests.SelectMany(manifest => manifest.Places.Files)];
+    private HashSet<int> GetKeptValueFiles() => [.. _manifests.SelectMany(manifest => manifest.Locations.Files)];
 
     private void OnWritten(Written m)
     {

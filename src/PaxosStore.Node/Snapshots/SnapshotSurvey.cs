@@ -7,7 +7,7 @@ using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
 
-namespace PaxosStore.Node.Startup;
+namespace PaxosStore.Node.Snapshots;
 
 /// <summary>The snapshots of a directory.</summary>
 /// <param name="State">The state in the newest usable snapshot; null if there is none.</param>
@@ -72,12 +72,9 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
     /// Takes a snapshot without its damaged restore, if no other one reaches the log. Most restores that a snapshot
     /// holds for long were never committed.
     /// </summary>
-    public SnapshotSurvey ForRescue(SnapshotFiles files, JournalSummary journal)
+    public SnapshotSurvey ForRescue(SnapshotFiles files, long journalBase)
     {
-        if (
-            WithDamagedRestore is not { } manifest
-            || (LatestSnapshot?.Slot ?? 0) >= (journal.Base?.Through.Number ?? 0)
-        )
+        if (WithDamagedRestore is not { } manifest || (LatestSnapshot?.Slot ?? 0) >= journalBase)
         {
             return this;
         }
