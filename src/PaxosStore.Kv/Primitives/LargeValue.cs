@@ -22,6 +22,10 @@ public interface IValueSource
     /// <summary>Learns that the bytes at a location fail their hash.</summary>
     void OnDamaged(long location);
 
+    /// <inheritdoc cref="LargeValue.WaitForRepairAsync"/>
+    ValueTask WaitForRepairAsync(LargeValue value, CancellationToken cancellation) =>
+        throw new KvException(KvErrorCode.ValueDamaged);
+
     /// <summary>Returns whether a reader may go on with damaged bytes. Only the replay of a rescue may.</summary>
     bool TolerateDamage() => false;
 }
@@ -111,6 +115,16 @@ public sealed class LargeValue(int length, ulong hash)
 
         return isIntact;
     }
+
+    /// <summary>
+    /// Completes when the value is worth reading again, after a read has found it damaged. That read has already begun
+    /// the repair. The wait holds no thread.
+    /// </summary>
+    /// <exception cref="KvException">
+    /// <see cref="KvErrorCode.ValueDamaged"/>: no good copy was found, or the source is a backup.
+    /// </exception>
+    public ValueTask WaitForRepairAsync(CancellationToken cancellation) =>
+        _source!.WaitForRepairAsync(this, cancellation);
 
     internal byte[] ToArray(IReadBudget? budget)
     {

@@ -55,6 +55,9 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     /// <summary>The size of all files, with the bytes that wait for the disk.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
+    /// <summary>The number of values that got a new location by a repair, since the start.</summary>
+    public long Repairs { get; private set; }
+
     /// <summary>Describes the damage of a file that is not retired yet; or null.</summary>
     public string? Damage => _damaged.Select(pair => pair.Value).FirstOrDefault(file => !file.IsRetired)?.Damage;
 
