@@ -35,7 +35,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly KvStateMachine _state = new();
     private readonly PaxosKvStore _store;
     private readonly StoreAdmin _admin;
-    private readonly HistoryWorker _history;
+    private readonly HistoryThread _history;
     private readonly ValueWorker _values;
     private readonly PeerTls? _tls;
     private readonly SplitBrainGuard _guard;
@@ -62,19 +62,14 @@ public sealed class PaxosMember : IAsyncDisposable
         _context.SetIdentity(start.Identity);
         _store = new PaxosKvStore(_context, _state, () => directory.Bytes + directory.Values.Bytes);
         _admin = new StoreAdmin(_context, _store);
-        _state.HistoryStore = _history = new HistoryWorker(
-            _context,
-            new HistoryDirectory(directory.HistoryPath),
-            directory.Space,
-            maxQueuedBytes: _state.Memory.MaxStateBytes / 4,
-            log
-        );
+        _history = new HistoryThread(_context, directory, maxQueuedBytes: _state.Memory.MaxStateBytes / 4, log);
+        _state.HistoryStore = _history.Worker;
 
         _state.Files = directory.Values.Appender;
         _values = new ValueWorker(_context, directory.Values, log, ReplaceDamaged, Fail);
         _tls = PeerTls.Open(_settings, log, TimeProvider.System);
         _guard = new SplitBrainGuard(_context, directory, _tls, log, Fail, _stopping.Token);
-        _status = new StatusBuilder(_context, _store, directory.Space, _history, _values, _tls)
+        _status = new StatusBuilder(_context, _store, directory.Space, _history.Worker, _values, _tls)
         {
             FoundingAdvice = start.WaitReason,
         };
@@ -151,7 +146,7 @@ public sealed class PaxosMember : IAsyncDisposable
         {
             var start = new MemberStart(settings, directory, log);
             directory.Claim();
-            start.StoreDirectoryId();
+            start.AdoptDirectory();
             return new PaxosMember(start, log, directory, throttler, meters);
         }
         catch
@@ -217,7 +212,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _context.Routes.Connect(system);
         var services = new MemberServices(_state, _store, _directory, start, _guard, _log, Fail, _stopping.Token)
         {
-            History = _history,
+            HistoryThread = _history,
             Values = _values,
         };
         system.ActorOf(Props.Create(() => new MemberSupervisor(_context, services)), AkkaNames.RootActor);

@@ -142,7 +142,7 @@ internal sealed class MemberSupervisor : UntypedActor
                     system,
                     joined,
                     _services.Guard,
-                    _services.History,
+                    _services.HistoryThread,
                     _services.Values,
                     _services.Stopping
                 )
@@ -309,8 +309,11 @@ internal sealed record MemberServices(
     CancellationToken Stopping
 )
 {
+    /// <summary>Runs <see cref="History"/>.</summary>
+    public HistoryThread? HistoryThread { get; init; }
+
     /// <summary>Keeps the compacted history.</summary>
-    public HistoryWorker? History { get; init; }
+    public HistoryWorker? History => HistoryThread?.Worker;
 
     /// <summary>Writes and checks the large values.</summary>
     public ValueWorker? Values { get; init; }

@@ -20,6 +20,9 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
 
     // The files that could not be read yet. They may be intact, so they stay.
     private readonly HashSet<string> _unread = [];
+
+    // The closed files that may have blocks which only the page cache holds.
+    private readonly HashSet<string> _unflushed = [];
     private volatile ImmutableList<FileRun> _runs = [];
     private (Stream File, string Name, TimeSpan BegunAt)? _open;
     private FileRun? _openRun;
@@ -100,7 +103,7 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
             )
         )
         {
-            Flush();
+            FlushOpenFile();
             Close();
         }
 
@@ -118,30 +121,31 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
         }
         catch
         {
+            if (_open is { } failed)
+            {
+                _unflushed.Add(failed.Name);
+            }
+
             Close();
             throw;
         }
     }
 
-    /// <summary>Makes all appended blocks durable.</summary>
+    /// <summary>Makes all blocks durable, also those of earlier processes.</summary>
+    /// <remarks>
+    /// A killed process leaves blocks in the page cache. The next one reads them, so its replay does not write their
+    /// revisions again. If a snapshot then truncated the log, a power failure would lose those revisions for good.
+    /// </remarks>
     public void Flush()
     {
-        if (_isFlushed || _open is not { } open)
+        FlushOpenFile();
+        var names = _unflushed.Where(_lengths.ContainsKey).Order(StringComparer.Ordinal).ToList();
+        _unflushed.Clear();
+        ForEach(names, name =>
         {
-            return;
-        }
-
-        try
-        {
-            disk.Flush(open.File);
-            _isFlushed = true;
-        }
-        catch
-        {
-            Suspect(open.Name);
-            Close();
-            throw;
-        }
+            using var file = disk.Open(name);
+            disk.Flush(file);
+        });
     }
 
     /// <summary>Deletes the files without a wanted run, and then the oldest ones until the rest fits a size.</summary>
@@ -260,6 +264,7 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
             {
                 SetLength(name, bytes);
                 _unread.Add(name);
+                _unflushed.Add(name);
             }
         }
 
@@ -269,6 +274,26 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
         }
 
         _isListed = true;
+    }
+
+    private void FlushOpenFile()
+    {
+        if (_isFlushed || _open is not { } open)
+        {
+            return;
+        }
+
+        try
+        {
+            disk.Flush(open.File);
+            _isFlushed = true;
+        }
+        catch
+        {
+            Suspect(open.Name);
+            Close();
+            throw;
+        }
     }
 
     private void Close()
@@ -308,7 +333,7 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
     {
         if (_open?.Name == name)
         {
-            Flush();
+            FlushOpenFile();
             Close();
         }
 

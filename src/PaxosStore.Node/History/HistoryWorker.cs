@@ -5,15 +5,15 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.History;
 
 /// <summary>
-/// Keeps a member's compacted history in files, on a thread of its own: it writes, erases, and fills gaps from the
-/// peers. Nothing waits for it without a limit, so a slow or full disk costs only history.
+/// Keeps a member's compacted history in files: it writes, erases, and fills gaps from the peers. Nothing waits for it
+/// without a limit, so a slow or full disk costs only history. It has no thread: <see cref="HistoryThread"/> or the
+/// simulator calls <see cref="Step"/>.
 /// </summary>
 internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
 {
@@ -26,7 +26,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     private static readonly TimeSpan TickInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxFlushWait = TimeSpan.FromSeconds(5);
 
-    private readonly MemberContext _context;
+    private readonly IHistoryHost _host;
     private readonly DiskSpace _space;
     private readonly long _maxQueuedBytes;
     private readonly ILogger _log;
@@ -34,7 +34,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     private readonly HistoryCopier _copier;
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly object _gate = new();
+    private readonly Lock _gate = new();
     private ImmutableList<(MemberId From, Message Message)> _messages = [];
 
     // A run leaves the queue only once the files hold it, so that readers always find it.
@@ -54,23 +54,29 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     private TimeSpan _nextTickAt;
 
     /// <param name="maxQueuedBytes">The memory of the waiting compactions, without the largest one.</param>
-    public HistoryWorker(MemberContext context, IHistoryDisk disk, DiskSpace space, long maxQueuedBytes, ILogger log)
+    public HistoryWorker(IHistoryHost host, IHistoryDisk disk, DiskSpace space, long maxQueuedBytes, ILogger log)
     {
-        _context = context;
+        _host = host;
         _space = space;
         _maxQueuedBytes = maxQueuedBytes;
         _log = log;
-        _files = new HistoryFiles(disk, MemberIdentity.CreateRandomId)
-        {
-            FileTime = Settings.HistoryRetention / MinFiles,
-        };
-        _files.FileBytes = Math.Min(_files.FileBytes, Settings.HistoryBytes / MinFiles);
+        _files = new HistoryFiles(disk, host.CreateId) { FileTime = _host.Retention / MinFiles };
+        _files.FileBytes = Math.Min(_files.FileBytes, _host.MaxBytes / MinFiles);
         _copier = new HistoryCopier(_files);
-        ExpectsOlderRuns = Settings.HistoryBytes > 0;
+        ExpectsOlderRuns = _host.MaxBytes > 0;
     }
 
-    /// <summary>Completes when the worker has stopped, or at once if it never started.</summary>
-    public Task Stopped { get; private set; } = Task.CompletedTask;
+    /// <summary>Whether a compaction, a message or a flush waits for <see cref="Step"/>.</summary>
+    public bool HasWork
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return !_queued.IsEmpty || !_messages.IsEmpty || _flush is not null;
+            }
+        }
+    }
 
     /// <inheritdoc cref="StorageStatus.IsCopyingHistory"/>
     public bool IsCopying
@@ -88,17 +94,11 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         private set => Volatile.Write(ref field, value);
     }
 
-    private MemberSettings Settings => _context.Settings;
-
-    /// <summary>Starts the thread, once the directory belongs to this member.</summary>
-    public void Start(CancellationToken stopping) =>
-        Stopped = OwnThread.RunAsync(() => Run(stopping), CancellationToken.None);
-
     public void Add(CompactedRun run)
     {
         lock (_gate)
         {
-            if (Settings.HistoryBytes <= 0)
+            if (_host.MaxBytes <= 0)
             {
                 return;
             }
@@ -120,7 +120,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             _queued = _queued.Add(run);
             _queuedBytes += run.MemoryBytes;
             _addedRuns++;
-            Monitor.Pulse(_gate);
+            _host.Wake();
         }
     }
 
@@ -157,7 +157,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             if (_messages.Count < MaxQueuedMessages)
             {
                 _messages = _messages.Add((from, message));
-                Monitor.Pulse(_gate);
+                _host.Wake();
             }
         }
     }
@@ -166,7 +166,10 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     /// Completes when the compactions so far are durable, or after a few seconds. A snapshot waits for it, because no
     /// replay can write the versions that the snapshot lacks.
     /// </summary>
-    public Task FlushAsync()
+    public Task FlushAsync() => Task.WhenAny(RequestFlush(), Task.Delay(MaxFlushWait));
+
+    /// <summary>Like <see cref="FlushAsync"/>, but without a limit on the time.</summary>
+    public Task RequestFlush()
     {
         lock (_gate)
         {
@@ -177,51 +180,31 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
 
             var done = _flush?.Done ?? new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             _flush = (_addedRuns, done);
-            Monitor.Pulse(_gate);
-            return Task.WhenAny(done.Task, Task.Delay(MaxFlushWait));
+            _host.Wake();
+            return done.Task;
         }
     }
 
     public void Dispose() => _files.Dispose();
 
-    private void Run(CancellationToken stopping)
+    /// <summary>Reads the files of earlier processes. It precedes the first <see cref="Step"/>.</summary>
+    public void Load()
     {
-        using var files = this;
         CheckFiles();
         _loaded.SetResult();
-        using var registration = stopping.Register(Wake);
-        while (WaitForWork(stopping))
-        {
-            WriteNext(stopping);
-            FlushIfAsked();
-            var hasMessages = Volatile.Read(ref _messages) is [_, ..];
-            if (hasMessages || _context.Elapsed >= _nextTickAt)
-            {
-                Try(HandleMessages);
-                Try(Maintain);
-            }
-        }
     }
 
-    private void Wake()
+    /// <summary>Writes one compaction, and does whatever else is due. It waits for the disk.</summary>
+    public void Step(CancellationToken stopping)
     {
-        lock (_gate)
+        WriteNext(stopping);
+        FlushIfAsked();
+        var hasMessages = Volatile.Read(ref _messages) is [_, ..];
+        if (hasMessages || _host.Elapsed >= _nextTickAt)
         {
-            Monitor.Pulse(_gate);
+            Try(HandleMessages);
+            Try(Maintain);
         }
-    }
-
-    private bool WaitForWork(CancellationToken stopping)
-    {
-        lock (_gate)
-        {
-            if (_queued.IsEmpty && _messages.IsEmpty && _flush is null && !stopping.IsCancellationRequested)
-            {
-                Monitor.Wait(_gate, TickInterval);
-            }
-        }
-
-        return !stopping.IsCancellationRequested;
     }
 
     private void WriteNext(CancellationToken stopping)
@@ -263,13 +246,13 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         var isFirst = true;
         foreach (var block in run.ReadBlocks())
         {
-            if (stopping.IsCancellationRequested || run.Revisions.Through <= _context.View.Cluster.HistoryStart)
+            if (stopping.IsCancellationRequested || run.Revisions.Through <= _host.View.Cluster.HistoryStart)
             {
                 return;
             }
 
             var excessBytes = _space.Measure().HistoryExcessBytes;
-            if (excessBytes > 0 || _files.Bytes > Settings.HistoryBytes)
+            if (excessBytes > 0 || _files.Bytes > _host.MaxBytes)
             {
                 _maintenanceError = Try(Erase);
             }
@@ -320,7 +303,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         {
             if (message is HistoryRequest request)
             {
-                _context.Routes.Send(new Outgoing(from, Role.Facade, _copier.Serve(request)));
+                _host.Send(new Outgoing(from, Role.Facade, _copier.Serve(request)));
             }
             else if (message is HistoryPiece piece)
             {
@@ -333,59 +316,57 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     {
         var error = Try(() =>
         {
-            if (_copier.OnPiece(from, piece, _context.Elapsed) is { } next)
+            if (_copier.OnPiece(from, piece, _host.Elapsed) is { } next)
             {
-                _context.Routes.Send(next);
+                _host.Send(next);
             }
         });
         _writeError = piece.Data.IsEmpty ? _writeError : error;
         if (error is not null)
         {
-            _copier.OnDiskFailed(_context.Elapsed);
+            _copier.OnDiskFailed(_host.Elapsed);
         }
     }
 
     private void Maintain()
     {
-        var view = _context.View;
-        if (_context.Elapsed >= _nextTickAt)
+        var view = _host.View;
+        if (_host.Elapsed >= _nextTickAt)
         {
-            _nextTickAt = _context.Elapsed + (TickInterval / 2);
+            _nextTickAt = _host.Elapsed + (TickInterval / 2);
             var checkError = CheckFiles();
             _maintenanceError = Try(Erase) ?? checkError;
         }
 
         // A copy needs room for a whole file, or it would displace itself. A corrupt member's history may differ.
         var hasRoom = _space.Budget.HistoryExcessBytes + (2 * _files.FileBytes) < 0;
-        var mayCopy = hasRoom && _context.Facts.Value.HasCaughtUp && !view.HasAlarm(AlarmKind.Corrupt);
+        var mayCopy = hasRoom && _host.HasCaughtUp && !view.HasAlarm(AlarmKind.Corrupt);
         var gaps = FindGaps(view);
-        var peers = _context
-            .Newest.Voters.Where(v => v != _context.Self && !_context.Facts.Value.GetPeer(v).IsUnreachable)
-            .ToList();
-        if (_copier.Tick(view.Cluster.HistoryId, mayCopy ? gaps : [], peers, _context.Elapsed) is { } request)
+        var peers = _host.GetPeers();
+        if (_copier.Tick(view.Cluster.HistoryId, mayCopy ? gaps : [], peers, _host.Elapsed) is { } request)
         {
-            _context.Routes.Send(request);
+            _host.Send(request);
         }
 
         IsCopying = _copier.IsCopying;
-        ExpectsOlderRuns = mayCopy ? IsCopying : Settings.HistoryBytes > 0 && peers.Count > 0;
+        ExpectsOlderRuns = mayCopy ? IsCopying : _host.MaxBytes > 0 && peers.Count > 0;
     }
 
     private List<RevisionRange> FindGaps(KvView view)
     {
         var id = view.Cluster.HistoryId;
         var after = Math.Max(view.Cluster.HistoryStart, _erased.HistoryId == id ? _erased.Through : 0);
-        var wanted = new RevisionRange(after, Settings.HistoryBytes > 0 ? view.CompactRevision : 0);
+        var wanted = new RevisionRange(after, _host.MaxBytes > 0 ? view.CompactRevision : 0);
         return [.. wanted.Divide(GetRuns(id)).Where(part => part.Run is null).Select(part => part.Part)];
     }
 
     private void Erase()
     {
-        var view = _context.View;
+        var view = _host.View;
         var id = view.Cluster.HistoryId;
         var unseen = _newest.Through > view.CompactRevision ? _newest.HistoryId : id;
-        var expiredAt = view.LogTime - Settings.HistoryRetention;
-        _files.Erase(IsCurrent, expiredAt, Math.Max(0, Settings.HistoryBytes), run =>
+        var expiredAt = view.LogTime - _host.Retention;
+        _files.Erase(IsCurrent, expiredAt, Math.Max(0, _host.MaxBytes), run =>
         {
             if (run.HistoryId == id)
             {
@@ -404,7 +385,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
 
         // A replay shows older histories first.
-        bool IsCurrent(ulong other) => other == id || other == unseen || !_context.Facts.Value.HasCaughtUp;
+        bool IsCurrent(ulong other) => other == id || other == unseen || !_host.HasCaughtUp;
     }
 
     /// <summary>Runs a step, and logs and returns its error, or null.</summary>

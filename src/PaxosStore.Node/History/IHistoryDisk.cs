@@ -12,7 +12,7 @@ internal interface IHistoryDisk
     /// <summary>Creates a file for appending. Until <see cref="Flush"/>, a crash may lose any part of it.</summary>
     Stream Create(string name);
 
-    /// <summary>Makes a created file durable, with its name.</summary>
+    /// <summary>Makes a created or opened file durable, with its name.</summary>
     void Flush(Stream file);
 
     void Delete(string name);

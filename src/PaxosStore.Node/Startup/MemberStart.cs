@@ -111,12 +111,16 @@ internal sealed class MemberStart
     /// <summary>The member's snapshots.</summary>
     public SnapshotFiles Files { get; }
 
-    /// <summary>Stores the ID of a directory that no cluster names yet. The member must own the directory.</summary>
+    /// <summary>
+    /// Makes durable what the survey has found, and the ID of a directory that no cluster names yet. The member must
+    /// own the directory.
+    /// </summary>
     /// <exception cref="MemberStartupException">The directory can't be written.</exception>
-    public void StoreDirectoryId()
+    public void AdoptDirectory()
     {
         try
         {
+            _directory.FlushNames();
             if (_pending is ({ Joining: { } joining }, var survey) && joining != survey.Facts.Joining)
             {
                 _directory.WriteJoining(joining);
@@ -168,7 +172,7 @@ internal sealed class MemberStart
         ActorSystem system,
         JoinStep? joined,
         SplitBrainGuard guard,
-        HistoryWorker? history,
+        HistoryThread? history,
         ValueWorker? values,
         CancellationToken cancellation
     )
@@ -252,7 +256,7 @@ internal sealed class MemberStart
         var startup = new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.Usable);
         history?.Start(cancellation);
         values?.BeginReplay(startup.Roles.Acceptor.Configurations[^1].Configuration);
-        startup = Replay(startup, source, history, cancellation);
+        startup = Replay(startup, source, history?.Worker, cancellation);
         values?.Start(cancellation);
         return startup;
     }

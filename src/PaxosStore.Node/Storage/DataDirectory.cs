@@ -86,6 +86,33 @@ internal sealed class DataDirectory : IDisposable
     /// <exception cref="MemberStartupException">The directory is not writable, or another process uses it.</exception>
     public void Claim() => _lock ??= TakeLock(Path, FileMode.CreateNew);
 
+    /// <summary>Makes the names durable that a start has found. Call it before the member relies on them.</summary>
+    /// <remarks>
+    /// A process may be killed between a rename and the fsync of its directory. Then:
+    /// 1. The next process finds the new snapshot, journal file or identity, because the page cache has survived.
+    /// 2. It votes into that journal file, or truncates the log up to that snapshot.
+    /// 3. The power fails, and the name is gone, with the votes or the state.
+    /// The content of these files needs no fsync here, because it is durable before they get their names.
+    /// </remarks>
+    /// <exception cref="IOException">The disk has failed.</exception>
+    public void FlushNames()
+    {
+        foreach (var name in new[] { Journal, Snapshots, ValuesName, History }.Where(Has))
+        {
+            Durable.FlushDirectory(PathOf(name));
+        }
+
+        Durable.FlushDirectory(Path);
+        try
+        {
+            Durable.FlushDirectory(System.IO.Path.GetFullPath(PathOf("..")));
+        }
+        catch (IOException)
+        {
+            // A member that can't flush the parent has not created its directory there: that would have failed.
+        }
+    }
+
     /// <summary>The path of an entry of the directory.</summary>
     public string PathOf(string name) => System.IO.Path.Combine(Path, name);
 

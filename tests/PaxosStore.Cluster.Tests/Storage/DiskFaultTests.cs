@@ -47,6 +47,36 @@ public class DiskFaultTests
         });
     }
 
+    /// <summary>
+    /// The last process may have been killed between a rename and the fsync of its directory. A power cut of an ext4
+    /// can't show this, because there any fsync makes all earlier names durable.
+    /// </summary>
+    [SkippableFact]
+    public async Task A_start_flushes_the_names_that_it_finds_before_it_writes()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd uses different data files");
+        Programs.Require("strace");
+        await using var cluster = await TestCluster.StartAsync("adopted-names", size: 1);
+        await cluster.RunAsync(async () =>
+        {
+            var member = cluster.Members[0];
+            var trace = member.LogFile + ".strace";
+            member.Kill();
+            string[] names = ["journal", "snapshots", "values", "history"];
+            var directories = names.Select(name =>
+                Directory.CreateDirectory($"{member.DataDirectory}/{name}").FullName
+            );
+            string[] expected = [.. directories, member.DataDirectory, cluster.Directory];
+            member.Wrapper = ["strace", "-D", "-f", "-y", "--seccomp-bpf", "--trace=fsync,pwrite64", "-o", trace];
+
+            await cluster.StartAllAsync();
+
+            var calls = File.ReadLines(trace).TakeWhile(call => !call.Contains(".log>", StringComparison.Ordinal));
+            var flushes = string.Join('\n', calls.Where(call => call.Contains("fsync(", StringComparison.Ordinal)));
+            Assert.All(expected, path => Assert.Contains($"<{path}>", flushes, StringComparison.Ordinal));
+        });
+    }
+
     /// <summary>The mark behind the last record tells later damage from a torn write.</summary>
     [SkippableFact]
     public async Task An_idle_journal_flushes_its_mark()

@@ -25,8 +25,7 @@ internal sealed class FaultyHistoryDisk : IHistoryDisk
 
     public Stream Open(string name) =>
         IsUnreadable ? throw new IOException("too many open files")
-        : _files.TryGetValue(name, out var file)
-            ? new MemoryStream(file.GetBuffer(), 0, (int)file.Length, writable: false)
+        : _files.TryGetValue(name, out var file) ? new Reader(file)
         : throw new FileNotFoundException(name);
 
     public Stream Create(string name) => _files[name] = new StoredFile(this);
@@ -38,7 +37,8 @@ internal sealed class FaultyHistoryDisk : IHistoryDisk
             throw new IOException("the flush has failed");
         }
 
-        ((StoredFile)file).FlushedBytes = IgnoresFlushes ? 0 : file.Length;
+        var stored = file as StoredFile ?? ((Reader)file).File;
+        stored.FlushedBytes = IgnoresFlushes ? 0 : stored.Length;
     }
 
     public void Delete(string name) => _files.Remove(name == Undeletable ? throw new IOException("busy") : name);
@@ -73,6 +73,11 @@ internal sealed class FaultyHistoryDisk : IHistoryDisk
             var file = files[random.Next(files.Count)];
             file.GetBuffer()[random.NextInt64(file.Length)] ^= (byte)(1 << random.Next(8));
         }
+    }
+
+    private sealed class Reader(StoredFile file) : MemoryStream(file.GetBuffer(), 0, (int)file.Length, writable: false)
+    {
+        public StoredFile File => file;
     }
 
     [System.Diagnostics.CodeAnalysis.SuppressMessage(

@@ -56,6 +56,22 @@ public sealed class HistoryFilesTests
         Assert.All(Enumerable.Range(0, 40), seed => Assert.True(SurvivesPowerFailure(seed, new FaultyHistoryDisk())));
 
     [Fact]
+    public void A_flush_covers_the_blocks_that_a_killed_process_has_left_in_the_page_cache()
+    {
+        var disk = new FaultyHistoryDisk();
+        WriteAll(disk).Dispose();
+        using (var afterKill = Open(disk))
+        {
+            afterKill.Flush();
+        }
+
+        disk.LosePower(new Random(1));
+
+        using var files = Open(disk);
+        Assert.True(Holds(files, Truth.Runs[^1].Revisions));
+    }
+
+    [Fact]
     public void The_check_of_power_failures_catches_a_missing_flush() =>
         Assert.Contains(Enumerable.Range(0, 40), seed => !SurvivesPowerFailure(seed, new() { IgnoresFlushes = true }));
 
