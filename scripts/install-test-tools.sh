@@ -11,6 +11,7 @@ tools=(
   java=default-jre-headless /usr/share/zookeeper/bin/zkCli.sh=zookeeper /usr/lib/python3/dist-packages/kazoo=python3-kazoo
   /usr/lib/python3/dist-packages/etcd=python3-etcd promtool=prometheus systemd-analyze=systemd
   iptables=iptables ip=iproute2 strace=strace /usr/share/doc/libfaketime=libfaketime openssl=openssl curl=curl ps=procps
+  mkfs.ext4=e2fsprogs losetup=mount nsenter=util-linux
   gcc=gcc /usr/include/stdio.h=libc6-dev spin=spin chromium=chromium age=age
 )
 

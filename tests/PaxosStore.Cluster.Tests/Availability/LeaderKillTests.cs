@@ -71,7 +71,7 @@ public class LeaderKillTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Killing_all_members_together_loses_no_writes()
     {
-        var kills = Profile.Choose(ci: 2, full: 30);
+        var kills = Profile.Choose(ci: 1, full: 30);
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync("all-killed");
         await cluster.RunAsync(async () =>

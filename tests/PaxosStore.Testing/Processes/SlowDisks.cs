@@ -19,7 +19,7 @@ internal sealed class SlowDisks : IAsyncDisposable
 
         try
         {
-            await Poll.UntilAsync("strace traces all threads", () => members.All(IsTraced));
+            await Poll.UntilAsync("strace traces all threads", () => members.All(Strace.IsAttached));
             return disks;
         }
         catch
@@ -35,21 +35,6 @@ internal sealed class SlowDisks : IAsyncDisposable
         {
             await strace.StopAsync();
             strace.Dispose();
-        }
-    }
-
-    private static bool IsTraced(MemberProcess member)
-    {
-        try
-        {
-            return Directory
-                .GetDirectories($"/proc/{member.Pid}/task")
-                .All(thread => !File.ReadLines($"{thread}/status").Contains("TracerPid:\t0"));
-        }
-        catch (IOException)
-        {
-            // A thread has ended meanwhile.
-            return false;
         }
     }
 }

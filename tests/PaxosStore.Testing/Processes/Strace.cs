@@ -20,4 +20,20 @@ internal static class Strace
             ["strace", "-f", "-qq", "-p", $"{member.Pid}", "-o", output, .. files, "-e", $"inject={injection}"]
         );
     }
+
+    /// <summary>Returns whether strace traces all threads of a member.</summary>
+    public static bool IsAttached(MemberProcess member)
+    {
+        try
+        {
+            return Directory
+                .GetDirectories($"/proc/{member.Pid}/task")
+                .All(thread => !File.ReadLines($"{thread}/status").Contains("TracerPid:\t0"));
+        }
+        catch (IOException)
+        {
+            // A thread has ended meanwhile.
+            return false;
+        }
+    }
 }
