@@ -84,8 +84,14 @@ public readonly record struct StorageStatus
     /// <summary>Gets whether the member is still copying history files that its peers have.</summary>
     public bool IsCopyingHistory { get; init; }
 
-    /// <summary>Gets whether a file that is still needed has a damaged value.</summary>
-    public bool HasDamagedValue { get; init; }
+    /// <summary>Gets the number of damaged values that the member has repaired since its start.</summary>
+    public long RepairedValues { get; init; }
+
+    /// <summary>Gets the number of damaged values that the state needs, and whose repair has failed so far.</summary>
+    public int DamagedValues { get; init; }
+
+    /// <summary>Gets the description of one of the <see cref="DamagedValues"/>, or null.</summary>
+    public string? ValueDamage { get; init; }
 
     /// <summary>Gets why the last snapshot has failed, or null.</summary>
     public string? SnapshotError { get; init; }
@@ -93,7 +99,7 @@ public readonly record struct StorageStatus
     /// <summary>Gets why the last write of a history file has failed, or null.</summary>
     public string? HistoryError { get; init; }
 
-    /// <summary>Gets the description of a damaged value or of a failed write to a value file, or null.</summary>
+    /// <summary>Gets why the last write to a value file has failed, or null.</summary>
     public string? ValueError { get; init; }
 
     /// <summary>Gets the flushes of the journal, or null if there is no journal.</summary>

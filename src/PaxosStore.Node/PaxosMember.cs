@@ -15,6 +15,7 @@ using PaxosStore.Node.Journal;
 using PaxosStore.Node.Maintenance;
 using PaxosStore.Node.Reporting;
 using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Tls;
@@ -37,6 +38,8 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly StoreAdmin _admin;
     private readonly HistoryThread _history;
     private readonly ValueWorker _values;
+    private readonly RepairWorker _repair;
+    private readonly Scrubber _scrubber;
     private readonly PeerTls? _tls;
     private readonly SplitBrainGuard _guard;
     private readonly StatusBuilder _status;
@@ -66,10 +69,15 @@ public sealed class PaxosMember : IAsyncDisposable
         _state.HistoryStore = _history.Worker;
 
         _state.Files = directory.Values.Appender;
-        _values = new ValueWorker(_context, directory.Values, log, ReplaceDamaged, Fail);
+        _values = new ValueWorker(_context, directory.Values, log, Fail);
+        _repair = new RepairWorker(_context, directory.Values, _state, log, Fail)
+        {
+            SnapshotNeeded = () => _context.Routes.Forward(new SnapshotNeeded(), Role.Learner),
+        };
+        _scrubber = new Scrubber(_context, start.Files, _state, log);
         _tls = PeerTls.Open(_settings, log, TimeProvider.System);
         _guard = new SplitBrainGuard(_context, directory, _tls, log, Fail, _stopping.Token);
-        _status = new StatusBuilder(_context, _store, directory.Space, _history.Worker, _values, _tls)
+        _status = new StatusBuilder(_context, _store, directory.Space, _history.Worker, _values, _repair, _tls)
         {
             FoundingAdvice = start.WaitReason,
         };
@@ -214,6 +222,7 @@ public sealed class PaxosMember : IAsyncDisposable
         {
             HistoryThread = _history,
             Values = _values,
+            Repair = _repair,
         };
         system.ActorOf(Props.Create(() => new MemberSupervisor(_context, services)), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
@@ -334,7 +343,7 @@ public sealed class PaxosMember : IAsyncDisposable
             var authOff = BeginAuthOff();
             await Task.WhenAny(authOff, Task.Delay(AuthOffRequest.ReportAge, _stopping.Token));
             _ready.SetResult();
-            List<Task> tasks = [housekeeper.RunAsync(_stopping.Token)];
+            List<Task> tasks = [housekeeper.RunAsync(_stopping.Token), _scrubber.RunAsync(_stopping.Token)];
             if (_settings.Sql is not null)
             {
                 tasks.Add(new JournalSweeper(_context, _store, _directory, _system, _log).RunAsync(_stopping.Token));
@@ -380,24 +389,6 @@ public sealed class PaxosMember : IAsyncDisposable
                 // The cluster has no quorum yet. Do not log here: the host warns if the wait is long.
                 await Task.Delay(_settings.HeartbeatInterval, _stopping.Token);
             }
-        }
-    }
-
-    /// <summary>Stops the member for a damaged value, so that its next start replaces it.</summary>
-    private void ReplaceDamaged(string damage)
-    {
-        try
-        {
-            if (!_failed.Task.IsCompleted)
-            {
-                _directory.MarkAsLost();
-                _context.Facts.Update(facts => facts with { IsOutdated = true });
-                Fail(MemberFailures.ValueDamaged(_context, damage).Reason);
-            }
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ObjectDisposedException)
-        {
-            Fail($"{damage}, and the directory can't be written ({e.Message}): start the member on a new disk");
         }
     }
 

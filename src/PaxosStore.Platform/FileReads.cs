@@ -8,6 +8,9 @@ public static partial class FileReads
 {
     private const int NoWait = 8;
     private const int WouldBlock = 11;
+    private const int SetFlags = 4;
+    private const int SectorBytes = 4 << 10;
+    private const FileOptions NoBuffering = (FileOptions)0x2000_0000;
 
     private static readonly bool IsSupported =
         OperatingSystem.IsLinux()
@@ -43,6 +46,55 @@ public static partial class FileReads
             return read >= 0 || Marshal.GetLastPInvokeError() == WouldBlock ? read == into.Length : null;
         }
     }
+
+    /// <summary>
+    /// Fills a span from the disk, and leaves the page cache as it is. Where the system can't bypass the cache, as on
+    /// macOS or on some network file systems, this is an ordinary read.
+    /// </summary>
+    /// <exception cref="IOException">The disk has failed, or the file is missing or too short.</exception>
+    public static unsafe void ReadUncached(string path, Span<byte> into, long offset)
+    {
+        var options = OperatingSystem.IsWindows() ? NoBuffering : FileOptions.None;
+        var share = FileShare.ReadWrite | FileShare.Delete;
+        using var file = File.OpenHandle(path, FileMode.Open, FileAccess.Read, share, options);
+        if (!OperatingSystem.IsWindows() && !TryBypassCache(file))
+        {
+            ReadExactly(file, into, offset);
+            return;
+        }
+
+        // The offset, the length and the address must be multiples of a sector.
+        var skipped = (int)(offset % SectorBytes);
+        var length = (skipped + into.Length + SectorBytes - 1) / SectorBytes * SectorBytes;
+        var memory = NativeMemory.AlignedAlloc((nuint)length, SectorBytes);
+        try
+        {
+            var sectors = new Span<byte>(memory, length);
+            if (RandomAccess.Read(file, sectors, offset - skipped) < skipped + into.Length)
+            {
+                throw new EndOfStreamException("the file is too short");
+            }
+
+            sectors.Slice(skipped, into.Length).CopyTo(into);
+        }
+        finally
+        {
+            NativeMemory.AlignedFree(memory);
+        }
+    }
+
+    /// <summary>Sets O_DIRECT, whose number depends on the processor.</summary>
+    private static bool TryBypassCache(SafeFileHandle file) =>
+        OperatingSystem.IsLinux()
+        && RuntimeInformation.ProcessArchitecture switch
+        {
+            Architecture.X64 => Control(file, SetFlags, 0x4000) == 0,
+            Architecture.Arm64 => Control(file, SetFlags, 0x1_0000) == 0,
+            _ => false,
+        };
+
+    [LibraryImport("libc", EntryPoint = "fcntl")]
+    private static partial int Control(SafeFileHandle descriptor, int command, int argument);
 
     [LibraryImport("libc", EntryPoint = "preadv2", SetLastError = true)]
     private static partial nint ReadVector(

@@ -32,7 +32,7 @@ public sealed class MemoryValues : IValueWriter, IValueSource
     }
 
     /// <inheritdoc/>
-    public void OnDamaged(long location) { }
+    public void OnDamaged(LargeValue value, long location) { }
 
     /// <summary>Flips a bit of the value that was added as the given one, counted from 0.</summary>
     public void Damage(long location) => _values[location][0] ^= 1;

@@ -9,6 +9,9 @@ internal static class StorageChecks
     // A few slow flushes, as during a start, are normal.
     private const int MinSlowFlushes = 3;
 
+    // One bad sector can damage 17 values, and is no reason to replace a disk.
+    private const int ManyRepairs = 20;
+
     /// <summary>Gets the finding of a check that needs the state, while no member has it.</summary>
     public static Finding WithoutState { get; } =
         Unknown("not checked, because no member that answers has caught up", mayPass: true);
@@ -70,7 +73,13 @@ internal static class StorageChecks
         }
 
         var leastFree = cluster.Reporting.Min(found => found.Status.Storage.FreeBytes) ?? 0;
-        return findings.DefaultIfEmpty(Ok($"{usage}; every disk has at least {Units.Size(leastFree)} free"));
+        var fewRepairs =
+            from found in cluster.Reporting
+            where found.Status.Storage.RepairedValues is > 0 and < ManyRepairs
+            select Ok(DescribeRepairs(found.Member, found.Status.Storage));
+        return findings
+            .DefaultIfEmpty(Ok($"{usage}; every disk has at least {Units.Size(leastFree)} free"))
+            .Concat(fewRepairs);
     }
 
     public static IEnumerable<Finding> CheckAlarms(Diagnosis cluster)
@@ -114,9 +123,27 @@ internal static class StorageChecks
         if (storage.ValueError is not null)
         {
             yield return Problem(
-                $"member {member.Name} has a fault in its value files: {storage.ValueError}",
-                "Check its disk. For a damaged value it replaces itself once the other voters are a quorum. With fewer "
-                    + "than three members, overwrite or delete the key that its log names, and then compact.",
+                $"member {member.Name} can't write its value files: {storage.ValueError}",
+                "It soon applies no more writes. Free space or mend the disk, and it goes on by itself.",
+                member
+            );
+        }
+
+        if (storage.DamagedValues > 0)
+        {
+            yield return Problem(
+                $"member {member.Name} can't repair {storage.DamagedValues} of its values: {storage.ValueDamage}",
+                "It keeps trying. Start the members that are down, and check its disk. If no member has a good copy, "
+                    + "write the same value to the key that its log names, or overwrite or delete it and compact.",
+                member
+            );
+        }
+
+        if (storage.RepairedValues >= ManyRepairs)
+        {
+            yield return Problem(
+                DescribeRepairs(member, storage),
+                "Its disk loses data. Stop the member, move its data directory to a new disk, and start it again.",
                 member
             );
         }
@@ -130,6 +157,9 @@ internal static class StorageChecks
             );
         }
     }
+
+    private static string DescribeRepairs(MemberCondition member, StorageStatus storage) =>
+        $"member {member.Name} has repaired {storage.RepairedValues} of its values since its start";
 
     /// <summary>A compaction ends the watches that lag, so only a store that it would help gets that advice.</summary>
     private static Finding AdviseOnSpace(Diagnosis cluster, StateStatus state, string message)

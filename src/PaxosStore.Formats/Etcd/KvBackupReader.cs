@@ -533,7 +533,7 @@ public sealed class KvBackupReader
             return true;
         }
 
-        public void OnDamaged(long location) =>
+        public void OnDamaged(LargeValue value, long location) =>
             throw new IOException($"the backup has changed at byte {location} while it was in use");
     }
 }

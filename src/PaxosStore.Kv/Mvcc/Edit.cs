@@ -95,8 +95,9 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
 
     public void Put(byte[] key, KeyContent content)
     {
-        if (Find(key) == content)
+        if (Find(key) is { } present && present == content)
         {
+            present.Value.OnWritten(content.Value);
             return;
         }
 

@@ -216,6 +216,7 @@ internal sealed class MvccStore
         var previous = version.Previous is { IsTombstone: false } live ? live : null;
         if (previous is not null)
         {
+            previous.Value.OnWritten(value);
             version.CreateRevision = previous.CreateRevision;
             version.Version = previous.Version + 1;
             version.CreatedAtUnixMs = previous.CreatedAtUnixMs;

@@ -19,8 +19,14 @@ public interface IValueSource
     /// <exception cref="KvException"><see cref="KvErrorCode.ValueDamaged"/>: the bytes can't be read.</exception>
     bool TryRead(long location, Span<byte> into, IReadBudget? budget);
 
-    /// <summary>Learns that the bytes at a location fail their hash.</summary>
-    void OnDamaged(long location);
+    /// <summary>Learns that the bytes of a value at a location can't be read, or fail their hash.</summary>
+    void OnDamaged(LargeValue value, long location);
+
+    /// <summary>Learns of a write whose bytes may repair the value at a location, if that is damaged.</summary>
+    void OnWritten(long location, ReadOnlySpan<byte> bytes) { }
+
+    /// <summary>Blocks until a damaged value is worth reading again. Returns false if its repair has failed.</summary>
+    bool TryAwaitRepair(LargeValue value) => false;
 
     /// <inheritdoc cref="LargeValue.WaitForRepairAsync"/>
     ValueTask WaitForRepairAsync(LargeValue value, CancellationToken cancellation) =>
@@ -75,16 +81,23 @@ public sealed class LargeValue(int length, ulong hash)
         Volatile.Write(ref _location, location);
     }
 
-    /// <summary>Fills a span of <see cref="Length"/> bytes, and checks them.</summary>
+    /// <summary>
+    /// Fills a span of <see cref="Length"/> bytes, and checks them. A reader without a budget, such as a command or a
+    /// backup, blocks while a damaged value is repaired. A request has a budget, and must not hold its thread: it fails
+    /// at once, and may use <see cref="WaitForRepairAsync"/>.
+    /// </summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.ValueDamaged"/>; or <see cref="KvErrorCode.Compacted"/> if the value belongs to an old
     /// view, and has been compacted and deleted since.
     /// </exception>
     public void CopyTo(Span<byte> into, IReadBudget? budget = null)
     {
-        if (!TryCopyTo(into, budget) && !_source!.TolerateDamage())
+        while (!TryCopyTo(into, budget) && !_source!.TolerateDamage())
         {
-            throw new KvException(KvErrorCode.ValueDamaged);
+            if (budget is not null || !_source.TryAwaitRepair(this))
+            {
+                throw new KvException(KvErrorCode.ValueDamaged);
+            }
         }
     }
 
@@ -104,13 +117,14 @@ public sealed class LargeValue(int length, ulong hash)
         }
         catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged)
         {
+            source.OnDamaged(this, location);
             return false;
         }
 
         var isIntact = ComputeHash(into) == hash;
         if (!isIntact)
         {
-            source.OnDamaged(location);
+            source.OnDamaged(this, location);
         }
 
         return isIntact;
@@ -125,6 +139,9 @@ public sealed class LargeValue(int length, ulong hash)
     /// </exception>
     public ValueTask WaitForRepairAsync(CancellationToken cancellation) =>
         _source!.WaitForRepairAsync(this, cancellation);
+
+    /// <inheritdoc cref="IValueSource.OnWritten"/>
+    internal void OnWritten(ReadOnlySpan<byte> bytes) => _source?.OnWritten(Location, bytes);
 
     internal byte[] ToArray(IReadBudget? budget)
     {

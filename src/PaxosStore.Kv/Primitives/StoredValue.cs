@@ -103,6 +103,18 @@ public readonly record struct StoredValue
         return !large.TryCopyTo(bytes, budget) || other.SequenceEqual(bytes, budget);
     }
 
+    /// <summary>
+    /// Offers the bytes that a client writes to this value's key, which repair the value if it is damaged and equal.
+    /// A comparison must not do so, because a client that may only read the key could forge the hash.
+    /// </summary>
+    internal void OnWritten(StoredValue written)
+    {
+        if (written.Length == Length && written.Large is null)
+        {
+            Large?.OnWritten(written.InMemory.Span);
+        }
+    }
+
     /// <summary>Orders two values by their bytes, and keeps none of them in memory.</summary>
     internal int SequenceCompareTo(StoredValue other, IReadBudget? budget = null)
     {

@@ -1,5 +1,4 @@
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Snapshot;
@@ -22,23 +21,6 @@ public static class StoredValues
             .OfType<LargeValue>()
             .Concat(view.Restore?.Loaded ?? [])
             .Concat(results.SelectMany(cached => cached.Result.FindLargeValues()));
-    }
-
-    /// <summary>Returns the next live keys that have large values.</summary>
-    /// <param name="view">The state.</param>
-    /// <param name="from">The <c>Next</c> of the last page, or nothing for the first one.</param>
-    /// <param name="maxBytes">The size of the versions after which the page ends.</param>
-    /// <returns>The page, and the start of the next one, which is empty after the last key.</returns>
-    public static (List<KeyValue> Keys, ReadOnlyMemory<byte> Next) GetPage(
-        KvView view,
-        ReadOnlyMemory<byte> from,
-        long maxBytes
-    )
-    {
-        var page = new PageCollector(maxBytes);
-        var rest = new KeyRange(from, ReadOnlyMemory<byte>.Empty).ToInternal();
-        KeyTree.Walk(view.Root, rest, MvccReader.LatestRevision, ref page);
-        return (page.Keys, page.Next);
     }
 
     /// <summary>Returns whether a piece of an unfinished restore is damaged. It reads them all.</summary>
@@ -93,30 +75,4 @@ public static class StoredValues
     }
 
     private static bool IsDamaged(StoredValue value) => value.Large?.TryCopyTo(new byte[value.Length]) == false;
-
-    private struct PageCollector(long maxBytes) : IKeyVisitor
-    {
-        private long _bytes;
-
-        public List<KeyValue> Keys { get; } = [];
-
-        public ReadOnlyMemory<byte> Next { get; private set; }
-
-        public bool Visit(KeyVersion version)
-        {
-            if (_bytes >= maxBytes)
-            {
-                Next = version.Name;
-                return false;
-            }
-
-            _bytes += version.Size.Bytes;
-            if (version.Value.Large is not null)
-            {
-                Keys.Add(version.ToKeyValue());
-            }
-
-            return true;
-        }
-    }
 }

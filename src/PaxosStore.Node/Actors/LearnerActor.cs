@@ -51,7 +51,6 @@ internal sealed class LearnerActor : UntypedActor
     private long? _receivingSlot;
     private bool _mayServe;
     private long _loggedPins;
-    private long? _compactedAtDamage;
 
     public LearnerActor(
         MemberContext context,
@@ -127,7 +126,6 @@ internal sealed class LearnerActor : UntypedActor
                 TrimHistory();
                 RenewJournalAfterErasure();
                 DropOlderSnapshotIfNeeded();
-                CollectAfterDamage();
                 TakeSnapshotIfDue();
                 if (_state.CancelledPins > _loggedPins)
                 {
@@ -242,16 +240,6 @@ internal sealed class LearnerActor : UntypedActor
             && !_needsSnapshot
             && _erasure.AwaitsSlot(_state.View.AppliedSlot, _context.Elapsed);
         _context.Facts.Update(facts => facts with { AwaitsSlot = awaitsSlot });
-    }
-
-    /// <summary>A compaction may have ended the last version that has a damaged value, and with it the alarm.</summary>
-    private void CollectAfterDamage()
-    {
-        if (_values.Damage is not null && _state.View.CompactRevision != _compactedAtDamage)
-        {
-            _compactedAtDamage = _state.View.CompactRevision;
-            _needsSnapshot = true;
-        }
     }
 
     /// <summary>Waits for a running snapshot, whose file makes the disk look fuller than it will be.</summary>

@@ -12,13 +12,6 @@ internal static class MemberFailures
                 + "it again; an application must do so itself. It then replaces itself and sets the data aside"
         );
 
-    public static MemberFailure ValueDamaged(MemberContext context, string damage) =>
-        new(
-            $"{damage}, so member {context.Self} ('{context.Settings.Name}') gives up "
-                + $"{context.Settings.DataDirectory}. The server now starts it again; an application must do so "
-                + "itself. It then replaces itself and sets the data aside. Check the disk"
-        );
-
     public static MemberFailure Removed(MemberContext context) =>
         new(
             $"member {context.Self} ('{context.Settings.Name}') was removed from the cluster. To rejoin, move away "

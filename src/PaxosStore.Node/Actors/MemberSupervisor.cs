@@ -40,7 +40,7 @@ internal sealed class MemberSupervisor : UntypedActor
         _services = services;
         _files = services.Start.Files;
         _facade = Context.ActorOf(
-            Props.Create(() => new KvFacadeActor(context, services.Store, services.History)),
+            Props.Create(() => new KvFacadeActor(context, services.Store, services.History, services.Repair)),
             Routes.GetActorName(Role.Facade)
         );
         services.Store.Attach(_facade);
@@ -65,21 +65,9 @@ internal sealed class MemberSupervisor : UntypedActor
     protected override SupervisorStrategy SupervisorStrategy() =>
         new OneForOneStrategy(e =>
         {
-            ReportApplyFailure(e);
             _services.Fail(Describe(e));
             return Directive.Stop;
         });
-
-    private void ReportApplyFailure(Exception? failure)
-    {
-        for (; failure is not null; failure = failure.InnerException)
-        {
-            if (failure is ApplyFailedException apply)
-            {
-                _services.Values?.OnApplyFailed(apply);
-            }
-        }
-    }
 
     private static string Describe(Exception failure) =>
         failure switch
@@ -144,19 +132,11 @@ internal sealed class MemberSupervisor : UntypedActor
                     _services.Guard,
                     _services.HistoryThread,
                     _services.Values,
+                    _services.Repair,
                     _services.Stopping
                 )
             )
-            .PipeTo(
-                Self,
-                ActorRefs.NoSender,
-                prepared => prepared,
-                error =>
-                {
-                    ReportApplyFailure(error);
-                    return StartFailed(error);
-                }
-            );
+            .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
     }
 
     private MemberFailure MarkOutdated()
@@ -315,6 +295,9 @@ internal sealed record MemberServices(
     /// <summary>Keeps the compacted history.</summary>
     public HistoryWorker? History => HistoryThread?.Worker;
 
-    /// <summary>Writes and checks the large values.</summary>
+    /// <summary>Writes the large values.</summary>
     public ValueWorker? Values { get; init; }
+
+    /// <summary>Repairs the damaged values.</summary>
+    public RepairWorker? Repair { get; init; }
 }

@@ -5,6 +5,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.History;
 using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Values;
 using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Facade;
@@ -18,16 +19,18 @@ internal sealed class KvFacadeActor : UntypedActor
     private readonly MemberContext _context;
     private readonly PaxosKvStore _store;
     private readonly HistoryWorker? _history;
+    private readonly RepairWorker? _repair;
     private readonly RequestTracker _requests;
     private readonly ChangeTracker _changes;
     private MemberId? _leader;
     private bool _mayServe;
 
-    public KvFacadeActor(MemberContext context, PaxosKvStore store, HistoryWorker? history)
+    public KvFacadeActor(MemberContext context, PaxosKvStore store, HistoryWorker? history, RepairWorker? repair)
     {
         _context = context;
         _store = store;
         _history = history;
+        _repair = repair;
         _requests = new RequestTracker(
             context.View,
             context.Settings.RequestTimeout,
@@ -74,6 +77,10 @@ internal sealed class KvFacadeActor : UntypedActor
             case PeerMessage { Message: HistoryRequest or HistoryPiece } m
                 when _context.Routes.Accepts(m) && _context.IsMember(m.From):
                 _history?.Post(m.From, m.Message);
+                break;
+            case PeerMessage { Message: ValueRequest or ValueReply } m
+                when _context.Routes.Accepts(m) && _context.IsMember(m.From):
+                _repair?.Post(m.From, m.Message);
                 break;
             case PeerMessage m when _context.Routes.Accepts(m):
                 _requests.Step(m.Message, now);

@@ -57,6 +57,26 @@ internal sealed record JournalContents
                 .Salvage(new SegmentDirectory(path, FileAccess.Read), first, last)
                 .Select(record => Decode(record.Number, record.Content));
 
+    /// <summary>Returns all writes that a directory of segment files still holds, even truncated ones.</summary>
+    public static IEnumerable<JournalWrite> SalvageFiles(string path)
+    {
+        var disk = new SegmentDirectory(path, FileAccess.Read);
+        var records = Directory.Exists(path) ? SegmentLog.SalvageSpare(disk).Concat(SegmentLog.Salvage(disk)) : [];
+        return records.Select(record => Decode(record.Number, record.Content));
+    }
+
+    /// <summary>Returns the writes in a database, from the newest to the oldest, a few at a time.</summary>
+    public static IEnumerable<JournalWrite> ReadBackwards(JournalSource source, long lastWrite)
+    {
+        const int PageWrites = 32;
+        return Enumerable
+            .InfiniteSequence(lastWrite, -PageWrites)
+            .TakeWhile(last => last > 0)
+            .Select(last => source(Math.Max(1, last - PageWrites + 1), last).ToList())
+            .TakeWhile(page => page.Count > 0)
+            .SelectMany(page => page);
+    }
+
     /// <summary>Adds the next write to <see cref="Summary"/>, and returns the contents with its owner.</summary>
     public JournalContents Add(JournalWrite write)
     {

@@ -162,6 +162,25 @@ internal sealed class SegmentLog : IDisposable
         }
     }
 
+    /// <summary>Returns the truncated records that the spare file still holds. Each is valid until the next.</summary>
+    public static IEnumerable<(long Number, ReadOnlyMemory<byte> Content)> SalvageSpare(ISegmentDisk disk)
+    {
+        if (!disk.List().Contains(Spare))
+        {
+            yield break;
+        }
+
+        using var file = disk.Open(Spare);
+        var reader = new SegmentReader(file, first: 1);
+        while (reader.FindNext(minNumber: 1))
+        {
+            if (!reader.Record.IsEmpty)
+            {
+                yield return (reader.Number, reader.Record);
+            }
+        }
+    }
+
     /// <summary>Whether a record with that many bytes of content would be the first of its file.</summary>
     public bool WouldBeginFile(int bytes) => TailFirst > Last || NeedsNewFile(bytes);
 

@@ -21,6 +21,7 @@ internal sealed class StatusBuilder(
     DiskSpace disk,
     HistoryWorker history,
     ValueWorker values,
+    RepairWorker repair,
     PeerTls? tls
 ) : IStatusSource
 {
@@ -139,7 +140,9 @@ internal sealed class StatusBuilder(
             RefusesData = facts.QuorumDiskLevel >= DiskLevel.RefusesData,
             IsDatabaseDown = facts.IsDatabaseDown,
             IsCopyingHistory = history.IsCopying,
-            HasDamagedValue = values.HasDamage,
+            RepairedValues = repair.Repairs,
+            DamagedValues = repair.Unrepaired,
+            ValueDamage = repair.Damage,
             SnapshotError = facts.SnapshotError,
             HistoryError = history.Error,
             ValueError = values.Error,

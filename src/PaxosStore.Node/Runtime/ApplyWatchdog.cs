@@ -46,7 +46,8 @@ internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
                 {
                     OutOfMemoryException => "Raise the memory limit and start the member again.",
                     KvException { Code: KvErrorCode.ValueDamaged } =>
-                        "A member with two peers or more replaces itself; any other needs 'paxosctl offline recover'.",
+                        "No peer has the value any more. If the other members are a majority, start this one on an "
+                            + "empty directory; if there is no other, run 'paxosctl offline recover'.",
                     _ => "If a newer version wrote it, run that version.",
                 }
             )
@@ -55,16 +56,25 @@ internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
         cause
     )
 {
+    /// <summary>Whether this thread is in <see cref="ApplyOrThrow"/>, where a failure stops the member.</summary>
+    [field: ThreadStatic]
+    public static bool IsApplying { get; private set; }
+
     /// <summary>Applies a batch and wraps any exception. The state must not be used after a failure.</summary>
     public static IReadOnlyList<AppliedCommand> ApplyOrThrow(KvStateMachine state, in LogBatch batch)
     {
         try
         {
+            IsApplying = true;
             return state.Apply(batch);
         }
         catch (Exception e)
         {
             throw new ApplyFailedException(batch, e);
+        }
+        finally
+        {
+            IsApplying = false;
         }
     }
 }

@@ -78,14 +78,15 @@ internal sealed record LocationTable(int Count, ImmutableArray<int> Files, Immut
 
             if (!attach(values[index], location))
             {
-                throw new SnapshotCorruptException(
-                    $"value file {ValueFile.NumberOf(location)} is missing or too short"
-                );
+                throw new SnapshotCorruptException($"value file {ValueFile.NumberOf(location)} is missing or too short")
+                {
+                    LacksOnlyValues = true,
+                };
             }
         }
     }
 
-    /// <summary>Reads one of the <see cref="Pieces"/>. It checks each value that begins in it.</summary>
+    /// <summary>Reads one of the <see cref="Pieces"/>. It checks each value, and waits for its repair.</summary>
     /// <param name="input">The stream, at the start of the table.</param>
     /// <param name="index">The index of the piece.</param>
     /// <param name="pieceBytes">The size of all pieces but the last.</param>
@@ -100,19 +101,11 @@ internal sealed record LocationTable(int Count, ImmutableArray<int> Files, Immut
         foreach (var (location, hash, length) in Read(input, first))
         {
             var part = piece.AsSpan(filled, Math.Min(length - offset, pieceBytes - filled));
-            if (offset == 0)
-            {
-                var value = new LargeValue(length, hash);
-                value.MoveTo(files, location);
-                var whole = part.Length == length ? part : new byte[length];
-                value.CopyTo(whole);
-                whole[..part.Length].CopyTo(part);
-            }
-            else if (!files.TryRead(location + offset, part, budget: null))
-            {
-                throw new KvException(KvErrorCode.Compacted);
-            }
-
+            var value = new LargeValue(length, hash);
+            value.MoveTo(files, location);
+            var whole = part.Length == length ? part : new byte[length];
+            value.CopyTo(whole);
+            whole.Slice(offset, part.Length).CopyTo(part);
             offset = 0;
             filled += part.Length;
             if (filled == pieceBytes)
@@ -124,6 +117,20 @@ internal sealed record LocationTable(int Count, ImmutableArray<int> Files, Immut
         return piece.AsMemory(0, filled);
     }
 
+    /// <summary>Returns whether whole entries of a table have valid checksums.</summary>
+    public static bool IsIntact(ReadOnlySpan<byte> entries)
+    {
+        for (var rest = entries; !rest.IsEmpty; rest = rest[EntryBytes..])
+        {
+            if (BinaryPrimitives.ReadUInt32LittleEndian(rest[CheckedBytes..]) != Crc32C.Compute(rest[..CheckedBytes]))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
     private static void Encode(Span<byte> entry, LargeValue value, long location)
     {
         BinaryPrimitives.WriteInt64LittleEndian(entry, location);
@@ -133,7 +140,7 @@ internal sealed record LocationTable(int Count, ImmutableArray<int> Files, Immut
     }
 
     private static (long Location, ulong Hash, int Length) Decode(ReadOnlySpan<byte> entry) =>
-        BinaryPrimitives.ReadUInt32LittleEndian(entry[CheckedBytes..]) == Crc32C.Compute(entry[..CheckedBytes])
+        IsIntact(entry)
             ? (
                 BinaryPrimitives.ReadInt64LittleEndian(entry),
                 BinaryPrimitives.ReadUInt64LittleEndian(entry[8..]),

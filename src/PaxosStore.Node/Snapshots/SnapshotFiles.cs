@@ -116,9 +116,11 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
     }
 
     /// <summary>Decodes a snapshot, while another thread reads, checks and hashes its next piece.</summary>
+    /// <param name="manifest">The snapshot.</param>
+    /// <param name="mayLackValues">Whether a missing or short value file only makes its values damaged.</param>
     /// <exception cref="SnapshotCorruptException">A piece is missing or damaged.</exception>
     /// <exception cref="FormatException">The pieces have valid checksums but an unsupported format.</exception>
-    public KvStateMachine Load(SnapshotManifest manifest)
+    public KvStateMachine Load(SnapshotManifest manifest, bool mayLackValues = false)
     {
         byte[][] buffers = [new byte[PieceBytes], new byte[PieceBytes]];
         var unhashedBytes = Math.Max(0, manifest.Bytes - KvSnapshot.EndRecordBytes);
@@ -143,9 +145,15 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
 
         var state = reader.Complete();
         ReadLocations(GetFileName(manifest.Slot), manifest, table =>
-            manifest.Locations.Attach(table, reader.Detached, values.TryAttach)
+            manifest.Locations.Attach(table, reader.Detached, mayLackValues ? Attach : values.TryAttach)
         );
         return state;
+
+        bool Attach(LargeValue value, long location)
+        {
+            values.Attach(value, location, state.View.Cluster.ErasedAtSlot);
+            return true;
+        }
 
         ReadOnlyMemory<byte> Read(int index)
         {
@@ -160,6 +168,47 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         {
             Task.WaitAny(next);
             return hash.GetHashAndReset();
+        }
+    }
+
+    /// <summary>
+    /// Checks the file of a snapshot past the page cache, part by part. It yields the size of each part, and its damage
+    /// or null. It keeps the file closed between two parts, so that a delete frees the space at once.
+    /// </summary>
+    public IEnumerable<(int Bytes, string? Damage)> Scrub(SnapshotManifest manifest)
+    {
+        const int TableBytes = PieceBytes / LocationTable.EntryBytes * LocationTable.EntryBytes;
+        var file = GetFileName(manifest.Slot);
+        var encoded = manifest.Encode();
+        byte[] end = [.. encoded, .. Footer(encoded)];
+        var buffer = new byte[Math.Max(PieceBytes, end.Length)];
+        for (var offset = 0L; offset < manifest.Bytes; offset += PieceBytes)
+        {
+            var checksum = manifest.Checksums[(int)(offset / PieceBytes)];
+            yield return Check(offset, Math.Min(PieceBytes, manifest.Bytes - offset), bytes =>
+                Crc32C.Compute(bytes) == checksum
+            );
+        }
+
+        for (var offset = manifest.Bytes; offset < manifest.FileBytes; offset += TableBytes)
+        {
+            yield return Check(offset, Math.Min(TableBytes, manifest.FileBytes - offset), LocationTable.IsIntact);
+        }
+
+        yield return Check(manifest.FileBytes, end.Length, bytes => bytes.SequenceEqual(end));
+
+        (int, string?) Check(long offset, long length, Func<ReadOnlySpan<byte>, bool> isIntact)
+        {
+            var part = buffer.AsSpan(0, (int)length);
+            try
+            {
+                FileReads.ReadUncached(file, part, offset);
+                return (part.Length, isIntact(part) ? null : $"{file} fails its checksum after byte {offset}");
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                return (part.Length, $"{file} can't be read: {e.Message}");
+            }
         }
     }
 

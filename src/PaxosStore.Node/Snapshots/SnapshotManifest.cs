@@ -77,4 +77,8 @@ internal sealed record SnapshotManifest(
 }
 
 /// <summary>The exception thrown when a snapshot is damaged. The member must write or fetch another one.</summary>
-internal sealed class SnapshotCorruptException(string message) : Exception(message);
+internal sealed class SnapshotCorruptException(string message) : Exception(message)
+{
+    /// <summary>Whether the content is intact, and a value file is missing or too short.</summary>
+    public bool LacksOnlyValues { get; init; }
+}

@@ -25,6 +25,8 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
 
     private SnapshotManifest? WithDamagedRestore { get; init; }
 
+    private SnapshotManifest? WithMissingValues { get; init; }
+
     /// <summary>Loads the first of the snapshots that is valid and that a directory wrote. Modifies no file.</summary>
     /// <exception cref="FormatException">A snapshot has a valid checksum but an unsupported format.</exception>
     public static SnapshotSurvey Read(
@@ -37,6 +39,7 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
         var usable = new List<SnapshotManifest>();
         KvStateMachine? state = null;
         SnapshotManifest? withDamagedRestore = null;
+        SnapshotManifest? withMissingValues = null;
         foreach (var manifest in manifests)
         {
             if (manifest.DirectoryId != owner)
@@ -61,11 +64,43 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
             }
             catch (SnapshotCorruptException e)
             {
+                withMissingValues ??= e.LacksOnlyValues ? manifest : null;
                 log.SnapshotDamaged($"slot {manifest.Slot}: {e.Message}");
             }
         }
 
-        return new SnapshotSurvey(state, usable) { WithDamagedRestore = withDamagedRestore };
+        return new SnapshotSurvey(state, usable)
+        {
+            WithDamagedRestore = withDamagedRestore,
+            WithMissingValues = withMissingValues,
+        };
+    }
+
+    /// <summary>
+    /// Takes a snapshot that lacks a value file, if no complete one reaches the log. Its values are then repaired.
+    /// </summary>
+    public SnapshotSurvey OrIncomplete(SnapshotFiles files, long journalBase)
+    {
+        if (WithMissingValues is not { } manifest || (LatestSnapshot?.Slot ?? 0) >= journalBase)
+        {
+            return this;
+        }
+
+        try
+        {
+            var state = files.Load(manifest, mayLackValues: true);
+            return StoredValues.HasDamagedRestore(state.View)
+                ? this with
+                {
+                    WithDamagedRestore = WithDamagedRestore ?? manifest,
+                }
+                : new SnapshotSurvey(state, [manifest]);
+        }
+        catch (SnapshotCorruptException)
+        {
+            // Its table is damaged too, and the survey has already reported the snapshot.
+            return this;
+        }
     }
 
     /// <summary>
@@ -79,7 +114,7 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
             return this;
         }
 
-        var state = files.Load(manifest);
+        var state = files.Load(manifest, mayLackValues: true);
         return new SnapshotSurvey(state, [manifest]) { DroppedRestore = state.DropRestore() };
     }
 

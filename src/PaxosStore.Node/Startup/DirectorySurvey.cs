@@ -74,6 +74,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
                 snapshots = SnapshotSurvey.Read(files, files.List(), owner.DirectoryId, log);
             }
 
+            snapshots = snapshots.OrIncomplete(files, contents.Summary.Base?.Through.Number ?? 0);
             facts = facts with { Snapshot = snapshots.LatestSnapshot?.Base };
         }
         catch (FormatException e)

@@ -166,6 +166,7 @@ internal sealed class MemberStart
     /// <param name="guard">Asks the members of a cluster that this one replaces.</param>
     /// <param name="history">Gets the history that the replay compacts.</param>
     /// <param name="values">Gets the large values of the replay.</param>
+    /// <param name="repair">Repairs the damaged values that the replay needs.</param>
     /// <param name="cancellation">Ends the start.</param>
     public async Task<StartupState> RunAsync(
         MemberContext context,
@@ -174,6 +175,7 @@ internal sealed class MemberStart
         SplitBrainGuard guard,
         HistoryThread? history,
         ValueWorker? values,
+        RepairWorker? repair,
         CancellationToken cancellation
     )
     {
@@ -255,11 +257,30 @@ internal sealed class MemberStart
 
         var startup = new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.Usable);
         history?.Start(cancellation);
-        values?.BeginReplay(startup.Roles.Acceptor.Configurations[^1].Configuration);
+
+        // A command of the replay may need a value from a peer.
+        context.SetConfigurations(startup.Roles.Acceptor.Configurations);
+        repair?.Start(startup.State, OpenJournal(context, system, plan.Journal?.LastWrite ?? 0), cancellation);
+        values?.BeginReplay();
         startup = Replay(startup, source, history?.Worker, cancellation);
         values?.Start(cancellation);
+        repair?.EndReplay();
         return startup;
     }
+
+    /// <summary>Returns the reader of the running member's journal, which must not keep the survey in memory.</summary>
+    private Func<IEnumerable<JournalWrite>> OpenJournal(
+        MemberContext context,
+        ActorSystem system,
+        long writesAtStart
+    ) =>
+        () =>
+            Settings.Sql is null
+                ? JournalContents.SalvageFiles(DataDirectory.GetJournalPath(_directory.Path))
+                : JournalContents.ReadBackwards(
+                    JournalReader.Open(system, context.Identity),
+                    Math.Max(writesAtStart, context.Facts.Value.LastWrite)
+                );
 
     /// <summary>Applies the part of the log that is too long for the memory. The learner applies the rest.</summary>
     private StartupState Replay(

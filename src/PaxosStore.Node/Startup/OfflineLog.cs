@@ -7,6 +7,8 @@ using PaxosStore.Consensus;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
@@ -73,6 +75,8 @@ public sealed class OfflineLog : IDisposable
     private ulong ClusterId { get; init; }
 
     private ActorSystem? Database { get; init; }
+
+    private IEnumerable<JournalWrite> Writes { get; init; } = [];
 
     /// <summary>Reads a data directory up to a slot. Modifies no file.</summary>
     /// <param name="settings">The directory, and the database of its journal.</param>
@@ -205,14 +209,16 @@ public sealed class OfflineLog : IDisposable
             );
         }
 
-        // The state reads these files for as long as it is used, so they stay open until the process ends.
+        // The state reads these files for as long as it is used, so they are never closed.
         var values = new ValueFiles(new ValueDirectory(DataDirectory.GetValuePath(path))) { IsRescuing = true };
         values.Open();
         var files = new SnapshotFiles(directory.SnapshotPath, values, NullLogger.Instance);
         var manifests = files.List().Where(manifest => manifest.Slot <= maxSnapshot);
+        var journalBase = journal.Summary.Base?.Through.Number ?? 0;
         var snapshots = SnapshotSurvey
             .Read(files, manifests, member.DirectoryId, NullLogger.Instance)
-            .ForRescue(files, journal.Summary.Base?.Through.Number ?? 0);
+            .OrIncomplete(files, journalBase)
+            .ForRescue(files, journalBase);
         var start = identity?.Start ?? LogBase.Initial(new Configuration([member.Self]));
         var log = new LogOutline(start, journal.Summary, snapshots.LatestSnapshot?.Base);
         if (log.LacksState)
@@ -244,6 +250,9 @@ public sealed class OfflineLog : IDisposable
             Token = identity?.Token,
             Self = log.Members.Find(member.Self),
             Database = database,
+            Writes = database is null
+                ? JournalContents.SalvageFiles(DataDirectory.GetJournalPath(path))
+                : JournalContents.ReadBackwards(source, journal.Summary.LastWrite),
         };
     }
 
@@ -253,6 +262,7 @@ public sealed class OfflineLog : IDisposable
     /// <exception cref="MemberStartupException">An entry can't be applied. The message names its slot.</exception>
     public KvBackup Export(CancellationToken cancellation)
     {
+        RepairFromJournal();
         var state = Replay(cancellation);
         Loss = EndRescue(state, _values);
 
@@ -260,6 +270,20 @@ public sealed class OfflineLog : IDisposable
         var generation = Generation ?? Kv.Machine.Generation.First(ClusterId, unixMs: 0);
         Origin = Origins.Of(generation, _members, state.View);
         return new KvBackup(state.PinView(), Origin);
+    }
+
+    /// <summary>Takes damaged values from the journal. A rescue writes no file, so they stay in memory.</summary>
+    private void RepairFromJournal()
+    {
+        var damaged = ValueName.FindAll(_state.View, value => !value.TryCopyTo(new byte[value.Length])).ToList();
+        var values = damaged.ToLookup(found => found.Name, found => found.Value);
+        foreach (var (name, bytes) in JournalSearch.Find(Writes, values.Select(group => group.Key)))
+        {
+            foreach (var value in values[name])
+            {
+                value.MoveTo(new RescuedValue(bytes), location: 0);
+            }
+        }
     }
 
     /// <summary>Removes the damaged values from a replayed state. Returns a description of the loss, or null.</summary>
@@ -294,5 +318,13 @@ public sealed class OfflineLog : IDisposable
         }
 
         return _state;
+    }
+
+    private sealed class RescuedValue(ReadOnlyMemory<byte> bytes) : IValueSource
+    {
+        public bool TryRead(long location, Span<byte> into, IReadBudget? budget) => bytes.Span.TryCopyTo(into);
+
+        public void OnDamaged(LargeValue value, long location) =>
+            throw new InvalidOperationException("A value has changed in memory.");
     }
 }

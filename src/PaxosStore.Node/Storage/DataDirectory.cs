@@ -218,7 +218,11 @@ internal sealed class DataDirectory : IDisposable
         foreach (var file in files)
         {
             Values.Forget(file);
-            File.Move(System.IO.Path.Combine(GetValuePath(Path), file.Name), System.IO.Path.Combine(target, file.Name));
+            if (!file.IsMissing)
+            {
+                var source = System.IO.Path.Combine(GetValuePath(Path), file.Name);
+                File.Move(source, System.IO.Path.Combine(target, file.Name));
+            }
         }
 
         Durable.FlushDirectory(target);

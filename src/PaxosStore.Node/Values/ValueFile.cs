@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 
 namespace PaxosStore.Node.Values;
@@ -53,7 +54,17 @@ internal sealed class ValueFile(int number, long erasedAtSlot)
         set => Volatile.Write(ref field, value);
     }
 
-    /// <summary>What is wrong with the file, or null if no read has failed.</summary>
+    /// <summary>Whether a snapshot refers to the file, but the directory lacks it.</summary>
+    public bool IsMissing { get; init; }
+
+    /// <summary>The good copies of the file's damaged values, or null before the first repair.</summary>
+    public ValuePatch? Patch
+    {
+        get => Volatile.Read(ref field);
+        set => Volatile.Write(ref field, value);
+    }
+
+    /// <summary>The first damage that was found in the file, or null. Garbage collection empties such a file.</summary>
     public string? Damage
     {
         get => Volatile.Read(ref field);
@@ -76,3 +87,17 @@ internal sealed class ValueFile(int number, long erasedAtSlot)
 
     public long LocationOf(long offset) => ((long)number << 32) | offset;
 }
+
+/// <summary>A file with the good copies of another file's damaged values. It is deleted with that file.</summary>
+/// <param name="File">The file of the copies. It is never closed, so garbage collection ignores it.</param>
+internal sealed record ValuePatch(ValueFile File)
+{
+    /// <summary>The offset of each copy, by the offset of the damaged value.</summary>
+    public ConcurrentDictionary<long, long> Offsets { get; } = new();
+}
+
+/// <summary>The outcome of a read that reports no damage itself. The default means that the read has worked.</summary>
+/// <param name="IsFreed">Whether nothing needs the location any more.</param>
+/// <param name="Error">Why the bytes can't be read, or null.</param>
+/// <param name="MayPass">Whether that error may end by itself, unlike a missing or short file.</param>
+internal readonly record struct ReadOutcome(bool IsFreed = false, string? Error = null, bool MayPass = false);

@@ -14,12 +14,12 @@ internal sealed class ValueFiles : IValueSource, IDisposable
 
     private readonly IValueDisk _disk;
     private readonly ConcurrentDictionary<int, ValueFile> _files = new();
-    private readonly ConcurrentDictionary<int, ValueFile> _damaged = new();
 
     // It orders the creation of a file against its deletion, and against the end of all files.
     private readonly Lock _gate = new();
     private int _lastNumber;
     private long _bytes;
+    private long _repairs;
     private volatile bool _isDisposed;
 
     public ValueFiles(IValueDisk disk)
@@ -40,26 +40,23 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     /// <summary>Takes the values of the member's state machine.</summary>
     public ValueAppender Appender { get; }
 
-    /// <summary>
-    /// Whether a rescue loads and replays the state. A missing file then counts as damaged values and not as a damaged
-    /// snapshot, and a command goes on with damaged bytes.
-    /// </summary>
+    /// <summary>Whether a rescue replays the log. A command then goes on with damaged bytes.</summary>
     public bool IsRescuing { get; set; }
 
     /// <summary>Whether a command of a rescue has used damaged bytes.</summary>
     public bool HasToleratedDamage { get; private set; }
 
-    /// <summary>Runs on the reader's thread when a file turns out to be damaged.</summary>
-    public Action<string>? Damaged { get; set; }
+    /// <summary>The values that wait for a <see cref="ValueRepair"/>.</summary>
+    public DamagedValues Damaged { get; } = new();
+
+    /// <summary>Implements <see cref="TryAwaitRepair"/>. While it is null, no reader waits.</summary>
+    public Func<LargeValue, bool>? AwaitRepair { get; set; }
 
     /// <summary>The size of all files, with the bytes that wait for the disk.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>The number of values that got a new location by a repair, since the start.</summary>
-    public long Repairs { get; private set; }
-
-    /// <summary>Describes the damage of a file that is not retired yet; or null.</summary>
-    public string? Damage => _damaged.Select(pair => pair.Value).FirstOrDefault(file => !file.IsRetired)?.Damage;
+    /// <summary>The number of calls of <see cref="Repair"/> that have succeeded.</summary>
+    public long Repairs => Volatile.Read(ref _repairs);
 
     /// <summary>The files, oldest first.</summary>
     public IReadOnlyList<ValueFile> All => [.. _files.Values.OrderBy(file => file.Number)];
@@ -95,46 +92,128 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         value.MoveTo(this, location);
         var number = ValueFile.NumberOf(location);
         _lastNumber = Math.Max(_lastNumber, number);
-        return IsRescuing || Find(location)?.Bytes >= ValueFile.OffsetOf(location) + value.Length;
+        return Find(location)?.WrittenBytes >= ValueFile.OffsetOf(location) + value.Length;
+    }
+
+    /// <summary>Gives a value its location. It counts as damaged if the file is missing or too short.</summary>
+    /// <param name="value">The value.</param>
+    /// <param name="location">Its location.</param>
+    /// <param name="erasedAtSlot">The last erasure before the snapshot.</param>
+    public void Attach(LargeValue value, long location, long erasedAtSlot)
+    {
+        if (TryAttach(value, location))
+        {
+            return;
+        }
+
+        var file = _files.GetOrAdd(ValueFile.NumberOf(location), number => new ValueFile(number, erasedAtSlot)
+        {
+            IsMissing = true,
+            IsClosed = true,
+        });
+
+        // The repair of one value checks all others of its file.
+        if (file.Bytes == file.WrittenBytes)
+        {
+            OnDamaged(value, location);
+        }
+
+        Grow(file, Math.Max(0, ValueFile.OffsetOf(location) + value.Length - file.Bytes));
     }
 
     /// <inheritdoc/>
     public bool TryRead(long location, Span<byte> into, IReadBudget? budget)
     {
-        if (Find(location) is not { } file)
+        var outcome = Read(Redirect(location), into, budget, skipsCache: false);
+        if (outcome.IsFreed && _isDisposed)
         {
-            return IsRescuing ? throw new KvException(KvErrorCode.ValueDamaged) : NotFound();
+            throw new KvException(KvErrorCode.Stopped);
         }
 
-        var offset = ValueFile.OffsetOf(location);
-        if (offset >= file.WrittenBytes && file.Appender?.TryRead(file, offset, into) == true)
+        return outcome.Error is null ? !outcome.IsFreed : throw new KvException(KvErrorCode.ValueDamaged);
+    }
+
+    /// <summary>Reads a value for its repair.</summary>
+    public ReadOutcome Examine(long location, Span<byte> into, bool skipsCache) =>
+        IsFreed(location) ? new(IsFreed: true) : Read(Redirect(location), into, budget: null, skipsCache);
+
+    /// <summary>Reads a part of a file from the disk, with its damaged values and not their good copies.</summary>
+    public ReadOutcome ReadStored(long location, Span<byte> into) => Read(location, into, null, skipsCache: true);
+
+    /// <summary>Returns whether the file of a location is retired or deleted.</summary>
+    public bool IsFreed(long location) => Find(location)?.IsRetired != false;
+
+    public bool IsRepaired(long location) => Redirect(location) != location;
+
+    public string Describe(long location) =>
+        $"the value at byte {ValueFile.OffsetOf(location)} of values/{Find(location)?.Name}";
+
+    /// <summary>Sets <see cref="ValueFile.Damage"/>, and returns whether it is the file's first.</summary>
+    public bool MarkDamaged(long location, string description)
+    {
+        var file = Find(location);
+        var isFirst = file is { Damage: null };
+        file?.Damage ??= description;
+        return isFirst;
+    }
+
+    /// <summary>
+    /// Appends the right bytes of a damaged value to the patch of its file, and redirects all reads of the location
+    /// there. One thread at a time calls it.
+    /// </summary>
+    /// <remarks>
+    /// Only garbage collection changes the location itself, when it empties the damaged file. So a repair can't race
+    /// with a collection or a snapshot, it serves every version and table that shares the location, and an erasure
+    /// deletes the copy together with the file. No snapshot refers to a patch, so it needs no fsync.
+    /// </remarks>
+    /// <exception cref="IOException">The disk is full, or has failed.</exception>
+    public void Repair(long location, ReadOnlySpan<byte> bytes)
+    {
+        if (FindPatch(location) is not { File: var file } patch)
         {
-            return true;
+            return;
         }
 
-        try
+        // A disk that loses what it writes would otherwise be filled by repairs of the same value.
+        var offset = file.Bytes;
+        var written = new byte[bytes.Length];
+        Write(file, offset, bytes);
+        var outcome = Read(file.LocationOf(offset), written, budget: null, skipsCache: false);
+        if (!outcome.IsFreed && (outcome.Error is not null || !bytes.SequenceEqual(written)))
         {
-            if (file.Handle is not { } handle)
+            throw new IOException(outcome.Error ?? "the disk returns other bytes");
+        }
+
+        lock (_gate)
+        {
+            if (!file.IsRetired)
             {
-                return NotFound();
+                Grow(file, bytes.Length);
+                patch.Offsets[ValueFile.OffsetOf(location)] = offset;
+                Interlocked.Increment(ref _repairs);
             }
-
-            Read(handle, offset, into, budget);
-            return true;
-        }
-        catch (ObjectDisposedException)
-        {
-            return NotFound();
-        }
-        catch (IOException e)
-        {
-            OnDamaged(location, $"can't be read ({e.Message})");
-            throw new KvException(KvErrorCode.ValueDamaged);
         }
     }
 
     /// <inheritdoc/>
-    public void OnDamaged(long location) => OnDamaged(location, "fails its checksum");
+    public void OnDamaged(LargeValue value, long location) =>
+        Damaged.Add(new DamagedValue(location, value.Length, value.Hash));
+
+    /// <inheritdoc/>
+    public void OnWritten(long location, ReadOnlySpan<byte> bytes) => Damaged.Offer(location, bytes);
+
+    /// <inheritdoc/>
+    public bool TryAwaitRepair(LargeValue value) => AwaitRepair?.Invoke(value) == true;
+
+    /// <inheritdoc/>
+    public async ValueTask WaitForRepairAsync(LargeValue value, CancellationToken cancellation)
+    {
+        var location = value.Location;
+        if (!await Damaged.WaitAsync(value).WaitAsync(cancellation).ConfigureAwait(false) && value.Location == location)
+        {
+            throw new KvException(KvErrorCode.ValueDamaged);
+        }
+    }
 
     /// <inheritdoc/>
     public bool TolerateDamage()
@@ -158,7 +237,18 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         {
             if (!_isDisposed && _files.ContainsKey(file.Number))
             {
-                _disk.Delete(file.Name);
+                // The patch goes first, so that no copy of an erased value outlives its file.
+                if (file.Patch is { } patch)
+                {
+                    patch.File.IsRetired = true;
+                    Delete(patch.File);
+                }
+
+                if (!file.IsMissing)
+                {
+                    _disk.Delete(file.Name);
+                }
+
                 Forget(file);
             }
         }
@@ -169,7 +259,6 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     {
         if (_files.TryRemove(file.Number, out _))
         {
-            _damaged.TryRemove(file.Number, out _);
             Interlocked.Add(ref _bytes, -file.Bytes);
             file.Handle?.Dispose();
         }
@@ -192,7 +281,7 @@ internal sealed class ValueFiles : IValueSource, IDisposable
 
     // The methods of the appenders.
 
-    public ValueFile Add(ValueAppender appender, long erasedAtSlot)
+    public ValueFile Add(ValueAppender? appender, long erasedAtSlot)
     {
         var file = new ValueFile(Interlocked.Increment(ref _lastNumber), erasedAtSlot) { Appender = appender };
         _files[file.Number] = file;
@@ -245,6 +334,59 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         }
     }
 
+    private ValuePatch? FindPatch(long location)
+    {
+        lock (_gate)
+        {
+            return Find(location) is { IsRetired: false } file
+                ? file.Patch ??= new ValuePatch(Add(appender: null, file.ErasedAtSlot))
+                : null;
+        }
+    }
+
+    private long Redirect(long location) =>
+        Find(location)?.Patch is { } patch && patch.Offsets.TryGetValue(ValueFile.OffsetOf(location), out var offset)
+            ? patch.File.LocationOf(offset)
+            : location;
+
+    private ReadOutcome Read(long location, Span<byte> into, IReadBudget? budget, bool skipsCache)
+    {
+        var (file, offset) = (Find(location), ValueFile.OffsetOf(location));
+        if (offset >= file?.WrittenBytes && file.Appender?.TryRead(file, offset, into) == true)
+        {
+            return default;
+        }
+
+        try
+        {
+            if (file?.Handle is not { } handle)
+            {
+                return file is { IsMissing: true } ? new(Error: "the file is missing") : new(IsFreed: true);
+            }
+
+            if (skipsCache)
+            {
+                handle.ReadUncached(offset, into);
+            }
+            else
+            {
+                Read(handle, offset, into, budget);
+            }
+
+            return default;
+        }
+        catch (ObjectDisposedException)
+        {
+            return new(IsFreed: true);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // A retired file may have been deleted a moment ago.
+            var isLost = e is EndOfStreamException or FileNotFoundException or DirectoryNotFoundException;
+            return file!.IsRetired ? new(IsFreed: true) : new(Error: e.Message, MayPass: !isLost);
+        }
+    }
+
     private static void Read(IOpenFile file, long offset, Span<byte> into, IReadBudget? budget)
     {
         var isRead = budget is null ? null : file.TryReadCached(offset, into);
@@ -260,16 +402,4 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     }
 
     private ValueFile? Find(long location) => _files.GetValueOrDefault(ValueFile.NumberOf(location));
-
-    private bool NotFound() => _isDisposed ? throw new KvException(KvErrorCode.Stopped) : false;
-
-    private void OnDamaged(long location, string what)
-    {
-        if (Find(location) is { Damage: null } file)
-        {
-            file.Damage = $"the value at byte {ValueFile.OffsetOf(location)} of values/{file.Name} {what}";
-            _damaged[file.Number] = file;
-            Damaged?.Invoke(file.Damage);
-        }
-    }
 }

@@ -2,6 +2,7 @@ using Akka.Actor;
 using Google.Protobuf;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Node.Wire;
 
@@ -86,3 +87,13 @@ internal sealed record HistoryRequest(
 /// <param name="Request">The request, with the file and the positions that the sender has chosen.</param>
 /// <param name="Data">The piece; empty if the sender has none.</param>
 internal sealed record HistoryPiece(HistoryRequest Request, ReadOnlyMemory<byte> Data) : DataMessage(Data);
+
+/// <summary>Asks for the bytes of a value that is damaged at the sender. Its key may be long.</summary>
+/// <param name="Location">The sender's location of the value, which the answer repeats.</param>
+/// <param name="Name">The value.</param>
+internal sealed record ValueRequest(long Location, ValueName Name) : DataMessage(Name.Key);
+
+/// <summary>Answers a <see cref="ValueRequest"/>.</summary>
+/// <param name="Location">The location in the request.</param>
+/// <param name="Data">The bytes; empty if the sender has no good copy.</param>
+internal sealed record ValueReply(long Location, ReadOnlyMemory<byte> Data) : DataMessage(Data);

@@ -4,6 +4,7 @@ using Google.Protobuf.Collections;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 
 namespace PaxosStore.Node.Wire;
 
@@ -189,6 +190,16 @@ internal static class WireCodec
             case HistoryPiece b:
                 wire.HistoryPiece = ToWire(b.Request, b.Data);
                 break;
+            case ValueRequest b:
+                wire.ValueRequest = ToWire(b);
+                break;
+            case ValueReply b:
+                wire.ValueReply = new WireValueReply
+                {
+                    Location = b.Location,
+                    Data = UnsafeByteOperations.UnsafeWrap(b.Data),
+                };
+                break;
             case StatusRequest b:
                 wire.StatusRequest = ToWire(b);
                 break;
@@ -342,6 +353,8 @@ internal static class WireCodec
                 FromWire(w.HistoryPiece),
                 w.HistoryPiece.Data.Memory
             ),
+            WirePeerMessage.BodyOneofCase.ValueRequest => FromWire(w.ValueRequest),
+            WirePeerMessage.BodyOneofCase.ValueReply => new ValueReply(w.ValueReply.Location, w.ValueReply.Data.Memory),
             WirePeerMessage.BodyOneofCase.SnapshotGone => new SnapshotGone(new Slot(w.SnapshotGone.Slot)),
             WirePeerMessage.BodyOneofCase.JournalReport => new JournalReport(
                 w.JournalReport.Run,
@@ -622,6 +635,21 @@ internal static class WireCodec
 
     private static HistoryRequest FromWire(WireHistoryPiece w) =>
         new(w.History, new(w.After, w.Through), w.Name, w.Offset, w.End);
+
+    private static WireValueRequest ToWire(ValueRequest b) =>
+        new()
+        {
+            Location = b.Location,
+            Owner = (int)b.Name.Owner,
+            Key = UnsafeByteOperations.UnsafeWrap(b.Name.Key),
+            Id = b.Name.Id,
+            Number = b.Name.Number,
+            Length = b.Name.Length,
+            Hash = b.Name.Hash,
+        };
+
+    private static ValueRequest FromWire(WireValueRequest w) =>
+        new(w.Location, new ValueName((ValueOwner)w.Owner, w.Key.Memory, w.Id, w.Number, w.Length, w.Hash));
 
     private static WireStatusRequest ToWire(StatusRequest request) =>
         new()

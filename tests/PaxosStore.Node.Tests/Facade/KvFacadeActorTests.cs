@@ -29,7 +29,7 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
         _member.Facts.Update(facts => facts with { HasCaughtUp = true });
         var member = _member;
         var store = new PaxosKvStore(_member, _state, () => 0);
-        _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(member, store, null)));
+        _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(member, store, null, null)));
         _store = store;
         store.Attach(_facade);
         _member.Routes.Register(Role.Facade, _facade);

@@ -2,6 +2,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Wire;
@@ -164,6 +165,8 @@ internal static class Samples
             ),
             ("StatusRequest", new StatusRequest(new(5), new TimeSpan(6)) { Users = ["a"] }),
             ("HistoryRequest", new HistoryRequest(1, new(3, 9), "f", 4, 5)),
+            ("ValueRequest", new ValueRequest(1, new(ValueOwner.Result, new byte[] { 2 }, 3, 4, 5, 6))),
+            ("ValueReply", new ValueReply(1, new byte[] { 2 })),
             ("HistoryPiece", new HistoryPiece(new(1, new(3, 9), "f", 4, 5), new byte[] { 6 })),
             ("NotMember", new NotMember(4)),
             ("TakeOver", new TakeOver(Ballot)),

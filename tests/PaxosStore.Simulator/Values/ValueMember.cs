@@ -72,7 +72,7 @@ internal sealed class ValueMember : IDisposable
         }
 
         var survey = SnapshotSurvey.Read(_files, manifests, owner: 0, NullLogger.Instance);
-        if (Values.Damage is not null)
+        if (Values.Damaged.Count > 0)
         {
             // The survey has read the pieces of a restore. The run checks that a flipped bit is the cause.
             throw new KvException(KvErrorCode.ValueDamaged);

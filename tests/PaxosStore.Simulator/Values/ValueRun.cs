@@ -204,7 +204,7 @@ internal sealed class ValueRun : IRun
     private ValueMember Start(Host host)
     {
         host.Member = new ValueMember(host.Disk, host.Path, _log, _defects.Values);
-        host.Member.Values.Damaged = damage => host.Damage = damage;
+        host.Member.Values.Damaged.Changed = () => host.Damage = "a value is damaged";
         return host.Member;
     }
 

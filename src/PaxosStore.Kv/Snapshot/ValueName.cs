@@ -1,0 +1,158 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Snapshot;
+
+/// <summary>The part of the state that a large value belongs to. The numbers are part of the wire format.</summary>
+public enum ValueOwner
+{
+    /// <summary>A version of a key.</summary>
+    Version = 0,
+
+    /// <summary>The result that a client session keeps for a retry.</summary>
+    Result = 1,
+
+    /// <summary>An unfinished restore.</summary>
+    Restore = 2,
+}
+
+/// <summary>Identifies a large value on every member, so that one member can ask another for its bytes.</summary>
+/// <remarks>
+/// The length and the hash would not suffice, because a client can forge a hash. It could write other bytes with that
+/// hash under a key of its own, and a repair would put them under the key of somebody else.
+/// </remarks>
+/// <param name="Owner">What the value belongs to.</param>
+/// <param name="Key">The key of a version; otherwise empty.</param>
+/// <param name="Id">The ID of the client session or the restore; otherwise 0.</param>
+/// <param name="Number">The revision of a version, the request number of a result, or the index of a piece.</param>
+/// <param name="Length">The length of the value.</param>
+/// <param name="Hash">Its <see cref="LargeValue.Hash"/>.</param>
+public sealed record ValueName(
+    ValueOwner Owner,
+    ReadOnlyMemory<byte> Key,
+    ulong Id,
+    long Number,
+    int Length,
+    ulong Hash
+)
+{
+    /// <summary>Gets the wall clock of the log entry that wrote a version; otherwise null.</summary>
+    public long? WrittenAtUnixMs { get; init; }
+
+    /// <summary>Scans a pinned view, and returns the names of the chosen values. A value may repeat.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.Compacted"/>: the pin has ended.</exception>
+    public static IEnumerable<(LargeValue Value, ValueName Name)> FindAll(KvView view, Func<LargeValue, bool> isChosen)
+    {
+        foreach (var version in SnapshotVersions.All(view))
+        {
+            if (version.Value.Large is { } value && isChosen(value))
+            {
+                var name = new ValueName(
+                    ValueOwner.Version,
+                    version.Name,
+                    0,
+                    version.ModRevision,
+                    value.Length,
+                    value.Hash
+                );
+                yield return (value, name with { WrittenAtUnixMs = version.ModifiedAtUnixMs });
+            }
+        }
+
+        foreach (var session in view.Sessions.Values)
+        {
+            foreach (var (number, result) in session.Results())
+            {
+                foreach (var value in result.FindLargeValues().Where(isChosen))
+                {
+                    yield return (value, new(ValueOwner.Result, default, session.Id, number, value.Length, value.Hash));
+                }
+            }
+        }
+
+        foreach (var (index, piece) in (view.Restore?.Pieces ?? []).Index())
+        {
+            if (piece.Large is { } value && isChosen(value))
+            {
+                var id = view.Restore!.Offer.Id;
+                yield return (value, new(ValueOwner.Restore, default, id, index, value.Length, value.Hash));
+            }
+        }
+    }
+
+    /// <summary>Returns whether bytes have the length and the hash of the value.</summary>
+    public bool Matches(ReadOnlySpan<byte> bytes) => bytes.Length == Length && LargeValue.ComputeHash(bytes) == Hash;
+
+    /// <summary>
+    /// Looks the value up in a view, without a scan, and returns its bytes. Returns nothing if the view lacks it.
+    /// </summary>
+    /// <exception cref="KvException">The value can't be read. This method never waits for a repair.</exception>
+    public ReadOnlyMemory<byte> Read(KvView view)
+    {
+        switch (Owner)
+        {
+            case ValueOwner.Version:
+                var version = KeyTree.Find(view.Root, KeyRange.InternalKey(KeySpace.User, Key.Span));
+                while (version?.ModRevision >= Number && !(version.ModRevision == Number && Is(version.Value)))
+                {
+                    version = version.Previous;
+                }
+
+                return version?.ModRevision == Number ? version.Value.Read(Unlimited.Instance) : default;
+            case ValueOwner.Result when view.Sessions.GetValueOrDefault(Id)?.Find(Number) is { } result:
+                // A result from a snapshot holds its values in memory, so only its encoding is alike on all members.
+                var writer = new ByteWriter(256) { Budget = Unlimited.Instance };
+                result.Write(writer);
+                return FindIn([writer.WrittenMemory]);
+            case ValueOwner.Restore when view.Restore is { } restore && restore.Offer.Id == Id:
+                var piece = Number >= 0 && Number < restore.Pieces.Count ? restore.Pieces[(int)Number] : default;
+                return Is(piece) ? piece.Read(Unlimited.Instance) : default;
+            default:
+                return default;
+        }
+    }
+
+    /// <summary>
+    /// Searches encoded commands or results for the value, which they hold behind its length. Returns nothing if it
+    /// is not there, or if two different values match, since one of them is then forged.
+    /// </summary>
+    public ReadOnlyMemory<byte> FindIn(IEnumerable<ReadOnlyMemory<byte>> encodings)
+    {
+        var prefix = new ByteWriter(16).Unsigned((uint)Length).WrittenMemory;
+        var found = ReadOnlyMemory<byte>.Empty;
+        foreach (var encoding in encodings)
+        {
+            var rest = encoding;
+            while (rest.Span.IndexOf(prefix.Span) is >= 0 and var at && rest.Length - at - prefix.Length >= Length)
+            {
+                var candidate = rest.Slice(at + prefix.Length, Length);
+                rest = rest[(at + 1)..];
+                if (!Matches(candidate.Span))
+                {
+                    continue;
+                }
+
+                if (!found.IsEmpty && !found.Span.SequenceEqual(candidate.Span))
+                {
+                    return default;
+                }
+
+                found = candidate;
+            }
+        }
+
+        return found;
+    }
+
+    private bool Is(StoredValue value) => value.Length == Length && value.Hash == Hash;
+
+    /// <summary>A read with a budget fails at a damaged value, and does not wait for its repair.</summary>
+    private sealed class Unlimited : IReadBudget
+    {
+        public static readonly Unlimited Instance = new();
+
+        public void Charge(long allocatedBytes, long scannedBytes) { }
+    }
+}

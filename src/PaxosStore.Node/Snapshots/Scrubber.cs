@@ -1,0 +1,111 @@
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Storage;
+using PaxosStore.Node.Values;
+
+namespace PaxosStore.Node.Snapshots;
+
+/// <summary>
+/// Slowly reads the snapshot and the values from the disk, past the page cache. It finds damage while the memory and
+/// the peers still have good copies, and before a start or a client needs the bytes.
+/// </summary>
+internal sealed class Scrubber(MemberContext context, SnapshotFiles files, KvStateMachine state, ILogger log)
+{
+    private const int BytesPerTick = 1 << 20;
+
+    // The least that a read costs the disk, so that many small ones are slow too.
+    private const int MinReadBytes = 16 << 10;
+
+    private static readonly TimeSpan TickInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FirstDelay = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Pause = TimeSpan.FromMinutes(10);
+
+    private bool _hasSeenSnapshot;
+
+    /// <summary>Scrubs until the member stops, and then throws <see cref="OperationCanceledException"/>.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        await Task.Delay(FirstDelay, stopping).ConfigureAwait(false);
+        while (true)
+        {
+            using (var pass = CheckSnapshot().Concat(ValueScrub.Run(files.Values, state)).GetEnumerator())
+            {
+                while (await AdvanceAsync(pass, stopping).ConfigureAwait(false))
+                {
+                    await Task.Delay(TickInterval, stopping).ConfigureAwait(false);
+                }
+            }
+
+            await Task.Delay(Pause, stopping).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>A disk that hangs must not prevent the stop.</summary>
+    private static Task<bool> AdvanceAsync(IEnumerator<int> pass, CancellationToken stopping) =>
+        OwnThread.RunAsync(() => Advance(pass), stopping).WaitAsync(stopping);
+
+    private static bool Advance(IEnumerator<int> pass)
+    {
+        for (var bytes = 0; bytes < BytesPerTick; bytes += Math.Max(pass.Current, MinReadBytes))
+        {
+            if (!pass.MoveNext())
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>The state in memory is the good copy of a damaged snapshot, so a new snapshot repairs it.</summary>
+    private IEnumerable<int> CheckSnapshot()
+    {
+        if (FindNewest() is not { } manifest)
+        {
+            if (_hasSeenSnapshot)
+            {
+                Replace("the snapshot is missing or unreadable");
+            }
+
+            yield break;
+        }
+
+        _hasSeenSnapshot = true;
+        foreach (var (bytes, damage) in files.Scrub(manifest))
+        {
+            if (damage is not null)
+            {
+                // A newer snapshot may have taken the place of this one.
+                if (FindNewest()?.Encode().AsSpan().SequenceEqual(manifest.Encode()) != false)
+                {
+                    Replace(damage);
+                }
+
+                yield break;
+            }
+
+            yield return bytes;
+        }
+    }
+
+    private SnapshotManifest? FindNewest()
+    {
+        try
+        {
+            return files.List() is [var newest, ..] ? newest : null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
+        {
+            // At worst this costs a needless snapshot.
+            return null;
+        }
+    }
+
+    private void Replace(string damage)
+    {
+        log.SnapshotDamaged(damage);
+        context.Routes.Forward(new SnapshotNeeded(), Role.Learner);
+    }
+}
