@@ -69,7 +69,7 @@ public readonly record struct StorageStatus
     /// <summary>Gets the free space of the disk, or null if it can't be examined.</summary>
     public long? FreeBytes { get; init; }
 
-    /// <summary>Gets the free space that the disk lacks for the snapshots and the log.</summary>
+    /// <summary>Gets the free space that the disk lacks for twice its reserve.</summary>
     public long MissingBytes { get; init; }
 
     /// <summary>Gets what the member gives up for lack of space.</summary>
@@ -95,6 +95,9 @@ public readonly record struct StorageStatus
 
     /// <summary>Gets why the last snapshot has failed, or null.</summary>
     public string? SnapshotError { get; init; }
+
+    /// <summary>Gets why a snapshot or a value file that is no longer needed can't be deleted, or null.</summary>
+    public string? DeleteError { get; init; }
 
     /// <summary>Gets why the last write of a history file has failed, or null.</summary>
     public string? HistoryError { get; init; }

@@ -86,7 +86,11 @@ public interface IStoreAdmin
     /// </exception>
     ValueTask MoveLeaderAsync(ulong target, CancellationToken cancellationToken);
 
-    /// <summary>Releases this member's unused disk space incrementally, without blocking reads or writes.</summary>
+    /// <summary>
+    /// Collects this member's garbage, takes a snapshot and truncates the log, and completes when the space is free.
+    /// Reads and writes go on meanwhile.
+    /// </summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.DefragmentFailed"/>.</exception>
     ValueTask DefragmentAsync(CancellationToken cancellationToken);
 
     /// <summary>

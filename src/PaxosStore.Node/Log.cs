@@ -58,9 +58,6 @@ internal static partial class Log
     )]
     public static partial void SnapshotFailed(this ILogger log, long slot, string reason);
 
-    [LoggerMessage(11, LogLevel.Warning, "an old snapshot could not be deleted slot={Slot}: {Reason}")]
-    public static partial void SnapshotNotDeleted(this ILogger log, long slot, string reason);
-
     [LoggerMessage(12, LogLevel.Information, "catching up from a snapshot slot={Slot} piece={Piece} of {Count}")]
     public static partial void SnapshotPiece(this ILogger log, long slot, int piece, int count);
 

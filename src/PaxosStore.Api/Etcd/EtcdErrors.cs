@@ -249,6 +249,10 @@ internal static class EtcdErrors
                 StatusCode.Unavailable,
                 "this member's copy of a value is damaged; ask another member"
             ),
+            KvErrorCode.DefragmentFailed => CreateError(
+                StatusCode.FailedPrecondition,
+                "the member can't write a snapshot or delete its old files; run 'paxosctl doctor' for the cause"
+            ),
             KvErrorCode.NotReady => NoLeader,
             KvErrorCode.FeatureLevelTooLow => CreateError(StatusCode.FailedPrecondition, "not capable"),
             KvErrorCode.MemberNotFound => MemberNotFound,

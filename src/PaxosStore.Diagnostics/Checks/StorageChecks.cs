@@ -106,7 +106,7 @@ internal static class StorageChecks
             yield return Problem(
                 $"the disk of {member.Name} has only {Units.Size(storage.FreeBytes ?? 0)} free",
                 $"Free at least {Units.Size(storage.MissingBytes)} on the disk of its data directory. Until then, "
-                    + "history gives way.",
+                    + "the member deletes old history.",
                 member
             );
         }
@@ -144,6 +144,15 @@ internal static class StorageChecks
             yield return Problem(
                 DescribeRepairs(member, storage),
                 "Its disk loses data. Stop the member, move its data directory to a new disk, and start it again.",
+                member
+            );
+        }
+
+        if (storage.DeleteError is not null)
+        {
+            yield return Problem(
+                $"member {member.Name} can't delete a file that it no longer needs: {storage.DeleteError}",
+                "The file keeps its space, and any erased values in it. Mend the cause, and the member deletes it.",
                 member
             );
         }

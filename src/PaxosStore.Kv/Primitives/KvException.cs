@@ -44,6 +44,8 @@ public sealed class KvException : Exception
             KvErrorCode.NoSpace => "The store is full. Delete data, raise the quota, or free disk space.",
             KvErrorCode.NoMemory =>
                 "The store is full: the memory holds no more keys. Delete keys, or give the members more memory.",
+            KvErrorCode.DefragmentFailed =>
+                "The member can't write a snapshot or delete its old files. Run 'paxosctl doctor' for the cause.",
             KvErrorCode.ValueDamaged => "This member's copy of a value is damaged. Ask another member.",
             KvErrorCode.TooCostly => "The request reads or writes too much. Split it.",
             KvErrorCode.ReplyTooLarge => "The reply needs more memory than the member has. Read less at once.",

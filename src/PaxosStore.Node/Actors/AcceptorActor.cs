@@ -25,9 +25,8 @@ internal sealed record JournalOutdated : INoSerializationVerificationNeeded;
 /// </summary>
 internal sealed class AcceptorActor : UntypedPersistentActor
 {
-    // A write without room normally waits only for a snapshot. At the journal's limit, that may be a large one.
-    private static readonly TimeSpan MaxWaitForRoom = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan MaxWaitAtLimit = TimeSpan.FromMinutes(1);
+    // A write without room normally waits only for a snapshot, which may be a large one.
+    private static readonly TimeSpan MaxWaitForRoom = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan DeletionRetryDelay = TimeSpan.FromSeconds(5);
 
     private readonly MemberContext _context;
@@ -229,11 +228,11 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 
     private void Write()
     {
-        var budget = _disk.RecordJournal(_roles!.JournalBytes, _roles.PinnedBytes);
+        var usage = _disk.RecordJournal(_roles!.JournalBytes, _roles.PinnedBytes);
         var bytes = _unwritten?.Records.Sum(record => record.Size) ?? 0;
-        var hasRoom = budget.MayWrite(bytes, _roles.IsTruncating);
-        _roles.MaxBacklogBytes = budget.MaxBacklogBytes;
-        PublishDiskLevel(budget, hasRoom);
+        var hasRoom = StoragePolicy.MayWrite(usage, bytes, _roles.IsTruncating);
+        _roles.MaxBacklogBytes = StoragePolicy.GetMaxBacklog(usage);
+        PublishDiskLevel(usage, hasRoom);
         if (!hasRoom)
         {
             Delete(_roles.TakeReplacedWrites());
@@ -258,12 +257,15 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         });
     }
 
-    private void PublishDiskLevel(DiskBudget budget, bool hasRoom)
+    private void PublishDiskLevel(DiskUsage usage, bool hasRoom)
     {
         _hadRoomAt = hasRoom ? _context.Elapsed : _hadRoomAt;
-        var maxWait = budget.IsJournalAtLimit ? MaxWaitAtLimit : MaxWaitForRoom;
-        var isFull = !hasRoom && (budget.Level == DiskLevel.RefusesData || _context.Elapsed - _hadRoomAt > maxWait);
-        var level = isFull ? DiskLevel.Full : budget.Level;
+        var level = StoragePolicy.GetLevel(usage);
+        if (!hasRoom && (level == DiskLevel.RefusesData || _context.Elapsed - _hadRoomAt > MaxWaitForRoom))
+        {
+            level = DiskLevel.Full;
+        }
+
         if (level == _context.Facts.Value.DiskLevel)
         {
             return;
@@ -278,13 +280,13 @@ internal sealed class AcceptorActor : UntypedPersistentActor
                 _log.DiskHasSpace();
                 break;
             case DiskLevel.Short:
-                _log.DiskShort(budget.FreeBytes);
+                _log.DiskShort(usage.FreeBytes);
                 break;
             case DiskLevel.RefusesData:
-                _log.DiskRefusesData(budget.FreeBytes, budget.JournalBytes);
+                _log.DiskRefusesData(usage.FreeBytes, usage.JournalBytes);
                 break;
             default:
-                _log.DiskFull(budget.FreeBytes, budget.JournalBytes);
+                _log.DiskFull(usage.FreeBytes, usage.JournalBytes);
                 break;
         }
     }

@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Snapshots;
 
 namespace PaxosStore.Node.Actors;
 

@@ -6,7 +6,6 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.History;
 using PaxosStore.Node.Integrity;
-using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Startup;
@@ -16,81 +15,69 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>
-/// Drives <see cref="Roles.Learner"/>, applies the chosen values to the key-value state, and requests
-/// snapshots of it.
-/// </summary>
-internal sealed class LearnerActor : UntypedActor
+/// <summary>Drives <see cref="Roles.Learner"/>, and applies the chosen values to the key-value state.</summary>
+internal sealed partial class LearnerActor : UntypedActor, IDisposable
 {
     private const int SlicesPerTick = 12;
-    private const int RetryDelayInAttempts = 4;
     private static readonly TimeSpan WatchdogInterval = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan MinRetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly MemberContext _context;
     private readonly KvStateMachine _state;
     private readonly HistoryWorker? _history;
     private readonly ValueWorker? _valueWriter;
-    private readonly DiskSpace _disk;
-    private readonly ValueFiles _values;
     private readonly IActorRef _facade;
-    private readonly IActorRef _snapshots;
+    private readonly SnapshotKeeper _snapshots;
     private readonly IActorRef _parent;
     private readonly ILogger _log;
     private readonly Roles _roles;
     private readonly ChecksumLedger _checksums;
-    private readonly SnapshotTrigger _snapshotTrigger;
-    private readonly ErasureTracker _erasure;
-    private readonly LogThrottle _rejections = new(TimeProvider.System);
+    private readonly CancellationToken _stopping;
     private readonly ICancelable _watchdogTimer;
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
     private Configuration _appliedConfiguration;
-    private bool _needsSnapshot;
-    private TimeSpan _snapshotStartedAt;
-    private TimeSpan _nextSnapshotAt;
-    private long? _receivingSlot;
     private bool _mayServe;
     private long _loggedPins;
 
     public LearnerActor(
         MemberContext context,
         StartupState startup,
-        DataDirectory directory,
-        KvStateMachine state,
+        MemberServices services,
         IActorRef facade,
-        IActorRef snapshots,
-        IActorRef parent,
-        ILogger log,
-        HistoryWorker? history,
-        ValueWorker? valueWriter
+        IActorRef parent
     )
     {
         _context = context;
         _roles = startup.Roles;
-        _disk = directory.Space;
-        _values = directory.Values;
-        _state = state;
-        _history = history;
-        _valueWriter = valueWriter;
+        _state = services.State;
+        _history = services.History;
+        _valueWriter = services.Values;
         _facade = facade;
-        _snapshots = snapshots;
         _parent = parent;
-        _log = log;
+        _log = services.Log;
+        _stopping = services.Stopping;
         _appliedConfiguration = Learner.ActiveConfigurations[^1].Configuration;
-        var headStart = SnapshotTrigger.GetHeadStart(_appliedConfiguration, context.Self);
-        var snapshotBytes = startup.Snapshots is [var newest, ..] ? newest.FileBytes : 0;
-        _snapshotTrigger = new SnapshotTrigger(context.Settings.SnapshotCount, snapshotBytes, headStart: headStart);
-        _snapshotTrigger.OnApplied(startup.ReplayedBytes);
-        _erasure = new ErasureTracker(startup.JournalBase.Number);
-        _needsSnapshot = _values.All.Any(file => file.ErasedAtSlot != state.View.Cluster.ErasedAtSlot);
+        var headStart = StoragePolicy.GetHeadStart(_appliedConfiguration, context.Self);
+        var policy = new StoragePolicy(context.Settings.SnapshotCount, startup.JournalBase.Number, headStart);
+        policy.OnApplied(startup.ReplayedBytes);
+        _snapshots = new SnapshotKeeper(
+            this,
+            policy,
+            _roles,
+            _state,
+            services.Start.Files,
+            startup.Snapshot,
+            services.Directory.Space,
+            _log,
+            _stopping
+        );
         _checksums = new ChecksumLedger(context.Self, context.Settings.HeartbeatInterval);
-        _checksums.Record(Learner.LastDeliveredSlot, Learner.Base.Hash, state.View.Checksum);
+        _checksums.Record(Learner.LastDeliveredSlot, Learner.Base.Hash, _state.View.Checksum);
 
         // The scheduler's thread runs this check, because a stuck learner handles no message.
         _watchdogTimer = Context.System.Scheduler.Advanced.ScheduleRepeatedlyCancelable(
             WatchdogInterval,
             WatchdogInterval,
-            () => context.Watchdog.LogIfSlow(context.Elapsed, log)
+            () => context.Watchdog.LogIfSlow(context.Elapsed, _log)
         );
         UpdateRoutes();
         foreach (var output in _roles.BeginLearner(context.Now))
@@ -104,7 +91,15 @@ internal sealed class LearnerActor : UntypedActor
 
     private Learner Learner => _roles.Learner;
 
-    protected override void PostStop() => _watchdogTimer.Cancel();
+    /// <inheritdoc/>
+    public void Dispose() => _snapshots.Dispose();
+
+    protected override void PostStop()
+    {
+        _watchdogTimer.Cancel();
+        _context.SnapshotWork = Task.WhenAll(_backgroundWork);
+        Dispose();
+    }
 
     protected override void OnReceive(object message)
     {
@@ -124,9 +119,7 @@ internal sealed class LearnerActor : UntypedActor
                 Dispatch(_roles.Tick(Role.Learner, _context.Now));
                 _checksums.Tick(_context.Elapsed, _context.ActiveConfigurations[^1]);
                 TrimHistory();
-                RenewJournalAfterErasure();
-                DropOlderSnapshotIfNeeded();
-                TakeSnapshotIfDue();
+                _snapshots.Tick();
                 if (_state.CancelledPins > _loggedPins)
                 {
                     _loggedPins = _state.CancelledPins;
@@ -134,29 +127,18 @@ internal sealed class LearnerActor : UntypedActor
                 }
 
                 break;
-            case SnapshotPieceStored m:
-                RequireMemory(MemoryLimit.MayLoad(_state.Memory, m.StateBytes));
-                Dispatch(_roles.OnPieceStored(_context.Elapsed));
-                break;
-            case SnapshotReceived m:
-                Install(m);
-                break;
-            case SnapshotRejected m:
-                if (_rejections.ShouldLog(m.Reason))
-                {
-                    _log.SnapshotRejected(m.Reason);
-                }
-
-                _roles.AbandonSnapshotTransfer();
+            case BackgroundWorkEnded m:
+                m.Then(m.Error);
                 break;
             case SnapshotNeeded:
-                _needsSnapshot = true;
+                _snapshots.RequestSnapshot();
                 break;
-            case SnapshotTaken m:
-                OnSnapshotTaken(m);
+            case DefragmentRequested:
+                _snapshots.Defragment();
                 break;
         }
 
+        PublishSnapshotStatus();
         CompareChecksums();
     }
 
@@ -189,14 +171,12 @@ internal sealed class LearnerActor : UntypedActor
 
         if (output.PieceToServe is { } serve)
         {
-            _snapshotTrigger.OnPieceRequested(serve.Request);
-            _snapshots.Tell(new ServeSnapshotPiece(serve.To, serve.Request));
+            _snapshots.Serve(serve.To, serve.Request);
         }
 
         if (output.PieceToStore is { } piece)
         {
-            _receivingSlot = piece.Base.Through.Number;
-            _snapshots.Tell(new ReceiveSnapshotPiece(piece));
+            _snapshots.Receive(piece);
         }
 
         // Update the routes before Apply announces a membership change.
@@ -206,99 +186,11 @@ internal sealed class LearnerActor : UntypedActor
             Apply(output.ValuesToApply[i]);
         }
 
-        if (_state.View.AppliedSlot >= _receivingSlot)
-        {
-            EndTransfer();
-        }
-
         _context.RecordChosen(Learner.HighestChosenSlot.Number);
         _context.Routes.Send(output.MessagesToSend);
         if (output.ValuesToApply.Count > 0)
         {
-            TakeSnapshotIfDue();
-        }
-    }
-
-    private void EndTransfer()
-    {
-        if (_receivingSlot is not null)
-        {
-            _receivingSlot = null;
-            _snapshots.Tell(new SnapshotObsolete());
-        }
-    }
-
-    private void RenewJournalAfterErasure()
-    {
-        if (_erasure.TryBegin(_state.View.Cluster.ErasedAtSlot, _context.Elapsed))
-        {
-            _context.Routes.Forward(new RenewJournal(), Role.Acceptor);
-        }
-
-        var awaitsSlot =
-            !_snapshotTrigger.IsRunning
-            && !_needsSnapshot
-            && _erasure.AwaitsSlot(_state.View.AppliedSlot, _context.Elapsed);
-        _context.Facts.Update(facts => facts with { AwaitsSlot = awaitsSlot });
-    }
-
-    /// <summary>Waits for a running snapshot, whose file makes the disk look fuller than it will be.</summary>
-    private void DropOlderSnapshotIfNeeded()
-    {
-        if (!_snapshotTrigger.IsRunning && _disk.Budget.KeepsOneSnapshot)
-        {
-            _snapshots.Tell(KeepOneSnapshot.Instance);
-        }
-    }
-
-    private void TakeSnapshotIfDue()
-    {
-        var view = _state.View;
-        var budget = _disk.RecordState(
-            view.SnapshotBytes,
-            view.Cluster.Settings.QuotaBytes,
-            view.LargeBytes,
-            _values.Bytes
-        );
-        var now = _context.Elapsed;
-        var isDue =
-            _snapshotTrigger.IsDue(SnapshotTrigger.GetWeight(view), view.LargeBytes)
-            || _snapshotTrigger.IsUrgent(budget)
-            || _snapshotTrigger.IsCleaningUrgent(budget)
-            || _erasure.NeedsSnapshot(view.AppliedSlot, now)
-            || _needsSnapshot;
-        if (isDue && !_snapshotTrigger.IsRunning && now >= _nextSnapshotAt && !Learner.IsFetchingSnapshot)
-        {
-            EndTransfer();
-            _needsSnapshot = false;
-            _snapshotStartedAt = now;
-            _erasure.OnSnapshotStarted(view.AppliedSlot, now);
-            _snapshotTrigger.OnSnapshotStarted();
-            _snapshotTrigger.OnCleaningStarted(budget);
-            var pin = _state.PinView(isOptional: false);
-            var collection = new ValueCollection(_values, _state, pin, _history?.GetQueuedValues() ?? [])
-            {
-                IsUrgent = budget.NeedsCleaning,
-            };
-            _snapshots.Tell(new TakeSnapshot(pin, Learner.Base, collection));
-        }
-    }
-
-    /// <summary>A failed snapshot is repeated after a delay, because a journal without room no longer grows.</summary>
-    private void OnSnapshotTaken(SnapshotTaken m)
-    {
-        _snapshotTrigger.OnSnapshotFinished(m.Bytes);
-        DropOlderSnapshotIfNeeded();
-        if (m.Bytes > 0 && _erasure.OnSnapshotWritten())
-        {
-            _snapshots.Tell(KeepOneSnapshot.Instance);
-        }
-
-        if (m.MustRepeat)
-        {
-            var delay = RetryDelayInAttempts * (_context.Elapsed - _snapshotStartedAt);
-            _nextSnapshotAt = _context.Elapsed + (delay > MinRetryDelay ? delay : MinRetryDelay);
-            _needsSnapshot = true;
+            _snapshots.TakeSnapshotIfDue();
         }
     }
 
@@ -314,7 +206,7 @@ internal sealed class LearnerActor : UntypedActor
         RequireSupportedLevel(view);
         RequireMemory(MemoryLimit.Holds(_state.Memory, view));
         _context.RecordApplied(view, _context.Elapsed);
-        _snapshotTrigger.OnApplied(value.Size, view.Work - workBefore);
+        _snapshots.OnApplied(value.Size, view.Work - workBefore);
         _facade.Tell(new AppliedBatch(view, commands), ActorRefs.NoSender);
         if (adoptedConfiguration is not null)
         {
@@ -376,31 +268,6 @@ internal sealed class LearnerActor : UntypedActor
         {
             _context.Applied.Update(applied => applied with { View = _state.View });
         }
-    }
-
-    private void Install(SnapshotReceived received)
-    {
-        if (received.Base.Through > Learner.LastDeliveredSlot)
-        {
-            RequireSupportedLevel(received.State.View);
-            RequireMemory(MemoryLimit.Holds(_state.Memory, received.State.View));
-            _state.Install(received.State);
-
-            // The value files of the replaced state go with the next collection.
-            _needsSnapshot |= _values.Bytes > 0;
-            _appliedConfiguration = received.Base.Configurations[^1].Configuration;
-            _checksums.Record(received.Base.Through, received.Base.Hash, _state.View.Checksum);
-
-            // A read that this state answers must find the members of this state.
-            _context.SetConfigurations(received.Base.Configurations);
-            _context.RecordApplied(_state.View, _context.Elapsed);
-            _snapshotTrigger.OnInstalled(received.Bytes);
-            _facade.Tell(new StateInstalled(_state.View), ActorRefs.NoSender);
-            _log.SnapshotInstalled(received.Base.Through.Number, received.Bytes);
-        }
-
-        received.Values.Close();
-        Dispatch(_roles.Install(received.Base, _context.Elapsed));
     }
 
     /// <summary>

@@ -11,7 +11,6 @@ using PaxosStore.Node.Fencing;
 using PaxosStore.Node.History;
 using PaxosStore.Node.Joining;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Values;
@@ -27,7 +26,6 @@ internal sealed class MemberSupervisor : UntypedActor
 {
     private readonly MemberContext _context;
     private readonly MemberServices _services;
-    private readonly SnapshotFiles _files;
     private readonly IActorRef _facade;
     private readonly ITimer _ticks;
     private IActorRef? _acceptor;
@@ -38,7 +36,6 @@ internal sealed class MemberSupervisor : UntypedActor
     {
         _context = context;
         _services = services;
-        _files = services.Start.Files;
         _facade = Context.ActorOf(
             Props.Create(() => new KvFacadeActor(context, services.Store, services.History, services.Repair)),
             Routes.GetActorName(Role.Facade)
@@ -200,40 +197,10 @@ internal sealed class MemberSupervisor : UntypedActor
 
         // A lone voter probes itself on its first tick, so the tick must follow the registration.
         _context.Routes.Forward(Tick.Instance, Role.Proposer);
-        var snapshots = Context.ActorOf(
-            Props.Create(() =>
-                new SnapshotActor(
-                    _context,
-                    _files,
-                    m.Snapshots,
-                    _services.Directory.Space,
-                    _services.History,
-                    log,
-                    _services.Stopping
-                )
-            ),
-            "snapshots"
-        );
 
         // The props outlive the start, and must not keep the first state machine.
         var startup = m with { State = null };
-        Register(
-            Role.Learner,
-            Props.Create(() =>
-                new LearnerActor(
-                    _context,
-                    startup,
-                    _services.Directory,
-                    _services.State,
-                    _facade,
-                    snapshots,
-                    self,
-                    log,
-                    _services.History,
-                    _services.Values
-                )
-            )
-        );
+        Register(Role.Learner, Props.Create(() => new LearnerActor(_context, startup, _services, _facade, self)));
         _responder = new JoinResponder(_context, log);
         _context.Facts.Update(facts => facts with { HasStarted = true });
     }

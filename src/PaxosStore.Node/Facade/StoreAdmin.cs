@@ -225,12 +225,23 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
         bool IsRejected(MemberFacts facts) => facts.GetPeer(successor).HandOverRejectedAt >= began;
     }
 
-    // Operators expect defragmentation to free space, so wait briefly for any running snapshot to release the compacted
-    // data.
-    public async ValueTask DefragmentAsync(CancellationToken cancellationToken) =>
+    public async ValueTask DefragmentAsync(CancellationToken cancellationToken)
+    {
+        var requestedAt = context.Elapsed;
+        context.Routes.Forward(new DefragmentRequested(), Role.Learner);
+        await context.Facts.WaitAsync(facts => HasEnded(facts.Snapshots), cancellationToken).ConfigureAwait(false);
+        if (context.Facts.Value.Snapshots is not { Error: null, DeleteError: null })
+        {
+            throw new KvException(KvErrorCode.DefragmentFailed);
+        }
+
+        // The memory of the compacted history follows within a few ticks, unless a backup still reads it.
         await context
             .Applied.WaitAsync(applied => !applied.View.HoldsCompacted, SnapshotTimeout, cancellationToken)
             .ConfigureAwait(false);
+
+        bool HasEnded(SnapshotStatus status) => status.DefragmentedAt >= requestedAt || status.Error is not null;
+    }
 
     public IStoreBackup OpenBackup()
     {

@@ -226,20 +226,7 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
     /// <summary>Runs a step for all files, and then throws the last error, so that one file stops no other.</summary>
     private static void ForEach(List<string> names, Action<string> step)
     {
-        Exception? error = null;
-        foreach (var name in names)
-        {
-            try
-            {
-                step(name);
-            }
-            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-            {
-                error = e;
-            }
-        }
-
-        if (error is not null)
+        if (Cleanup.ForEach(names, step) is { } error)
         {
             throw new IOException(error.Message, error);
         }

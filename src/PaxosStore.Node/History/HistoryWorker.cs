@@ -88,6 +88,9 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     /// <inheritdoc cref="StorageStatus.HistoryError"/>
     public string? Error => _writeError ?? _maintenanceError;
 
+    /// <summary>Gets whether compactions wait for the files.</summary>
+    public bool HasQueuedRuns => !Volatile.Read(ref _queued).IsEmpty;
+
     public bool ExpectsOlderRuns
     {
         get => Volatile.Read(ref field);
@@ -191,6 +194,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     public void Load()
     {
         CheckFiles();
+        RecordSize();
         _loaded.SetResult();
     }
 
@@ -251,23 +255,20 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
                 return;
             }
 
-            var excessBytes = _space.Measure().HistoryExcessBytes;
+            var excessBytes = MeasureExcess();
             if (excessBytes > 0 || _files.Bytes > _host.MaxBytes)
             {
                 _maintenanceError = Try(Erase);
             }
 
-            if (
-                excessBytes > 0
-                && _space.Measure().HistoryExcessBytes > 0
-                && (_files.Bytes == 0 || _maintenanceError is not null)
-            )
+            if (excessBytes > 0 && MeasureExcess() > 0 && (_files.Bytes == 0 || _maintenanceError is not null))
             {
                 ReportGap(run.Revisions, "the disk is short of space");
                 return;
             }
 
             _files.Append(run.HistoryId, block, isFirst);
+            RecordSize();
             isFirst = false;
         }
     }
@@ -339,7 +340,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
 
         // A copy needs room for a whole file, or it would displace itself. A corrupt member's history may differ.
-        var hasRoom = _space.Budget.HistoryExcessBytes + (2 * _files.FileBytes) < 0;
+        var hasRoom = StoragePolicy.GetHistoryExcess(_space.Usage) + (2 * _files.FileBytes) < 0;
         var mayCopy = hasRoom && _host.HasCaughtUp && !view.HasAlarm(AlarmKind.Corrupt);
         var gaps = FindGaps(view);
         var peers = _host.GetPeers();
@@ -348,6 +349,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             _host.Send(request);
         }
 
+        RecordSize();
         IsCopying = _copier.IsCopying;
         ExpectsOlderRuns = mayCopy ? IsCopying : _host.MaxBytes > 0 && peers.Count > 0;
     }
@@ -373,7 +375,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
                 _erased = (id, Math.Max(run.Revisions.Through, _erased.HistoryId == id ? _erased.Through : 0));
             }
         });
-        if (_files.Bytes > 0 && _space.Measure().HistoryExcessBytes is > 0 and var excess)
+        if (_files.Bytes > 0 && MeasureExcess() is > 0 and var excess)
         {
             _files.Erase(IsCurrent, expiredAt, _files.Bytes - excess, run =>
             {
@@ -384,9 +386,15 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             });
         }
 
+        RecordSize();
+
         // A replay shows older histories first.
         bool IsCurrent(ulong other) => other == id || other == unseen || !_host.HasCaughtUp;
     }
+
+    private long MeasureExcess() => StoragePolicy.GetHistoryExcess(_space.Measure());
+
+    private void RecordSize() => _space.Record(usage => usage with { HistoryBytes = _files.Bytes });
 
     /// <summary>Runs a step, and logs and returns its error, or null.</summary>
     [SuppressMessage("Design", "CA1031", Justification = "No failure of the history may stop this thread.")]

@@ -46,7 +46,11 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         CancellationToken cancellationToken
     )
     {
-        _log ??= SegmentLog.Open(new SegmentDirectory(DataDirectory.GetJournalPath(_directory.Path)), _fileBytes);
+        _log ??= SegmentLog.Open(
+            new SegmentDirectory(DataDirectory.GetJournalPath(_directory.Path)),
+            _fileBytes,
+            _directory.Identity.Extent.DeletedThrough
+        );
         _idleTimer!.Change(_markDelay, Timeout.InfiniteTimeSpan);
         return Task.FromResult(_log.Last);
     }

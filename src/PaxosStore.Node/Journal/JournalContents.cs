@@ -25,8 +25,10 @@ internal sealed record JournalContents
     public bool Exists => Summary.LastWrite > 0 || Segments.Count > 0 || Damage is not null;
 
     /// <summary>Reads the journal in a directory of segment files. Modifies no file.</summary>
+    /// <param name="path">The directory.</param>
+    /// <param name="deletedThrough">The last write that the member has deleted, according to its identity file.</param>
     /// <exception cref="FormatException">A record has a valid checksum but an unsupported format.</exception>
-    public static JournalContents ReadFiles(string path)
+    public static JournalContents ReadFiles(string path, long deletedThrough = 0)
     {
         if (!Directory.Exists(path))
         {
@@ -34,12 +36,14 @@ internal sealed record JournalContents
         }
 
         var disk = new SegmentDirectory(path, FileAccess.Read);
-        var empty = new JournalContents { Segments = SegmentLog.Lengths(disk) };
+        var empty = new JournalContents { Segments = SegmentLog.Lengths(disk, deletedThrough) };
         try
         {
             var journal = empty with { Summary = JournalSummary.From([]) };
-            var hasUnreadableTail = SegmentLog.Read(disk, (number, bytes) =>
-                journal = journal.Add(Decode(number, bytes))
+            var hasUnreadableTail = SegmentLog.Read(
+                disk,
+                (number, bytes) => journal = journal.Add(Decode(number, bytes)),
+                deletedThrough
             );
             return journal with { HasUnreadableTail = hasUnreadableTail };
         }

@@ -19,6 +19,9 @@ internal sealed class SegmentLog : IDisposable
 
     // Number of each file's first record, ascending. The log writes to the last file.
     private readonly List<long> _segments;
+
+    // The files that a truncation has left, because of a crash or because they could not be deleted.
+    private readonly List<long> _truncated = [];
     private ISegment? _tail;
     private SegmentFormat _format;
     private long _end;
@@ -27,13 +30,14 @@ internal sealed class SegmentLog : IDisposable
     private bool _hasUnflushedMark;
     private byte[] _buffer = [];
 
-    private SegmentLog(ISegmentDisk disk, int fileBytes = DefaultFileBytes)
+    private SegmentLog(ISegmentDisk disk, int fileBytes = DefaultFileBytes, long deletedThrough = 0)
     {
         _disk = disk;
         _fileBytes = fileBytes;
         var names = disk.List();
         _hasSpare = names.Contains(Spare);
         _segments = [.. names.Select(First).OfType<long>().Order()];
+        DropSegments(deletedThrough);
     }
 
     /// <summary>Number of the last record; 0 = none yet.</summary>
@@ -54,10 +58,13 @@ internal sealed class SegmentLog : IDisposable
     /// <summary>Opens the log for writing. It reads only the end, so <see cref="Read"/> must check the rest.</summary>
     /// <param name="disk">The disk that holds the log files.</param>
     /// <param name="fileBytes">Length of new files, unless one record needs more.</param>
-    /// <exception cref="JournalCorruptException">A record at the end that was durable is missing or damaged.</exception>
-    public static SegmentLog Open(ISegmentDisk disk, int fileBytes = DefaultFileBytes)
+    /// <param name="deletedThrough">The argument of the last <see cref="Truncate"/>.</param>
+    /// <exception cref="JournalCorruptException">
+    /// A record at the end that was durable is missing or damaged.
+    /// </exception>
+    public static SegmentLog Open(ISegmentDisk disk, int fileBytes = DefaultFileBytes, long deletedThrough = 0)
     {
-        var log = new SegmentLog(disk, fileBytes);
+        var log = new SegmentLog(disk, fileBytes, deletedThrough);
         try
         {
             // The last file may have no record yet.
@@ -80,11 +87,12 @@ internal sealed class SegmentLog : IDisposable
     /// <summary>Reads and checks all records, oldest first. Writes nothing.</summary>
     /// <param name="disk">The disk that holds the log files.</param>
     /// <param name="onRecord">Gets each record's number and content. The content is valid only during the call.</param>
+    /// <param name="deletedThrough">The argument of the last <see cref="Truncate"/>.</param>
     /// <returns>The value of <see cref="HasUnreadableTail"/>.</returns>
     /// <exception cref="JournalCorruptException">A record that was durable is missing or damaged.</exception>
-    public static bool Read(ISegmentDisk disk, Action<long, ReadOnlyMemory<byte>> onRecord)
+    public static bool Read(ISegmentDisk disk, Action<long, ReadOnlyMemory<byte>> onRecord, long deletedThrough = 0)
     {
-        using var log = new SegmentLog(disk);
+        using var log = new SegmentLog(disk, deletedThrough: deletedThrough);
         log.Replay(log._segments, onRecord);
         return log.HasUnreadableTail;
     }
@@ -123,9 +131,9 @@ internal sealed class SegmentLog : IDisposable
     }
 
     /// <summary>Returns the length of each file, by the number of its first record.</summary>
-    public static Dictionary<long, long> Lengths(ISegmentDisk disk)
+    public static Dictionary<long, long> Lengths(ISegmentDisk disk, long deletedThrough = 0)
     {
-        using var log = new SegmentLog(disk);
+        using var log = new SegmentLog(disk, deletedThrough: deletedThrough);
         return log._segments.ToDictionary(
             first => first,
             first =>
@@ -236,22 +244,17 @@ internal sealed class SegmentLog : IDisposable
     public void Renew() => _renewedAfter = Math.Max(Last, TailFirst);
 
     /// <summary>Deletes the files that contain no record after the given number. Keeps one of them for reuse.</summary>
+    /// <remarks>
+    /// A file that can't be deleted leaves a gap behind it. So store the number durably before the call, and pass it to
+    /// <see cref="Open"/> and <see cref="Read"/>.
+    /// </remarks>
+    /// <exception cref="IOException">A file has stayed. The next call tries it again.</exception>
     public void Truncate(long through)
     {
-        while (_segments.Count > 1 && _segments[1] <= through + 1)
+        DropSegments(through);
+        if (Cleanup.ForEach(_truncated, Recycle) is { } error)
         {
-            var name = GetFileName(_segments[0]);
-            if (_hasSpare || _segments[0] <= _renewedAfter)
-            {
-                _disk.Delete(name);
-            }
-            else
-            {
-                _disk.Rename(name, Spare);
-                _hasSpare = true;
-            }
-
-            _segments.RemoveAt(0);
+            throw new IOException(error.Message, error);
         }
     }
 
@@ -270,6 +273,30 @@ internal sealed class SegmentLog : IDisposable
             out var first
         );
         return isNumber && name == GetFileName(first) ? first : null;
+    }
+
+    private void DropSegments(long through)
+    {
+        while (through > 0 && _segments.Count > 1 && _segments[1] <= through + 1)
+        {
+            _truncated.Add(_segments[0]);
+            _segments.RemoveAt(0);
+        }
+    }
+
+    private void Recycle(long first)
+    {
+        if (_hasSpare || first <= _renewedAfter)
+        {
+            _disk.Delete(GetFileName(first));
+        }
+        else
+        {
+            _disk.Rename(GetFileName(first), Spare);
+            _hasSpare = true;
+        }
+
+        _truncated.Remove(first);
     }
 
     private bool IsRenewing => TailFirst <= _renewedAfter && TailFirst <= Last;

@@ -62,9 +62,10 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
     /// </summary>
     public void Prune(BackupFile latest, int keep)
     {
-        foreach (var file in List().Where(file => file.Path != latest.Path).Skip(keep - 1))
+        var old = List().Where(file => file.Path != latest.Path).Skip(keep - 1);
+        if (Cleanup.ForEach(old, file => File.Delete(file.Path)) is { } error)
         {
-            File.Delete(file.Path);
+            throw new IOException(error.Message, error);
         }
     }
 

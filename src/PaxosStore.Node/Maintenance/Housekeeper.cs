@@ -80,7 +80,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
 
                 await RecordPromotionAsync(stopping);
                 await CompactAsync(view, stopping);
-                if (context.Facts.Value.AwaitsSlot)
+                if (context.Facts.Value.Snapshots.AwaitsSlot)
                 {
                     await store.ExecuteAsync(new LeaseKeepAliveCommand([]) { Caller = Caller.Member }, stopping);
                 }
@@ -110,7 +110,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
     private static long FitQuota(MemberSettings settings, ILogger log)
     {
         // Some file systems report no size.
-        var onDisk = DiskBudget.MaxQuota(new DriveInfo(settings.DataDirectory).TotalSize) is > 0 and var bytes
+        var onDisk = StoragePolicy.GetMaxQuota(new DriveInfo(settings.DataDirectory).TotalSize) is > 0 and var bytes
             ? bytes
             : long.MaxValue / 8;
         var isDerived = settings.QuotaBytes is MemberSettings.DefaultQuotaBytes or <= 0;

@@ -135,7 +135,8 @@ internal sealed class StatusBuilder(
             Bytes = store.StorageBytes,
             BytesInUse = context.View.Charged.Bytes,
             FreeBytes = sample.Disk?.FreeBytes,
-            MissingBytes = facts.HasStarted ? Math.Max(0, sample.Disk?.ShortBytes ?? 0) : 0,
+            MissingBytes =
+                facts.HasStarted && sample.Disk is { } usage ? Math.Max(0, StoragePolicy.GetShortage(usage)) : 0,
             Level = facts.DiskLevel,
             RefusesData = facts.QuorumDiskLevel >= DiskLevel.RefusesData,
             IsDatabaseDown = facts.IsDatabaseDown,
@@ -143,7 +144,8 @@ internal sealed class StatusBuilder(
             RepairedValues = repair.Repairs,
             DamagedValues = repair.Unrepaired,
             ValueDamage = repair.Damage,
-            SnapshotError = facts.SnapshotError,
+            SnapshotError = facts.Snapshots.Error,
+            DeleteError = facts.Snapshots.DeleteError,
             HistoryError = history.Error,
             ValueError = values.Error,
             Flushes = sample.Flushes,
@@ -172,11 +174,11 @@ internal sealed class StatusBuilder(
         }
     }
 
-    private DiskBudget? MeasureDisk()
+    private DiskUsage? MeasureDisk()
     {
         try
         {
-            return disk.Budget is { TotalBytes: > 0 } budget ? budget : null;
+            return disk.Usage is { TotalBytes: > 0 } usage ? usage : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -188,7 +190,7 @@ internal sealed class StatusBuilder(
     private sealed record Sample(
         TimeSpan At,
         long SettledSlot,
-        DiskBudget? Disk,
+        DiskUsage? Disk,
         FlushStatus Flushes,
         ProcessStatus Process
     );

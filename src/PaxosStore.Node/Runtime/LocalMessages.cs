@@ -22,6 +22,12 @@ internal sealed record ConfigurationDecided(Configuration Configuration, bool Is
 /// <summary>The member's log has been found to match the others', or may differ again.</summary>
 internal sealed record ServingChange(bool MayServe) : INoSerializationVerificationNeeded;
 
+/// <summary>The snapshot or the journal is damaged, so the member must take a new snapshot.</summary>
+internal sealed record SnapshotNeeded : INoSerializationVerificationNeeded;
+
+/// <summary>An operator has asked the member to free all the disk space that it can.</summary>
+internal sealed record DefragmentRequested : INoSerializationVerificationNeeded;
+
 /// <summary>A timer fired.</summary>
 internal sealed record Tick : INoSerializationVerificationNeeded
 {

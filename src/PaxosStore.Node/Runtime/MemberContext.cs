@@ -61,7 +61,7 @@ internal sealed class MemberContext
     /// <summary>The cluster, or null until the identity file names it. Startup sets it before any role runs.</summary>
     public Generation? Generation => Facts.Value.Generation;
 
-    /// <summary>The changes of snapshot files that were in progress when their actor stopped.</summary>
+    /// <summary>The changes of snapshot files that were in progress when the learner stopped.</summary>
     public Task SnapshotWork { get; set; } = Task.CompletedTask;
 
     /// <summary>The configurations that govern the slots after the applied ones.</summary>

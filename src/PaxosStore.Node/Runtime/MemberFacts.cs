@@ -47,9 +47,6 @@ internal sealed record MemberFacts
     /// <inheritdoc cref="MemberStatus.RequestsAuthOff"/>
     public bool RequestsAuthOff { get; init; }
 
-    /// <summary>Whether an erasure of the history needs another slot before it can go on.</summary>
-    public bool AwaitsSlot { get; init; }
-
     /// <summary>The ID of the leader, or 0.</summary>
     public ulong Leader { get; init; }
 
@@ -80,8 +77,8 @@ internal sealed record MemberFacts
     /// <inheritdoc cref="BucketStatus.Error"/>
     public string? UploadError { get; init; }
 
-    /// <inheritdoc cref="StorageStatus.SnapshotError"/>
-    public string? SnapshotError { get; init; }
+    /// <inheritdoc cref="SnapshotStatus"/>
+    public SnapshotStatus Snapshots { get; init; }
 
     /// <inheritdoc cref="StorageStatus.IsDatabaseDown"/>
     public bool IsDatabaseDown { get; init; }

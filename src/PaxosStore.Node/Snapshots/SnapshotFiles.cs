@@ -27,6 +27,9 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
     private const string Suffix = ".snapshot";
     private const string Part = ".part";
 
+    // The snapshots that have failed while they got their final name.
+    private SnapshotManifest[] _uncertain = [];
+
     /// <summary>The <see cref="SnapshotManifest.DirectoryId"/> of new snapshots.</summary>
     public ulong DirectoryId { get; init; }
 
@@ -44,20 +47,32 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
     public IReadOnlyList<string> PathsExcept(IEnumerable<SnapshotManifest> snapshots) =>
         [.. GetPaths(Suffix).Except(snapshots.Select(snapshot => GetFileName(snapshot.Slot)))];
 
-    /// <summary>Deletes partially written snapshots. The log still contains their entries.</summary>
-    public void DeleteUnfinished()
-    {
-        foreach (var file in GetPaths(Suffix + Part))
-        {
-            File.Delete(file);
-        }
-    }
+    /// <summary>
+    /// Deletes all other snapshots, and those that are partly written. A file that can't be deleted stops no other.
+    /// </summary>
+    /// <returns>The last error, or null.</returns>
+    public string? DeleteAllExcept(SnapshotManifest? kept) =>
+        Delete(PathsExcept(kept is null ? [] : [kept]).Concat(GetPaths(Suffix + Part)));
+
+    /// <summary>Deletes partly written snapshots, as far as it can. The log still contains their entries.</summary>
+    public void DeleteUnfinished() => Delete(GetPaths(Suffix + Part));
+
+    /// <summary>Returns the numbers of the value files that a snapshot needs.</summary>
+    /// <remarks>
+    /// A new snapshot of the same slot replaces the file. If the fsync of the directory then fails, a restart may load
+    /// either version, so the value files of both must stay.
+    /// </remarks>
+    public HashSet<int> GetValueFiles(SnapshotManifest? snapshot) =>
+        [
+            .. snapshot?.Locations.Files ?? [],
+            .. _uncertain.Where(other => other.Slot == snapshot?.Slot).SelectMany(other => other.Locations.Files),
+        ];
 
     /// <summary>Begins a snapshot, and takes its room at once, so that the journal can't take it meanwhile.</summary>
     /// <exception cref="IOException">The disk has no room.</exception>
     public SnapshotWriter Create(long slot, long expectedBytes = 0, DiskSpace? disk = null)
     {
-        if (disk?.Measure().Fits(expectedBytes) == false)
+        if (disk is not null && !StoragePolicy.Fits(disk.Measure(), expectedBytes))
         {
             throw new IOException($"it needs {expectedBytes} bytes of free disk space, and a reserve");
         }
@@ -66,7 +81,7 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         {
             DirectoryId = DirectoryId,
         };
-        disk?.Measure();
+        disk?.Record(usage => usage with { NewSnapshotBytes = expectedBytes });
         return writer;
     }
 
@@ -86,13 +101,29 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         {
             writer.Add(piece.Span);
             cancellation.ThrowIfCancellationRequested();
-            if (!disk.Budget.NeedsSnapshot)
+            if (!StoragePolicy.IsUnderPressure(disk.Usage))
             {
                 dutyCycle.Pause(cancellation);
             }
         }
 
-        return writer.Complete(covers, digest.GetHashAndReset(), detached, view);
+        try
+        {
+            var manifest = writer.Complete(covers, digest.GetHashAndReset(), detached, view);
+            _uncertain = [];
+            return manifest;
+        }
+        catch (IOException) when (writer.Renaming is { } uncertain)
+        {
+            _uncertain =
+            [
+                .. _uncertain.Where(other =>
+                    other.Slot == uncertain.Slot && !other.Locations.Files.SequenceEqual(uncertain.Locations.Files)
+                ),
+                uncertain,
+            ];
+            throw;
+        }
     }
 
     /// <summary>Reads one of the <see cref="SnapshotManifest.TransferPieces"/>.</summary>
@@ -212,9 +243,6 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         }
     }
 
-    /// <summary>Deletes a snapshot.</summary>
-    public void Delete(long slot) => File.Delete(GetFileName(slot));
-
     internal static ReadOnlyMemory<byte> ReadPiece(string file, SnapshotManifest manifest, int index, byte[] into)
     {
         var offset = (long)index * PieceBytes;
@@ -257,6 +285,8 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         BinaryPrimitives.WriteUInt32LittleEndian(footer.AsSpan(4), Crc32C.Compute(manifest));
         return footer;
     }
+
+    private static string? Delete(IEnumerable<string> paths) => Cleanup.ForEach(paths, File.Delete)?.Message;
 
     private static FileStream OpenAt(string file, long offset) =>
         new(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0)
@@ -347,6 +377,9 @@ internal sealed class SnapshotWriter : IDisposable
     /// <inheritdoc cref="SnapshotManifest.DirectoryId"/>
     public ulong DirectoryId { get; init; }
 
+    /// <summary>The snapshot from the moment on at which it may have its final name, or null.</summary>
+    public SnapshotManifest? Renaming { get; private set; }
+
     /// <summary>Bytes written so far.</summary>
     public long Bytes { get; private set; }
 
@@ -432,6 +465,7 @@ internal sealed class SnapshotWriter : IDisposable
         SnapshotFiles.ReadLocations(_part, manifest, table =>
             manifest.Locations.Attach(table, values, static (value, location) => value.Location == location)
         );
+        Renaming = manifest;
         Durable.Rename(_part, _name);
         _isComplete = true;
         return manifest;

@@ -17,10 +17,8 @@ internal sealed record CompletedSnapshot(SnapshotManifest Manifest, KvStateMachi
 /// </summary>
 /// <param name="first">The first piece.</param>
 /// <param name="files">The value files.</param>
-/// <param name="after">Completes when the file may be created.</param>
 /// <param name="create">Creates the file.</param>
-internal sealed class SnapshotReceiver(SnapshotPiece first, ValueFiles files, Task after, Func<SnapshotWriter> create)
-    : IDisposable
+internal sealed class SnapshotReceiver(SnapshotPiece first, ValueFiles files, Func<SnapshotWriter> create) : IDisposable
 {
     private readonly KvSnapshotReader _reader = new() { Detached = [] };
     private SnapshotWriter? _writer;
@@ -28,23 +26,35 @@ internal sealed class SnapshotReceiver(SnapshotPiece first, ValueFiles files, Ta
     private ValueAppender? _appender;
     private IncomingValues? _values;
 
+    /// <summary>The last slot of the snapshot.</summary>
+    public long Slot => first.Base.Through.Number;
+
     /// <summary>The memory of the state that the pieces so far have built.</summary>
     public long StateBytes => _state?.View.Held.MemoryBytes ?? _reader.Size.MemoryBytes;
 
-    /// <summary>Stores a piece on one thread, and decodes it on another.</summary>
+    /// <summary>Stores a piece, while another thread decodes it.</summary>
     /// <exception cref="FormatException">The pieces are not a snapshot.</exception>
     /// <exception cref="IOException">The disk has no room, or has failed.</exception>
-    public async Task AddAsync(SnapshotPiece piece)
+    public void Add(SnapshotPiece piece)
     {
-        await after.ConfigureAwait(false);
         if (_values is { } values)
         {
-            await Task.Run(() => values.Add(piece.Data.Span)).ConfigureAwait(false);
+            values.Add(piece.Data.Span);
             return;
         }
 
-        var stored = Task.Run(() => (_writer ??= create()).Add(piece.Data.Span));
-        await Task.WhenAll(stored, Task.Run(() => _reader.Add(piece.Data.Span))).ConfigureAwait(false);
+        var decoded = Task.Run(() => _reader.Add(piece.Data.Span));
+        try
+        {
+            (_writer ??= create()).Add(piece.Data.Span);
+        }
+        finally
+        {
+            // The decoding must not outlive the receiver. WaitAny does not throw the task's exception.
+            Task.WaitAny(decoded);
+        }
+
+        decoded.GetAwaiter().GetResult();
         if (_reader.IsComplete)
         {
             _state = _reader.Complete();

@@ -132,7 +132,10 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private static (JournalContents, StoredJournal[]) ReadJournal(MemberSettings settings, DirectoryIdentity identity)
     {
-        var inFiles = JournalContents.ReadFiles(DataDirectory.GetJournalPath(settings.DataDirectory));
+        var inFiles = JournalContents.ReadFiles(
+            DataDirectory.GetJournalPath(settings.DataDirectory),
+            identity.Extent.DeletedThrough
+        );
         if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
         {
             return (inFiles, []);

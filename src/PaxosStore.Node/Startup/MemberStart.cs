@@ -21,8 +21,8 @@ namespace PaxosStore.Node.Startup;
 /// <summary>The loaded state from which the actors start.</summary>
 /// <param name="Roles">The roles, built from the journal and the snapshot.</param>
 /// <param name="State">The initial state machine, or null if it is empty.</param>
-/// <param name="Snapshots">Snapshots on disk, newest first.</param>
-internal sealed record StartupState(Roles Roles, KvStateMachine? State, IReadOnlyList<SnapshotManifest> Snapshots)
+/// <param name="Snapshot">The snapshot from which the state was loaded, or null.</param>
+internal sealed record StartupState(Roles Roles, KvStateMachine? State, SnapshotManifest? Snapshot)
     : INoSerializationVerificationNeeded
 {
     /// <summary>The size of the log that <see cref="State"/> has applied after the newest snapshot.</summary>
@@ -255,7 +255,7 @@ internal sealed class MemberStart
             context.Routes.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log, source);
         }
 
-        var startup = new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.Usable);
+        var startup = new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.LatestSnapshot);
         history?.Start(cancellation);
 
         // A command of the replay may need a value from a peer.
@@ -432,7 +432,7 @@ internal sealed class MemberStart
         var kept = GetValueFiles(survey.Snapshots);
         if (Files.PathsExcept(survey.Snapshots.Usable).Count == 0)
         {
-            Files.Values.All.Where(file => !kept.Contains(file.Number)).ToList().ForEach(Files.Values.Delete);
+            DeleteValueFilesExcept(kept);
         }
 
         KvStateMachine state;
@@ -442,7 +442,7 @@ internal sealed class MemberStart
         }
         finally
         {
-            Files.Values.FindUnused(kept).ForEach(Files.Values.Delete);
+            Files.Values.DeleteUnused(kept);
         }
 
         survey.BackupFile?.Dispose();
@@ -450,6 +450,19 @@ internal sealed class MemberStart
             .RunAsync(() => Files.Write(state.View, plan.Identity.Start, _directory.Space, cancellation), cancellation)
             .ConfigureAwait(false);
         return new SnapshotSurvey(state, [manifest]);
+    }
+
+    /// <summary>
+    /// A file that can't be deleted does not prevent the start. The member tries again, and reports it.
+    /// </summary>
+    private void DeleteValueFilesExcept(HashSet<int> kept)
+    {
+        foreach (var file in Files.Values.All.Where(file => !kept.Contains(file.Number)))
+        {
+            file.IsRetired = true;
+        }
+
+        Files.Values.DeleteUnused(kept);
     }
 
     private static HashSet<int> GetValueFiles(SnapshotSurvey snapshots) =>
@@ -505,7 +518,7 @@ internal sealed class MemberStart
 
         var unusedSnapshots = Files.PathsExcept(snapshots.Usable);
         var kept = GetValueFiles(snapshots);
-        Files.Values.FindUnused(kept).ForEach(Files.Values.Delete);
+        Files.Values.DeleteUnused(kept);
         var unusedValues = Files.Values.All.Where(file => !kept.Contains(file.Number)).ToList();
         if (unusedSnapshots.Count > 0 && unusedValues.Count > 0)
         {
@@ -513,7 +526,7 @@ internal sealed class MemberStart
         }
 
         // Otherwise they hold the values after the last snapshot, which the replay writes again.
-        unusedValues.ForEach(Files.Values.Delete);
+        DeleteValueFilesExcept(kept);
         foreach (var file in unusedSnapshots)
         {
             var aside = _directory.SetAside(file);

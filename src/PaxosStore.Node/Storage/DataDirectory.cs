@@ -26,8 +26,10 @@ internal sealed class DataDirectory : IDisposable
     private DataDirectory(string path)
     {
         Path = path;
-        Space = new DiskSpace(this, TimeProvider.System);
-        Values = new ValueFiles(new ValueDirectory(GetValuePath(path), bytes => Space.Measure().Fits(bytes)));
+        Space = DiskSpace.Of(this);
+        Values = new ValueFiles(
+            new ValueDirectory(GetValuePath(path), bytes => StoragePolicy.Fits(Space.Measure(), bytes))
+        );
     }
 
     /// <summary>Gets the content of the identity file. Available once startup has read or written it.</summary>
@@ -56,9 +58,6 @@ internal sealed class DataDirectory : IDisposable
 
     /// <summary>Gets the size of the journal's files.</summary>
     public long JournalBytes => GetSize(GetJournalPath(Path));
-
-    /// <summary>Gets the size of the history files.</summary>
-    public long HistoryBytes => GetSize(HistoryPath);
 
     /// <summary>The directory of the journal's files within a member's directory.</summary>
     public static string GetJournalPath(string path) => System.IO.Path.Combine(path, Journal);

@@ -1,52 +1,32 @@
 namespace PaxosStore.Node.Storage;
 
-/// <summary>Collects the facts of a <see cref="DiskBudget"/> from the disk and the actors. Thread-safe.</summary>
+/// <summary>Collects the facts of a <see cref="DiskUsage"/> from the disk and from its users. Thread-safe.</summary>
 /// <param name="time">The clock.</param>
 /// <param name="measure">Returns the size of the disk and its free space.</param>
-/// <param name="measureOwn">Returns <see cref="DiskBudget.OwnBytes"/>.</param>
 /// <param name="measureJournal">Returns the size of the journal's files.</param>
+/// <param name="fileBytes">See <see cref="DiskUsage.FileBytes"/>.</param>
 internal sealed class DiskSpace(
     TimeProvider time,
     Func<(long Total, long Free)> measure,
-    Func<long> measureOwn,
-    Func<long>? measureJournal = null
+    Func<long>? measureJournal = null,
+    long fileBytes = 8 << 20
 )
 {
     // A measurement is also renewed when the journal has changed by this part of the free space.
     private const int UnmeasuredShare = 64;
 
-    // The oldest file, the newest one and the spare are partly unused in any journal.
-    private const int PartlyUsedFiles = 3;
-
     private static readonly TimeSpan CacheDuration = TimeSpan.FromMilliseconds(200);
 
-    // A file system frees the blocks of a large file some time after its name has gone.
-    private static readonly TimeSpan ReleaseTime = TimeSpan.FromSeconds(2);
-
     private readonly Lock _gate = new();
-    private DiskBudget _budget = new(0, 0);
+    private DiskUsage _usage = new(0, 0) { FileBytes = fileBytes };
     private long? _measuredAt;
     private long _unmeasuredBytes;
-    private bool _hasSkippedOwn;
+    private long _recordBytes;
+    private long? _recordBytesAtListing;
+    private long _wastedBytes;
 
-    // Usable bytes are those that are free or the member's own.
-    private (long Own, long Usable) _last;
-    private (long Usable, long At) _beforeDeletion;
-
-    public DiskSpace(DataDirectory directory, TimeProvider time)
-        : this(
-            time,
-            () => Measure(directory.Path),
-            () =>
-                directory.Bytes
-                + directory.HistoryBytes
-                + directory.Values.Bytes
-                - directory.Values.Appender.BacklogBytes,
-            () => directory.JournalBytes
-        ) { }
-
-    /// <summary>Gets the budget, from a recent measurement.</summary>
-    public DiskBudget Budget
+    /// <summary>Gets the usage, from a recent measurement.</summary>
+    public DiskUsage Usage
     {
         get
         {
@@ -57,8 +37,12 @@ internal sealed class DiskSpace(
         }
     }
 
-    /// <summary>Measures the disk, and returns the budget.</summary>
-    public DiskBudget Measure()
+    /// <summary>Creates the measurements of a data directory.</summary>
+    public static DiskSpace Of(DataDirectory directory) =>
+        new(TimeProvider.System, () => MeasureDrive(directory.Path), () => directory.JournalBytes);
+
+    /// <summary>Measures the disk, and returns the usage.</summary>
+    public DiskUsage Measure()
     {
         lock (_gate)
         {
@@ -67,112 +51,89 @@ internal sealed class DiskSpace(
         }
     }
 
-    /// <summary>Records the size of the journal and of its pinned part, and returns the budget.</summary>
-    public DiskBudget RecordJournal(long bytes, long pinnedBytes)
+    /// <summary>Records the size of the journal's records and of their pinned part, and returns the usage.</summary>
+    public DiskUsage RecordJournal(long bytes, long pinnedBytes)
     {
         lock (_gate)
         {
-            _unmeasuredBytes += Math.Abs(bytes - _budget.JournalBytes);
-            _measuredAt = _unmeasuredBytes <= _budget.FreeBytes / UnmeasuredShare ? _measuredAt : null;
-            _budget = _budget with { JournalBytes = bytes, PinnedBytes = pinnedBytes };
+            _unmeasuredBytes += Math.Abs(bytes - _recordBytes);
+            _measuredAt = _unmeasuredBytes <= _usage.FreeBytes / UnmeasuredShare ? _measuredAt : null;
+            _recordBytes = bytes;
+            _usage = _usage with { PinnedBytes = pinnedBytes };
             return GetRecent();
         }
     }
 
-    /// <summary>Records the sizes of the state and of the value files, and the quota. Returns the budget.</summary>
-    public DiskBudget RecordState(long bytes, long quotaBytes, long largeBytes = 0, long valueBytes = 0)
+    /// <summary>Records the sizes of the state and of the value files, and the quota. Returns the usage.</summary>
+    public DiskUsage RecordState(long bytes, long largeBytes, long valueBytes, long quotaBytes)
     {
         lock (_gate)
         {
-            _budget = _budget with
+            _usage = _usage with
             {
                 StateBytes = bytes,
-                QuotaBytes = quotaBytes,
                 LargeBytes = largeBytes,
                 ValueBytes = valueBytes,
+                QuotaBytes = quotaBytes,
             };
-
-            // The state may have outgrown a measurement that left out the member's own files.
-            _measuredAt = _hasSkippedOwn && _budget.ShortBytes > 0 ? null : _measuredAt;
             return GetRecent();
         }
     }
 
-    /// <summary>Records the outcome of a snapshot.</summary>
-    public void RecordSnapshot(bool hasFailed)
+    /// <summary>Records a change of the snapshots or of the history files, and renews the measurement.</summary>
+    public void Record(Func<DiskUsage, DiskUsage> change)
     {
         lock (_gate)
         {
-            _measuredAt = null;
-            _budget = _budget with { IsSnapshotFailing = hasFailed };
+            var changed = change(_usage);
+            _measuredAt = changed == _usage ? _measuredAt : null;
+            _usage = changed;
         }
     }
 
-    private static (long Total, long Free) Measure(string directory)
+    private static (long Total, long Free) MeasureDrive(string directory)
     {
         var drive = new DriveInfo(directory);
         return (drive.TotalSize, drive.AvailableFreeSpace);
     }
 
-    private static long? TryMeasure(Func<long>? measureFiles)
-    {
-        try
-        {
-            return measureFiles?.Invoke();
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            // A lack of file descriptors must not stop the acceptor, so the last measurement stands.
-            return null;
-        }
-    }
-
-    private DiskBudget GetRecent()
+    private DiskUsage GetRecent()
     {
         if (_measuredAt is not { } at || time.GetElapsedTime(at) >= CacheDuration)
         {
             var (total, free) = measure();
-            _budget = _budget with { TotalBytes = total, FreeBytes = free, OwnBytes = 0 };
-            MeasureOwn();
+            _usage = _usage with { TotalBytes = total, FreeBytes = free };
             MeasureWaste();
             _measuredAt = time.GetTimestamp();
             _unmeasuredBytes = 0;
         }
 
-        return _budget;
+        return _usage with
+        {
+            JournalBytes = _recordBytes + _wastedBytes,
+        };
     }
 
-    /// <summary>The member's own files matter only on a disk that would be short without them.</summary>
-    private void MeasureOwn()
+    /// <summary>
+    /// The journal's files are larger than its records if large writes leave their ends unused, or if old files can't
+    /// be deleted. A listing takes time, so it waits until the records have changed by a file.
+    /// </summary>
+    private void MeasureWaste()
     {
-        var free = _budget.FreeBytes;
-        _hasSkippedOwn = _budget.ShortBytes <= 0;
-        if (_hasSkippedOwn)
+        var isUnchanged = _recordBytesAtListing is { } listed && Math.Abs(_recordBytes - listed) < fileBytes;
+        if (measureJournal is null || (isUnchanged && _wastedBytes == 0))
         {
-            _last = (0, free);
             return;
         }
 
-        // A file that is created or deleted meanwhile must not make the disk seem smaller than it is.
-        var own = TryMeasure(measureOwn) ?? Math.Max(0, _last.Usable - free);
-        var freeAfter = measure().Free;
-        var usable = own + Math.Max(free, freeAfter);
-        var promised = time.GetElapsedTime(_beforeDeletion.At) < ReleaseTime ? _beforeDeletion.Usable : 0;
-        if (own < _last.Own && _last.Usable > promised)
+        try
         {
-            promised = _last.Usable;
-            _beforeDeletion = (promised, time.GetTimestamp());
+            _wastedBytes = Math.Max(0, measureJournal() - _recordBytes - (StoragePolicy.PartlyUsedFiles * fileBytes));
+            _recordBytesAtListing = _recordBytes;
         }
-
-        _last = (own, usable);
-        _budget = _budget with { FreeBytes = freeAfter, OwnBytes = Math.Max(usable, promised) - freeAfter };
-    }
-
-    /// <summary>Waste can double the size of a journal, so it matters only in a long one.</summary>
-    private void MeasureWaste()
-    {
-        var files = _budget.JournalBytes > _budget.MaxJournalBytes / 2 ? TryMeasure(measureJournal) : 0;
-        var wasted = files - _budget.JournalBytes - (PartlyUsedFiles * _budget.SegmentBytes);
-        _budget = _budget with { WastedBytes = Math.Max(0, wasted ?? _budget.WastedBytes) };
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // A lack of file descriptors must not stop the acceptor, so the last listing stands.
+        }
     }
 }

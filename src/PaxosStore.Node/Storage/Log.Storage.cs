@@ -11,7 +11,7 @@ internal static partial class Log
     [LoggerMessage(
         161,
         LogLevel.Warning,
-        "the disk is short of space, so this member gives up history: free space on it; free={FreeBytes}"
+        "the disk is short of space, so this member deletes old history: free space on it; free={FreeBytes}"
     )]
     public static partial void DiskShort(this ILogger log, long freeBytes);
 
@@ -37,8 +37,19 @@ internal static partial class Log
     [LoggerMessage(163, LogLevel.Information, "replaying the journal slot={Slot} of {Chosen}")]
     public static partial void Replaying(this ILogger log, long slot, long chosen);
 
-    [LoggerMessage(166, LogLevel.Warning, "the value files can't be cleaned, and keep their garbage for now: {Reason}")]
-    public static partial void CleaningFailed(this ILogger log, string reason);
+    [LoggerMessage(
+        166,
+        LogLevel.Warning,
+        "the garbage collection can't copy values, so garbage stays for now: {Reason}"
+    )]
+    public static partial void CollectionFailed(this ILogger log, string reason);
+
+    [LoggerMessage(
+        11,
+        LogLevel.Warning,
+        "a file that is no longer needed can't be deleted; the member tries again: {Reason}"
+    )]
+    public static partial void DeleteFailed(this ILogger log, string reason);
 
     [LoggerMessage(80, LogLevel.Warning, "the flags differ from the data directory: {What}")]
     public static partial void FlagsDiffer(this ILogger log, string what);

@@ -22,7 +22,6 @@ internal sealed class ValueCollection
     private readonly List<KvPin> _otherPins;
     private readonly IEnumerable<LargeValue> _awaitingHistory;
     private readonly Dictionary<int, long> _liveBytes = [];
-    private bool _hasMoved;
 
     /// <summary>Begins a collection. Call it on the thread that applies the log, right after the pin.</summary>
     /// <param name="files">The files.</param>
@@ -39,41 +38,22 @@ internal sealed class ValueCollection
         _awaitingHistory = awaitingHistory;
     }
 
+    /// <summary>Whether it empties every file with a notable share of garbage, even if the garbage is small.</summary>
+    public bool IsThorough { get; init; }
+
+    /// <summary>The size of the copies.</summary>
+    public long CopiedBytes { get; private set; }
+
+    /// <summary>Whether a backup or the queued history has kept a file that the state no longer needs.</summary>
+    public bool HasSparedFiles { get; private set; }
+
     /// <summary>
-    /// Whether the disk is short. Backups and history then lose the compacted values that they have not read yet, and
-    /// every file with a notable share of garbage is emptied.
+    /// Whether a thorough collection has made progress, but lacked the space to copy all that is due.
     /// </summary>
-    public bool IsUrgent { get; init; }
-
-    /// <summary>Whether only an older snapshot keeps a file from before the last erasure.</summary>
-    public bool HasErased => _files.All.Any(file => file.IsRetired && IsErased(file));
-
-    /// <summary>Whether another collection should follow soon, because this one could not do all that is due.</summary>
-    public bool IsUnfinished =>
-        _candidates.Exists(file => !file.IsRetired && (file.Damage is null ? IsErased(file) : LiveBytes(file) == 0))
-        || (IsUrgent && _hasMoved && SelectSparse().Any(file => file.Damage is null));
-
-    /// <summary>Frees first what needs no room, and then copies.</summary>
-    /// <param name="kept">The files that the member's snapshots need.</param>
-    /// <param name="getRoom">Returns the most bytes to copy.</param>
-    /// <param name="cancellation">Ends the collection.</param>
-    /// <exception cref="IOException">The disk is full, or has failed. No value has moved.</exception>
-    public void Run(IReadOnlySet<int> kept, Func<long> getRoom, CancellationToken cancellation)
-    {
-        Mark();
-        _files.FindUnused(kept).ForEach(_files.Delete);
-        try
-        {
-            Clean(getRoom(), cancellation);
-        }
-        finally
-        {
-            _files.FindUnused(kept).ForEach(_files.Delete);
-        }
-    }
+    public bool HasMoreToCopy => IsThorough && CopiedBytes > 0 && SelectSparse().Any(file => file.Damage is null);
 
     /// <summary>Counts the live bytes of each file, and retires the unused ones.</summary>
-    private void Mark()
+    public void Mark()
     {
         foreach (var value in _candidates.Count > 0 ? StoredValues.Of(_view) : [])
         {
@@ -87,7 +67,10 @@ internal sealed class ValueCollection
     /// <summary>
     /// Moves the live values of the sparsest files to new ones. A value moves once its copy is durable.
     /// </summary>
-    private void Clean(long maxBytes, CancellationToken cancellation)
+    /// <param name="maxBytes">The most bytes to copy.</param>
+    /// <param name="cancellation">Ends the collection.</param>
+    /// <exception cref="IOException">The disk is full, or has failed. No value has moved.</exception>
+    public void Copy(long maxBytes, CancellationToken cancellation)
     {
         var sparse = new HashSet<int>();
         foreach (var file in SelectSparse())
@@ -110,14 +93,14 @@ internal sealed class ValueCollection
         try
         {
             var values = StoredValues.Of(_view).Where(value => sparse.Contains(ValueFile.NumberOf(value.Location)));
-            var moves = Copy(values.OrderBy(value => value.Location), appender, cancellation);
+            var moves = Append(values.OrderBy(value => value.Location), appender, cancellation);
             appender.Flush();
             foreach (var (value, location) in moves)
             {
                 value.MoveTo(_files, location);
             }
 
-            _hasMoved = moves.Count > 0;
+            CopiedBytes = moves.DistinctBy(move => move.Location).Sum(move => (long)move.Value.Length);
             appender.Close();
         }
         finally
@@ -132,7 +115,7 @@ internal sealed class ValueCollection
     /// <summary>
     /// Copies values in the order of their locations. A damaged one stays where it is, and keeps its file.
     /// </summary>
-    private static List<(LargeValue Value, long Location)> Copy(
+    private static List<(LargeValue Value, long Location)> Append(
         IEnumerable<LargeValue> values,
         ValueAppender appender,
         CancellationToken cancellation
@@ -174,7 +157,7 @@ internal sealed class ValueCollection
     private IEnumerable<ValueFile> SelectSparse()
     {
         var used = _candidates.FindAll(file => LiveBytes(file) > 0);
-        var excessBytes = used.Sum(GarbageBytes) - _files.FileBytes - (IsUrgent ? 0 : used.Sum(LiveBytes) / 2);
+        var excessBytes = used.Sum(GarbageBytes) - _files.FileBytes - (IsThorough ? 0 : used.Sum(LiveBytes) / 2);
         foreach (var file in used.OrderBy(file => (double)LiveBytes(file) / file.Bytes))
         {
             if (IsErased(file) || file.Damage is not null || (excessBytes > 0 && GarbageBytes(file) >= file.Bytes / 8))
@@ -190,12 +173,14 @@ internal sealed class ValueCollection
         var unused = _candidates
             .Where(file => !file.IsRetired && LiveBytes(file) == 0)
             .ToDictionary(file => file.Number);
-        if (unused.Count > 0 && !IsUrgent)
+        var count = unused.Count;
+        if (count > 0)
         {
             Spare(_awaitingHistory);
             _otherPins.ForEach(pin => Spare(StoredValues.Of(pin.View)));
         }
 
+        HasSparedFiles = unused.Count < count;
         foreach (var file in unused.Values)
         {
             file.IsRetired = true;

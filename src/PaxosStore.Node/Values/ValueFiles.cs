@@ -222,16 +222,22 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         return IsRescuing;
     }
 
-    /// <summary>Returns the retired files, except those that the kept snapshots need.</summary>
-    public List<ValueFile> FindUnused(IReadOnlySet<int> kept) =>
-        [.. All.Where(file => file.IsRetired && !kept.Contains(file.Number))];
+    /// <summary>
+    /// Deletes the retired files that the snapshot does not need. A later call retries those that fail.
+    /// </summary>
+    /// <returns>The size of the deleted files, and the first error or null.</returns>
+    public (long Bytes, string? Error) DeleteUnused(IReadOnlySet<int> needed)
+    {
+        var bytes = 0L;
+        var error = Cleanup.ForEach(All.Where(file => file.IsRetired && !needed.Contains(file.Number)), file =>
+        {
+            Delete(file);
+            bytes += file.Bytes;
+        });
+        return (bytes, error?.Message);
+    }
 
-    /// <summary>Returns whether one of some files is retired.</summary>
-    public bool HasRetired(IEnumerable<int> numbers) =>
-        numbers.Any(number => _files.GetValueOrDefault(number)?.IsRetired == true);
-
-    /// <summary>Deletes an unused file. If that fails, <see cref="FindUnused"/> returns it again.</summary>
-    public void Delete(ValueFile file)
+    private void Delete(ValueFile file)
     {
         lock (_gate)
         {

@@ -196,7 +196,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         Volatile.Write(ref _hasDiskSpace, false);
         AwaitCondition(() => _member.Facts.Value.DiskLevel == DiskLevel.Full);
         var large = new byte[1 << 20];
-        var bound = (int)new DiskBudget(0, 0).MaxBacklogBytes;
+        var bound = (int)StoragePolicy.GetMaxBacklog(new DiskUsage(0, 0));
         var sent = (bound / large.Length) + 20;
         for (var slot = 1; slot <= sent; slot++)
         {
@@ -281,11 +281,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     {
         var member = _member;
         var parent = _parent.Ref;
-        var disk = new DiskSpace(
-            TimeProvider.System,
-            () => (0, Volatile.Read(ref _hasDiskSpace) ? 1L << 40 : 0),
-            () => 0
-        );
+        var disk = new DiskSpace(TimeProvider.System, () => (0, Volatile.Read(ref _hasDiskSpace) ? 1L << 40 : 0));
         return Sys.ActorOf(Props.Create(() => new AcceptorActor(member, parent, disk, NullLogger.Instance)));
     }
 

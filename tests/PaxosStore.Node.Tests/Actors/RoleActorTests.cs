@@ -9,7 +9,6 @@ using PaxosStore.Node.Facade;
 using PaxosStore.Node.Fencing;
 using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Snapshots;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Wire;
@@ -67,76 +66,6 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             isAccepted,
             _member.Routes.Accepts(new(_member.ClusterId, peer.Id, report) { SenderUrl = sender })
         );
-    }
-
-    [Fact]
-    public void An_obsolete_snapshot_transfer_is_dropped()
-    {
-        var folder = Directory.CreateTempSubdirectory("paxosstore-transfer-");
-        var files = new SnapshotFiles(folder.FullName, _directory.Values, NullLogger.Instance);
-        var snapshots = Sys.ActorOf(
-            Props.Create(() =>
-                new SnapshotActor(
-                    _member,
-                    files,
-                    new List<SnapshotManifest>(),
-                    new DiskSpace(TimeProvider.System, () => ValueTuple.Create(0L, 1L << 40), () => 0),
-                    null,
-                    NullLogger.Instance,
-                    CancellationToken.None
-                )
-            )
-        );
-        var first = new SnapshotPiece(new LogBase(new Slot(7), default, []), 3, 0, default, new byte[1]);
-        snapshots.Tell(new ReceiveSnapshotPiece(first), TestActor);
-        snapshots.Tell(new SnapshotObsolete());
-        ExpectMsg<SnapshotPieceStored>();
-
-        snapshots.Tell(new ReceiveSnapshotPiece(first with { Index = 1 }), TestActor);
-
-        ExpectMsg<SnapshotRejected>();
-        Assert.Empty(folder.GetFiles("*", SearchOption.AllDirectories));
-        folder.Delete(recursive: true);
-    }
-
-    /// <summary>The member waits for that before it releases its directory.</summary>
-    [Fact]
-    public async Task A_stopped_snapshot_actor_reports_the_end_of_its_last_write()
-    {
-        var disk = new TaskCompletionSource();
-        var measurements = 0;
-        var space = new DiskSpace(TimeProvider.System, Measure, () => 0);
-        var files = new SnapshotFiles(
-            Path.Combine(_directory.Path, "snapshots"),
-            _directory.Values,
-            NullLogger.Instance
-        );
-        SnapshotManifest[] found = [];
-        var snapshots = Sys.ActorOf(
-            Props.Create(() =>
-                new SnapshotActor(_member, files, found, space, null, NullLogger.Instance, CancellationToken.None)
-            )
-        );
-        var piece = new SnapshotPiece(new LogBase(new Slot(7), default, []), 3, 0, default, new byte[1]);
-        snapshots.Tell(new ReceiveSnapshotPiece(piece), TestActor);
-
-        await snapshots.GracefulStop(RemainingOrDefault);
-
-        var hasEndedEarly = _member.SnapshotWork.IsCompleted;
-        disk.SetResult();
-        Assert.False(hasEndedEarly);
-        await _member.SnapshotWork.WaitAsync(RemainingOrDefault);
-
-        // The actor measures first, and then the thread that creates the file.
-        (long, long) Measure()
-        {
-            if (Interlocked.Increment(ref measurements) > 1)
-            {
-                disk.Task.Wait();
-            }
-
-            return (0, 1L << 40);
-        }
     }
 
     [Fact]
@@ -261,26 +190,10 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     private IActorRef Learner(IActorRef facade, params JournalRecord[] journal)
     {
         var member = _member;
-        var startup = new StartupState(Roles(_member, journal), null, []);
-        var directory = _directory;
-        var state = _state;
+        var startup = new StartupState(Roles(_member, journal), null, null);
+        var services = CreateServices(fail: _ => { });
         var unused = CreateTestProbe().Ref;
-        return Sys.ActorOf(
-            Props.Create(() =>
-                new LearnerActor(
-                    member,
-                    startup,
-                    directory,
-                    state,
-                    facade,
-                    unused,
-                    unused,
-                    NullLogger.Instance,
-                    null,
-                    null
-                )
-            )
-        );
+        return Sys.ActorOf(Props.Create(() => new LearnerActor(member, startup, services, facade, unused)));
     }
 
     protected override void AfterAll()
@@ -301,6 +214,13 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     private IActorRef StartSupervisor(TaskCompletionSource<string> reason)
     {
         var member = _member;
+        var services = CreateServices(fail: r => reason.TrySetResult(r));
+        return Sys.ActorOf(Props.Create(() => new MemberSupervisor(member, services)), AkkaNames.RootActor);
+    }
+
+    private MemberServices CreateServices(Action<string> fail)
+    {
+        var member = _member;
         var store = new PaxosKvStore(member, _state, () => 0);
         var start = new MemberStart(
             member.Settings with
@@ -311,16 +231,15 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             NullLogger.Instance
         );
         _directory.Claim();
-        var services = new MemberServices(
+        return new MemberServices(
             _state,
             store,
             _directory,
             start,
             new SplitBrainGuard(member, _directory, tls: null, NullLogger.Instance, _ => { }, new(canceled: true)),
             NullLogger.Instance,
-            r => reason.TrySetResult(r),
+            fail,
             CancellationToken.None
         );
-        return Sys.ActorOf(Props.Create(() => new MemberSupervisor(member, services)), AkkaNames.RootActor);
     }
 }

@@ -89,7 +89,7 @@ public sealed class DisasterScenarios
     }
 
     [Fact]
-    public async Task A_new_member_catches_up_although_the_snapshots_of_the_running_leader_are_damaged()
+    public async Task A_new_member_catches_up_although_the_snapshot_of_the_running_leader_is_damaged()
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         await cluster.FillUntilTruncatedAsync("a");
@@ -193,29 +193,12 @@ public sealed class DisasterScenarios
     }
 
     [Fact]
-    public async Task A_member_with_a_damaged_snapshot_falls_back_to_the_previous_snapshot()
-    {
-        await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
-        var count = await cluster.FillUntilTruncatedAsync("a");
-        await cluster.StopAsync("a");
-        Assert.True(Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "snapshots")).Length >= 2);
-        DamageSnapshots(cluster, "a", newestOnly: true);
-        cluster.Start("a", ["a"]);
-        await cluster.ReadyAsync("a");
-        Assert.Contains(cluster.LogOf("a"), l => l.StartsWith("a snapshot is damaged", StringComparison.Ordinal));
-        for (var i = 0; i < count; i++)
-        {
-            Assert.Equal($"{i}", cluster.Local("a", $"k{i}"));
-        }
-    }
-
-    [Fact]
     public async Task A_single_member_without_a_valid_snapshot_fails_with_restore_instructions()
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         await cluster.FillUntilTruncatedAsync("a");
         await cluster.StopAsync("a");
-        DamageSnapshots(cluster, "a", newestOnly: false);
+        DamageSnapshots(cluster, "a");
         var reason = Assert.Throws<MemberStartupException>(() => cluster.Start("a", ["a"])).Message;
         Assert.Contains("paxosctl offline restore", reason, StringComparison.Ordinal);
     }
@@ -378,12 +361,9 @@ public sealed class DisasterScenarios
         Assert.Fail($"{key} is not in the journal");
     }
 
-    private static void DamageSnapshots(InProcessCluster cluster, string name, bool newestOnly)
+    private static void DamageSnapshots(InProcessCluster cluster, string name)
     {
-        var files = new DirectoryInfo(Path.Combine(cluster.DirectoryOf(name), "snapshots"))
-            .GetFiles()
-            .OrderByDescending(f => long.Parse(Path.GetFileNameWithoutExtension(f.Name)));
-        foreach (var file in files.Take(newestOnly ? 1 : int.MaxValue))
+        foreach (var file in new DirectoryInfo(Path.Combine(cluster.DirectoryOf(name), "snapshots")).GetFiles())
         {
             using var stream = file.OpenWrite();
             stream.Write(new byte[100]);

@@ -31,22 +31,17 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
         ["middle segment"] = directory => DiskDamage.Segments(directory)[1..2],
         ["last segment"] = directory => DiskDamage.Segments(directory)[^1..],
         ["every segment"] = DiskDamage.Segments,
-        ["older snapshot"] = directory => DiskDamage.Snapshots(directory)[^2..^1],
-        ["newest snapshot"] = directory => DiskDamage.Snapshots(directory)[^1..],
-        ["every snapshot"] = DiskDamage.Snapshots,
+        ["snapshot"] = DiskDamage.Snapshots,
         ["spare"] = directory => [Path.Combine(directory, "journal", "spare")],
         ["lock"] = directory => [Path.Combine(directory, "LOCK")],
     };
 
     private static readonly (int, string, string)[] DefaultCases =
     [
-        (1, "newest snapshot", "flipped"),
-        (1, "newest snapshot", "foreign"),
-        (1, "older snapshot", "empty"),
         (1, "spare", "cut"),
         (1, "lock", "missing"),
         (3, "last segment", "missing"),
-        (3, "every snapshot", "cut"),
+        (3, "snapshot", "cut"),
         (3, "identity", "flipped"),
     ];
 
@@ -105,8 +100,8 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
 
         await AssertOutcomeAsync(cluster, size, outcome);
 
-        // The member reuses the spare file, and replaces an older snapshot without reading it.
-        if (target is "spare" or "older snapshot")
+        // The member reuses the spare file.
+        if (target is "spare")
         {
             return;
         }
@@ -183,11 +178,10 @@ public sealed class DamageMatrixTests(StoppedClusters clusters) : IClassFixture<
     private static string OutcomeOf(int size, string target, string fault) =>
         (target, fault) switch
         {
-            ("spare" or "lock" or "older snapshot", _) => Serves,
+            ("spare" or "lock", _) => Serves,
             (_, "newer") => Upgrade,
-            ("newest snapshot", _) => Serves,
             ("identity", not "foreign") => size == 1 ? "paxosctl offline recover" : Serves,
-            (not "every snapshot", "foreign") => size == 1 ? Restore : Replace,
+            (not "snapshot", "foreign") => size == 1 ? Restore : Replace,
             _ => size == 1 ? Restore : Serves,
         };
 

@@ -3,7 +3,7 @@ using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Tests.Storage;
 
-/// <summary><c>DiskSpace</c> measures rarely, and a file in motion never makes a disk seem short.</summary>
+/// <summary><c>DiskSpace</c> measures rarely, but sees what the files of the journal really take.</summary>
 public sealed class DiskSpaceTests
 {
     private const long MB = 1 << 20;
@@ -12,16 +12,11 @@ public sealed class DiskSpaceTests
     private readonly FakeTimeProvider _time = new();
     private readonly DiskSpace _space;
     private long _free = Total;
-    private long _journal;
-    private Func<long> _measureOwn;
+    private Func<long> _journal = () => 0;
     private int _queries;
     private int _listings;
 
-    public DiskSpaceTests()
-    {
-        _measureOwn = () => Total - _free;
-        _space = new DiskSpace(_time, MeasureDisk, MeasureOwn, () => _journal);
-    }
+    public DiskSpaceTests() => _space = new DiskSpace(_time, MeasureDisk, MeasureJournal);
 
     [Fact]
     public void Small_writes_on_an_ample_disk_share_one_query_for_200_milliseconds()
@@ -29,81 +24,38 @@ public sealed class DiskSpaceTests
         for (var bytes = 0; bytes < MB; bytes += 1_000)
         {
             _space.RecordJournal(bytes, 0);
-            _space.RecordState(bytes, 0);
+            _space.RecordState(bytes, 0, 0, 0);
         }
 
         _free = 900 * MB;
         _time.Advance(TimeSpan.FromMilliseconds(199));
-        Assert.Equal(Total, _space.Budget.FreeBytes);
+        Assert.Equal(Total, _space.Usage.FreeBytes);
         _time.Advance(TimeSpan.FromMilliseconds(1));
-        Assert.Equal(_free, _space.Budget.FreeBytes);
-        Assert.Equal((2, 0), (_queries, _listings));
+        Assert.Equal(_free, _space.Usage.FreeBytes);
+        Assert.Equal((2, 1), (_queries, _listings));
     }
 
     [Fact]
     public void A_journal_that_grows_fast_does_not_outrun_the_measurement()
     {
         _free = 30 * MB;
-        Assert.True(_space.RecordJournal(0, 0).MayWrite(MB, isTruncating: false));
+        Assert.True(StoragePolicy.MayWrite(_space.RecordJournal(0, 0), MB, isTruncating: false));
         _free = 14 * MB;
-        Assert.False(_space.RecordJournal(MB, 0).MayWrite(MB, isTruncating: false));
+        Assert.False(StoragePolicy.MayWrite(_space.RecordJournal(MB, 0), MB, isTruncating: false));
     }
 
     [Fact]
-    public void A_state_that_grows_between_two_measurements_counts_the_own_files()
+    public void Files_that_a_truncation_has_left_count_until_they_are_gone_and_a_failed_listing_changes_nothing()
     {
-        _free = 300 * MB;
-        Assert.Equal(DiskLevel.Ample, _space.Budget.Level);
-        Assert.Equal(DiskLevel.Ample, _space.RecordState(300 * MB, 0).Level);
-    }
+        _journal = () => 124 * MB;
+        Assert.Equal(100 * MB, _space.RecordJournal(100 * MB, 0).JournalBytes);
+        Assert.Equal(100 * MB, _space.RecordJournal(MB, 0).JournalBytes);
 
-    [Theory]
-    [InlineData(100, 700)]
-    [InlineData(700, 100)]
-    public void A_file_that_comes_or_goes_during_a_measurement_does_not_count(long before, long after)
-    {
-        _free = before * MB;
-        _measureOwn = () =>
-        {
-            _free = after * MB;
-            return 300 * MB;
-        };
+        _journal = () => throw new IOException("too many open files");
+        Assert.Equal(100 * MB, _space.Measure().JournalBytes);
 
-        Assert.Equal(DiskLevel.Ample, _space.RecordState(300 * MB, 0).Level);
-    }
-
-    [Fact]
-    public void The_room_of_a_deleted_file_counts_for_two_seconds_although_it_is_not_free_yet()
-    {
-        _free = 100 * MB;
-        Assert.Equal(DiskLevel.Ample, _space.RecordState(300 * MB, 0).Level);
-        _measureOwn = () => 400 * MB;
-        Assert.Equal(DiskLevel.Ample, _space.Measure().Level);
-        _time.Advance(TimeSpan.FromSeconds(1));
-        Assert.Equal(DiskLevel.Ample, _space.Measure().Level);
-        _time.Advance(TimeSpan.FromSeconds(1));
-        Assert.Equal(DiskLevel.RefusesData, _space.Measure().Level);
-    }
-
-    [Fact]
-    public void A_foreign_file_counts_at_once_but_a_failed_listing_changes_nothing()
-    {
-        (_free, _measureOwn) = (600 * MB, () => 400 * MB);
-        Assert.Equal(DiskLevel.Ample, _space.RecordState(300 * MB, 0).Level);
-        _measureOwn = () => throw new IOException("too many open files");
-        Assert.Equal(DiskLevel.Ample, _space.Measure().Level);
-
-        (_free, _measureOwn) = (100 * MB, () => 400 * MB);
-        Assert.Equal(DiskLevel.RefusesData, _space.Measure().Level);
-    }
-
-    [Theory]
-    [InlineData(110, false)]
-    [InlineData(160, true)]
-    public void The_unused_ends_of_the_files_count_towards_the_limit_of_the_journal(long files, bool isAtLimit)
-    {
-        _journal = files * MB;
-        Assert.Equal(isAtLimit, _space.RecordJournal(100 * MB, 0).IsJournalAtLimit);
+        _journal = () => 16 * MB;
+        Assert.Equal(MB, _space.Measure().JournalBytes);
     }
 
     private (long, long) MeasureDisk()
@@ -112,9 +64,9 @@ public sealed class DiskSpaceTests
         return (Total, _free);
     }
 
-    private long MeasureOwn()
+    private long MeasureJournal()
     {
         _listings++;
-        return _measureOwn();
+        return _journal();
     }
 }

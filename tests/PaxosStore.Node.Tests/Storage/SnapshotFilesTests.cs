@@ -129,7 +129,7 @@ public sealed class SnapshotFilesTests : IDisposable
     public void Reading_a_missing_snapshot_throws()
     {
         var manifest = Write(7, 10);
-        Files().Delete(7);
+        Files().DeleteAllExcept(kept: null);
         Assert.Throws<SnapshotCorruptException>(() => Files().ReadPiece(manifest, 0));
     }
 

@@ -372,7 +372,7 @@ internal sealed partial class Simulation : IRun
         if (Disks is not null && IsStill(node, e) && HasStarted(node, Role.Acceptor) && HasStarted(node, Role.Learner))
         {
             Disks.Write(node);
-            Disks.DropOlderSnapshotIfNeeded(node);
+            Disks.FreeSpace(node);
             Storage.TakeSnapshotIfDue(node);
         }
 

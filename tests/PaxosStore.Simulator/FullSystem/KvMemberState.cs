@@ -3,7 +3,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Actors;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Simulator.FullSystem;
 
@@ -21,7 +21,8 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
     // those slots.
     private const int DigestEvery = 4;
 
-    private SnapshotTrigger _trigger = null!;
+    private StoragePolicy _policy = null!;
+    private long _snapshotBytes;
     private IEnumerator<ReadOnlyMemory<byte>>? _writing;
     private List<byte>? _written;
     private ulong? _digest;
@@ -42,6 +43,14 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
     /// <summary>In a quarter of the runs a share holds only a few requests, so that batches defer the others.</summary>
     private long Share => plan.Seed % 4 == 3 ? 1 + (long)(plan.Seed / 4 % 40) : BatchBudget.DefaultShare;
 
+    private DiskUsage Usage =>
+        new(0, 1L << 40)
+        {
+            StateBytes = Machine.View.Held.Bytes,
+            SnapshotBytes = _snapshotBytes,
+            FileBytes = MinLogBytes / 2,
+        };
+
     public static KvStateMachine CreateMachine() => new(CreateState());
 
     /// <summary>Creates an empty state in which Consul's clients compete with etcd's for the same keys.</summary>
@@ -51,7 +60,8 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
     public void Reset()
     {
         Machine = CreateMachine();
-        _trigger = new SnapshotTrigger(plan.Extras.SnapshotEvery, 0, MinLogBytes);
+        _policy = new StoragePolicy(plan.Extras.SnapshotEvery);
+        _snapshotBytes = 0;
         _writing = null;
         _written = null;
         _digest = null;
@@ -81,17 +91,24 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
         }
 
         _digest = null;
-        _trigger.OnApplied(value.Size);
+        _policy.OnApplied(value.Size);
         WriteNextChunk();
     }
 
-    public bool WantsSnapshot(int slots) => Applied % DigestEvery == 0 && _trigger.IsDue(Machine.View.Held.Bytes);
+    public bool WantsSnapshot(int slots) =>
+        Applied % DigestEvery == 0 && _policy.Decide(Usage, Applied, TimeSpan.Zero) != SnapshotKind.None;
 
-    public void Serving(SnapshotRequest request) => _trigger.OnPieceRequested(request);
+    public void Serving(SnapshotRequest request)
+    {
+        if (request.Index > 0)
+        {
+            _policy.OnPieceServed(TimeSpan.Zero);
+        }
+    }
 
     public Func<byte[]> Save()
     {
-        _trigger.OnSnapshotStarted();
+        _policy.OnSnapshotStarted(SnapshotKind.Regular, Usage, Applied, TimeSpan.Zero);
         var pin = Machine.PinView();
         var writing = KvSnapshot.Write(pin.View, ChunkBytes).GetEnumerator();
         var written = new List<byte>();
@@ -106,7 +123,8 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
 
             pin.Dispose();
             _writing = null;
-            _trigger.OnSnapshotFinished(written.Count);
+            _policy.OnSnapshotEnded(isWritten: true, freedBytes: 0, TimeSpan.Zero);
+            _snapshotBytes = written.Count;
             return Tampering.WithSnapshot(defects.SystemDefect, [.. written]);
         };
     }
@@ -132,7 +150,8 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
     {
         Machine = StateIn(saved);
         _digest = null;
-        _trigger = new SnapshotTrigger(plan.Extras.SnapshotEvery, saved.Length, MinLogBytes);
+        _policy = new StoragePolicy(plan.Extras.SnapshotEvery);
+        _snapshotBytes = saved.Length;
     }
 
     public void Install(byte[] saved)
@@ -147,7 +166,7 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
         }
 
         _digest = null;
-        _trigger.OnSnapshotFinished(saved.Length);
+        _snapshotBytes = saved.Length;
     }
 
     public IMemberState Read(byte[] saved)

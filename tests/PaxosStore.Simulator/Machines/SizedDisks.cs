@@ -5,12 +5,15 @@ using PaxosStore.Node.Storage;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Gives the disks a size, and drives the product's <see cref="DiskBudget"/> as the actors of a member do. The clients
-/// ignore its level, like deletes and renewals.
+/// Gives the disks a size, and drives the product's <see cref="StoragePolicy"/> as the actors of a member do. The
+/// clients ignore its level, like deletes and renewals.
 /// </summary>
 internal sealed class SizedDisks(Simulation sim, Plan plan)
 {
     private const int SegmentBytes = DiskPlans.SegmentBytes;
+
+    // The policy pauses for about one election timeout of the product.
+    private const double TimeScale = 1_000_000.0 / Plan.ElectionTimeout;
 
     private readonly Disk[] _disks = [.. plan.Disks!.Select(disk => new Disk(disk))];
 
@@ -25,7 +28,7 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
         _disks[node.Index] = new Disk(old.Plan) { ForeignBytes = old.ForeignBytes };
     }
 
-    public void OnApplied(SimMember node, ChosenValue chosen) => _disks[node.Index].LogBytes += chosen.Value.Size;
+    public void OnApplied(SimMember node, ChosenValue chosen) => _disks[node.Index].Policy.OnApplied(chosen.Value.Size);
 
     // The journal.
 
@@ -40,15 +43,18 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
     public void Write(SimMember node)
     {
         var disk = _disks[node.Index];
-        var budget = Measure(node);
+        var usage = Measure(node);
         var isTruncating = node.Roles.IsTruncating && Defect != DiskDefect.TruncationWaits;
         if (Defect == DiskDefect.JournalHasNoLimit)
         {
-            budget = budget with { JournalBytes = 0, PinnedBytes = 0 };
+            usage = usage with { JournalBytes = 0, PinnedBytes = 0 };
         }
 
-        node.Roles.MaxBacklogBytes = budget.MaxBacklogBytes;
-        if (Defect != DiskDefect.WritesWithoutRoom && !budget.MayWrite(GetSize(disk.Unwritten), isTruncating))
+        node.Roles.MaxBacklogBytes = StoragePolicy.GetMaxBacklog(usage);
+        if (
+            Defect != DiskDefect.WritesWithoutRoom
+            && !StoragePolicy.MayWrite(usage, GetSize(disk.Unwritten), isTruncating)
+        )
         {
             sim.Counters.WritesWithoutRoom += disk.Unwritten.IsEmpty ? 0 : 1;
             if (node.Roles.TakeReplacedWrites() is > 0 and var through)
@@ -66,12 +72,18 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
 
     // Snapshots.
 
-    /// <summary>Gives up the older snapshot if the disk needs its room.</summary>
-    public void DropOlderSnapshotIfNeeded(SimMember node)
+    /// <summary>Deletes the old snapshot, and the log before the new one if the disk needs its space.</summary>
+    public void FreeSpace(SimMember node)
     {
-        if (node.Writing is null && Measure(node).KeepsOneSnapshot)
+        if (node.Snapshots.Newest is not { } newest)
         {
-            KeepOneSnapshot(node);
+            return;
+        }
+
+        node.Snapshots.KeepNewest();
+        if (Defect != DiskDefect.KeepsOlderLog && StoragePolicy.IsUnderPressure(Measure(node)))
+        {
+            sim.SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(newest.Base));
         }
     }
 
@@ -79,60 +91,54 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
     public bool TryBeginSnapshot(SimMember node, bool isDue)
     {
         var disk = _disks[node.Index];
-        var budget = Measure(node);
-        var lastBytes = node.Snapshots.Newest?.Data.Length ?? 0;
-        isDue |= disk.RetriesAt is not null || budget.IsSnapshotUrgent(disk.LogBytes, lastBytes);
-        if (!isDue || sim.Now < disk.RetriesAt || node.Learner.IsFetchingSnapshot)
+        var now = node.Elapsed(sim.Now) * TimeScale;
+        if (isDue && !disk.IsFailing)
+        {
+            disk.Policy.Request(SnapshotKind.Regular, isUrgent: true);
+        }
+
+        var kind = disk.Policy.Decide(Measure(node), node.State.Applied, now);
+        if (kind == SnapshotKind.None || node.Learner.IsFetchingSnapshot)
         {
             return false;
         }
 
-        (disk.RetriesAt, disk.LogBytes, node.SinceSnapshot, node.IncomingSnapshot) = (null, 0, 0, null);
-        if (node.State.Applied == (node.Snapshots.Newest?.Slot.Number ?? 0))
-        {
-            return false;
-        }
-
-        if (!MakeRoom(node))
-        {
-            Fail(disk);
-            return false;
-        }
-
-        return true;
+        node.SinceSnapshot = 0;
+        node.IncomingSnapshot = null;
+        FreeSpace(node);
+        disk.Policy.OnSnapshotStarted(kind, Measure(node), node.State.Applied, now);
+        return StoragePolicy.Fits(Measure(node), StateBytes) || End(node, isWritten: false);
     }
 
-    /// <summary>Returns whether the snapshot that ends now has failed.</summary>
-    public bool HasSnapshotFailed(SimMember node)
+    /// <summary>Returns whether the snapshot that ends now is written.</summary>
+    public bool TryEndSnapshot(SimMember node)
     {
-        var disk = _disks[node.Index];
-        var hasFailed =
-            !sim.End.HasBegun && sim.Now >= disk.Plan.FailsFrom && sim.Now < disk.Plan.FailsFrom + disk.Plan.FailsFor;
-        if (hasFailed)
-        {
-            Fail(disk);
-        }
-
-        return hasFailed;
+        var plan = _disks[node.Index].Plan;
+        return End(node, sim.End.HasBegun || sim.Now < plan.FailsFrom || sim.Now >= plan.FailsFrom + plan.FailsFor);
     }
 
     /// <summary>Returns whether a snapshot from a peer has room.</summary>
-    public bool TryBeginTransfer(SimMember node) => (node.Writing is null || FitsBesideOthers(node)) && MakeRoom(node);
+    public bool TryBeginTransfer(SimMember node)
+    {
+        FreeSpace(node);
+        return node.Writing is null && StoragePolicy.Fits(Measure(node), StateBytes);
+    }
 
     /// <summary>Checks the files of a node that has just taken room for a write or a snapshot.</summary>
     public void Check(SimMember node)
     {
-        var budget = Measure(node);
-        if (budget.FreeBytes < 0)
+        var usage = Measure(node);
+        if (usage.FreeBytes < 0)
         {
-            throw new ViolationException("disk overflows", $"n{node.Index + 1} lacks {-budget.FreeBytes} B");
+            throw new ViolationException("disk overflows", $"n{node.Index + 1} lacks {-usage.FreeBytes} B");
         }
 
-        if (budget.OwnBytes > budget.MaxBytes)
+        var (own, bound) = (GetJournalFileBytes(node) + GetSnapshotFileBytes(node), StoragePolicy.GetBound(usage));
+        if (own > bound)
         {
             throw new ViolationException(
                 "files exceed their bound",
-                $"n{node.Index + 1} has {budget.OwnBytes} B of {budget.MaxBytes}, journal {budget.JournalBytes} B"
+                $"n{node.Index + 1} has {own} B of {bound}, journal {usage.JournalBytes} B"
             );
         }
     }
@@ -151,48 +157,33 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
         StateBytes
         * (node.Snapshots.All.Count + (node.Writing is null ? 0 : 1) + (node.IncomingSnapshot is null ? 0 : 1));
 
-    private void Fail(Disk disk)
+    private bool End(SimMember node, bool isWritten)
     {
-        sim.Counters.SnapshotsFailed++;
-        disk.RetriesAt = Defect == DiskDefect.SnapshotNotRetried ? null : sim.Now + Plan.ElectionTimeout;
-    }
-
-    private bool FitsBesideOthers(SimMember node) => Measure(node).FitsBeside(StateBytes, GetSnapshotFileBytes(node));
-
-    private bool MakeRoom(SimMember node)
-    {
-        if (!FitsBesideOthers(node))
-        {
-            KeepOneSnapshot(node);
-        }
-
-        return Measure(node).Fits(StateBytes);
-    }
-
-    private void KeepOneSnapshot(SimMember node)
-    {
-        if (Defect != DiskDefect.KeepsTwoSnapshots && node.Snapshots.Newest is { } newest)
-        {
-            node.Snapshots.KeepNewest();
-            sim.SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(newest.Base));
-        }
+        var disk = _disks[node.Index];
+        sim.Counters.SnapshotsFailed += isWritten ? 0 : 1;
+        disk.IsFailing = !isWritten;
+        var now = node.Elapsed(sim.Now) * TimeScale;
+        disk.Policy.OnSnapshotEnded(isWritten || Defect == DiskDefect.SnapshotNotRetried, freedBytes: 0, now);
+        return isWritten;
     }
 
     /// <summary>The foreign file takes only free space, and goes when the faults end.</summary>
-    private DiskBudget Measure(SimMember node)
+    private DiskUsage Measure(SimMember node)
     {
         var disk = _disks[node.Index];
         var (size, own) = (disk.Plan.Bytes, GetJournalFileBytes(node) + GetSnapshotFileBytes(node));
         var wanted = Math.Min(size * (sim.Now - disk.Plan.FillsFrom) / disk.Plan.FillsFor, size - own);
         disk.ForeignBytes = sim.End.HasBegun ? 0 : Math.Max(disk.ForeignBytes, wanted);
-        return new DiskBudget(size, size - own - disk.ForeignBytes)
+        return new DiskUsage(size, size - own - disk.ForeignBytes)
         {
-            OwnBytes = own,
+            SnapshotBytes = node.Snapshots.Newest is null ? 0 : StateBytes,
+            NewSnapshotBytes = node.Writing is null && node.IncomingSnapshot is null ? 0 : StateBytes,
+            IsSnapshotFailing = disk.IsFailing,
             JournalBytes = node.Roles.JournalBytes,
             PinnedBytes = node.Roles.PinnedBytes,
             StateBytes = StateBytes,
             QuotaBytes = DiskPlans.QuotaBytes,
-            SegmentBytes = SegmentBytes,
+            FileBytes = SegmentBytes,
         };
     }
 
@@ -205,10 +196,8 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
         /// <summary>Gets or sets the write that waits for room.</summary>
         public ImmutableArray<JournalRecord> Unwritten { get; set; } = [];
 
-        /// <summary>Gets or sets the size of the values that were applied since the last snapshot began.</summary>
-        public long LogBytes { get; set; }
+        public StoragePolicy Policy { get; } = new(maxSlots: long.MaxValue);
 
-        /// <summary>Gets or sets when a failed snapshot is repeated.</summary>
-        public long? RetriesAt { get; set; }
+        public bool IsFailing { get; set; }
     }
 }

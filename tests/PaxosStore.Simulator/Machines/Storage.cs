@@ -50,7 +50,7 @@ internal sealed class Storage(
     {
         var (covers, data) = node.Writing!.Value;
         node.Writing = null;
-        if (sim.Disks?.HasSnapshotFailed(node) == true)
+        if (sim.Disks?.TryEndSnapshot(node) == false)
         {
             return;
         }
@@ -68,7 +68,7 @@ internal sealed class Storage(
             sim.SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(older.Base));
         }
 
-        sim.Disks?.DropOlderSnapshotIfNeeded(node);
+        sim.Disks?.FreeSpace(node);
 
         // The acceptor must refuse to truncate slots that are not chosen.
         var acceptor = node.Acceptor;

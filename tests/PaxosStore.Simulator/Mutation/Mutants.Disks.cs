@@ -8,7 +8,7 @@ internal enum DiskDefect
     JournalHasNoLimit,
     TruncationWaits,
     SnapshotNotRetried,
-    KeepsTwoSnapshots,
+    KeepsOlderLog,
 }
 
 /// <summary>Mutants of the bounds on disk.</summary>
@@ -33,9 +33,9 @@ internal sealed partial record Mutant
                 DiskDefect.SnapshotNotRetried
             ),
             CreateDiskMutant(
-                "keeps-two-snapshots",
-                "the older snapshot stays although the disk needs its room",
-                DiskDefect.KeepsTwoSnapshots
+                "keeps-older-log",
+                "the log before the snapshot stays although the disk needs its space",
+                DiskDefect.KeepsOlderLog
             ),
         ];
 

@@ -16,7 +16,7 @@ internal static class DiskPlans
     /// <summary>All seeds from here to <see cref="ValuePlans.First"/> give such runs.</summary>
     public const ulong First = 1UL << 45;
 
-    /// <summary>The scale of <see cref="DiskBudget"/>: a few records.</summary>
+    /// <summary>The scale of <see cref="DiskUsage"/>: a few records.</summary>
     public const int SegmentBytes = 2_048;
 
     public const int QuotaBytes = 8 * SegmentBytes;

@@ -19,7 +19,7 @@ internal sealed class ValueMember : IDisposable
 {
     public const int FileBytes = 4_096;
 
-    private static readonly DiskSpace Space = new(TimeProvider.System, () => (0, 1L << 40), () => 0);
+    private static readonly DiskSpace Space = new(TimeProvider.System, () => (0, 1L << 40));
 
     private readonly SimulatedValueDisk _disk;
     private readonly ValueLog _log;
@@ -60,17 +60,10 @@ internal sealed class ValueMember : IDisposable
         _defect == ValueDefect.DeletesUnderSnapshot ? [] : [.. _kept.SelectMany(manifest => manifest.Locations.Files)];
 
     /// <summary>Loads a snapshot. Each kept one must be usable, since the log may begin there.</summary>
-    /// <param name="skipsNewest">Whether the newest of two counts as damaged.</param>
-    public void Start(bool skipsNewest)
+    public void Start()
     {
         Values.Open();
-        var manifests = _files.List().ToList();
-        if (skipsNewest && manifests.Count > 1)
-        {
-            _files.Delete(manifests[0].Slot);
-            manifests.RemoveAt(0);
-        }
-
+        var manifests = _files.List().Take(1).ToList();
         var survey = SnapshotSurvey.Read(_files, manifests, owner: 0, NullLogger.Instance);
         if (Values.Damaged.Count > 0)
         {
@@ -85,7 +78,8 @@ internal sealed class ValueMember : IDisposable
 
         _kept.AddRange(survey.Usable);
         var kept = _kept.SelectMany(manifest => manifest.Locations.Files).ToHashSet();
-        Values.All.Where(file => !kept.Contains(file.Number)).ToList().ForEach(Values.Delete);
+        Values.All.Where(file => !kept.Contains(file.Number)).ToList().ForEach(file => file.IsRetired = true);
+        Values.DeleteUnused(kept);
         if (survey.State is { } loaded)
         {
             Values.Appender.SetErasure(loaded.View.Cluster.ErasedAtSlot);
@@ -130,13 +124,12 @@ internal sealed class ValueMember : IDisposable
         if (_snapshot is not var (pin, collection, hasRun))
         {
             pin = State.PinView(isOptional: false);
-            var dropsPins = isUrgent || _defect == ValueDefect.DeletesUnderPin;
-            _snapshot = (pin, new ValueCollection(Values, State, pin, []) { IsUrgent = dropsPins }, false);
-            if (isUrgent)
+            if (_defect == ValueDefect.DeletesUnderPin)
             {
-                EndBackup();
+                _backup?.Dispose();
             }
 
+            _snapshot = (pin, new ValueCollection(Values, State, pin, []) { IsThorough = isUrgent }, false);
             return null;
         }
 
@@ -144,7 +137,9 @@ internal sealed class ValueMember : IDisposable
         {
             _snapshot = (pin, collection, true);
             _disk.SkipsFlushes = _defect == ValueDefect.MoveBeforeCopy;
-            collection.Run(KeptFiles, () => roomBytes, CancellationToken.None);
+            collection.Mark();
+            Values.DeleteUnused(KeptFiles);
+            collection.Copy(roomBytes, CancellationToken.None);
             return null;
         }
 
@@ -153,7 +148,7 @@ internal sealed class ValueMember : IDisposable
             _snapshot = null;
             _disk.SkipsFlushes = _defect == ValueDefect.SnapshotBeforeValues;
             Add(_files.Write(pin.View, BaseAt(pin.View.AppliedSlot), Space, CancellationToken.None));
-            Keep(collection.HasErased || collection.IsUrgent ? 1 : 2);
+            KeepNewest();
             return collection;
         }
     }
@@ -165,14 +160,12 @@ internal sealed class ValueMember : IDisposable
     {
         var manifest = peer._kept[0];
         var first = new SnapshotPiece(manifest.Base, manifest.TransferPieces, 0, manifest.Sha256, default);
-        using var receiver = new SnapshotReceiver(first, Values, Task.CompletedTask, () =>
-            _files.Create(manifest.Slot)
-        );
+        using var receiver = new SnapshotReceiver(first, Values, () => _files.Create(manifest.Slot));
         _disk.SkipsFlushes = _defect == ValueDefect.InstallBeforeValues;
         for (var index = 0; index < manifest.TransferPieces; index++)
         {
             var piece = first with { Index = index, Data = peer._files.ReadPiece(manifest, index) };
-            receiver.AddAsync(piece).GetAwaiter().GetResult();
+            receiver.Add(piece);
         }
 
         _received = receiver.Complete();
@@ -182,7 +175,7 @@ internal sealed class ValueMember : IDisposable
         }
 
         Add(_received.Manifest);
-        Keep(2);
+        KeepNewest();
     }
 
     /// <summary>Returns whether a received snapshot was waiting.</summary>
@@ -219,7 +212,7 @@ internal sealed class ValueMember : IDisposable
         }
     }
 
-    private void EndBackup()
+    public void EndBackup()
     {
         _backup?.Dispose();
         _backup = null;
@@ -232,14 +225,10 @@ internal sealed class ValueMember : IDisposable
         _kept.Sort((x, y) => y.Slot.CompareTo(x.Slot));
     }
 
-    private void Keep(int count)
+    private void KeepNewest()
     {
-        foreach (var old in _kept.Skip(count).ToList())
-        {
-            _kept.Remove(old);
-            _files.Delete(old.Slot);
-        }
-
-        Values.FindUnused(KeptFiles).ForEach(Values.Delete);
+        _kept.RemoveRange(1, _kept.Count - 1);
+        _files.DeleteAllExcept(_kept[0]);
+        Values.DeleteUnused(KeptFiles);
     }
 }

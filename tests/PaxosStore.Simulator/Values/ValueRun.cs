@@ -188,7 +188,7 @@ internal sealed class ValueRun : IRun
         host.Member.Dispose();
         host.Disk.Crash();
         host.Disk.CrashesIn = _random.Below(8) == 0 ? 1 : 0;
-        Start(host).Start(skipsNewest: _random.Below(4) == 0);
+        Start(host).Start();
         host.Member.Check();
     }
 
@@ -219,7 +219,7 @@ internal sealed class ValueRun : IRun
             if (host.Member.Values.Appender.FlushError is not null)
             {
                 host.Disk.Crash();
-                Start(host).Start(skipsNewest: false);
+                Start(host).Start();
             }
 
             Settle(host.Member);
@@ -240,6 +240,7 @@ internal sealed class ValueRun : IRun
     {
         const int MaxCollections = 30;
         member.Install();
+        member.EndBackup();
         while (member.IsBusy)
         {
             member.StepSnapshot(isUrgent: true, roomBytes: 0);
@@ -248,7 +249,7 @@ internal sealed class ValueRun : IRun
         Apply(member, (int)(_log.LastSlot - member.Slot));
         for (
             var stage = 0;
-            member.StepSnapshot(isUrgent: true, 4 * ValueMember.FileBytes) is not { IsUnfinished: false };
+            member.StepSnapshot(isUrgent: true, 4 * ValueMember.FileBytes) is not { HasMoreToCopy: false };
             stage++
         )
         {

@@ -1,0 +1,163 @@
+using PaxosStore.Consensus;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Node.Snapshots;
+
+/// <summary>Sends the snapshot to peers, and receives theirs.</summary>
+internal sealed partial class SnapshotKeeper
+{
+    private SnapshotReceiver? _receiver;
+    private SnapshotManifest? _damaged;
+
+    // Whether background work uses the receiver.
+    private bool _isReceiving;
+
+    /// <summary>Answers a peer's request for a piece of the snapshot.</summary>
+    public void Serve(MemberId to, SnapshotRequest request)
+    {
+        if (
+            _kept is not { } kept
+            || ReferenceEquals(kept, _damaged)
+            || (request.Slot != Slot.Zero && request.Slot.Number != kept.Slot)
+            || kept.Slot <= request.Above.Number
+            || request.Index < 0
+            || request.Index >= kept.TransferPieces
+        )
+        {
+            _host.Send(new Outgoing(to, Role.Learner, new SnapshotGone(request.Slot)));
+            return;
+        }
+
+        if (request.Index > 0)
+        {
+            _policy.OnPieceServed(_host.Now);
+        }
+
+        _host.RunInBackground(Send, OnSent);
+
+        void Send()
+        {
+            var data = _files.ReadPiece(kept, request.Index);
+            var piece = new SnapshotPiece(kept.Base, kept.TransferPieces, request.Index, kept.Sha256, data);
+            _host.Send(new Outgoing(to, Role.Learner, piece));
+        }
+
+        void OnSent(Exception? error)
+        {
+            if (error is null)
+            {
+                return;
+            }
+
+            // A snapshot that has been replaced meanwhile is not damaged. Nor is one that names a damaged value.
+            if (error is not KvException && ReferenceEquals(kept, _kept) && !ReferenceEquals(kept, _damaged))
+            {
+                _damaged = kept;
+                _log.SnapshotDamaged(error.Message);
+                RequestSnapshot();
+            }
+
+            _host.Send(new Outgoing(to, Role.Learner, new SnapshotGone(request.Slot)));
+        }
+    }
+
+    /// <summary>Stores a piece that the learner has fetched, and installs the snapshot after its last piece.</summary>
+    public void Receive(SnapshotPiece piece)
+    {
+        // The reserve has space for one new snapshot. The learner asks again, and this member begins no other snapshot
+        // of its own before its log has grown.
+        if (_policy.IsRunning || _isDeleting || _isReceiving)
+        {
+            _roles.AbandonSnapshotTransfer();
+            return;
+        }
+
+        if (piece.Index == 0)
+        {
+            DropReceiver();
+            var bytes = (long)piece.Count * SnapshotFiles.PieceBytes;
+            _receiver = new SnapshotReceiver(piece, Values, () =>
+                _files.Create(piece.Base.Through.Number, bytes, _disk)
+            );
+        }
+
+        if (_receiver is not { } receiver)
+        {
+            Reject("its beginning is missing");
+            return;
+        }
+
+        RunReceiver(() => receiver.Add(piece), () => OnPieceStored(receiver, piece));
+    }
+
+    private void OnPieceStored(SnapshotReceiver receiver, SnapshotPiece piece)
+    {
+        if (piece.Index % Math.Max(1, piece.Count / 10) == 0)
+        {
+            _log.SnapshotPiece(receiver.Slot, piece.Index + 1, piece.Count);
+        }
+
+        var stateBytes = receiver.StateBytes;
+        if (piece.Index + 1 == piece.Count)
+        {
+            CompletedSnapshot? completed = null;
+            RunReceiver(() => completed = receiver.Complete(), () => Install(completed!));
+        }
+
+        _host.OnPieceStored(stateBytes);
+    }
+
+    private void Install(CompletedSnapshot snapshot)
+    {
+        _receiver = null;
+        _kept = _kept?.Slot > snapshot.Manifest.Slot ? _kept : snapshot.Manifest;
+        Status = Status with { Error = null };
+        DeleteUnusedFiles(then: _ => { });
+        _host.Install(snapshot);
+
+        // Only now may a collection consider these files, because the state refers to their values.
+        snapshot.Values.Close();
+        Truncate(_kept.Base);
+        RequestIfErased();
+    }
+
+    private void RunReceiver(Action work, Action then)
+    {
+        _isReceiving = true;
+        _host.RunInBackground(work, error =>
+        {
+            _isReceiving = false;
+            if (error is null)
+            {
+                then();
+            }
+            else
+            {
+                Reject(error.Message);
+            }
+        });
+    }
+
+    private void Reject(string reason)
+    {
+        if (!_stopping.IsCancellationRequested && _logThrottle.ShouldLog(reason))
+        {
+            _log.SnapshotRejected(reason);
+        }
+
+        DropReceiver();
+        _roles.AbandonSnapshotTransfer();
+    }
+
+    /// <summary>Frees an unfinished transfer, which can hold almost a second state.</summary>
+    private void DropReceiver()
+    {
+        if (_receiver is not null && !_isReceiving)
+        {
+            _receiver.Dispose();
+            _receiver = null;
+            _mayHaveUnusedFiles = true;
+            RecordSnapshot();
+        }
+    }
+}

@@ -1,0 +1,337 @@
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Watch;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Storage;
+using PaxosStore.Node.Values;
+
+namespace PaxosStore.Node.Snapshots;
+
+/// <summary>
+/// Carries out the decisions of the <see cref="StoragePolicy"/> in the order that survives a crash at any point:
+/// collect garbage, make the values durable, write the snapshot, and only then truncate the log and delete the old
+/// files. It keeps one snapshot, and exchanges it with peers.
+/// </summary>
+/// <remarks>
+/// It belongs to the thread that applies the log, and leaves all waiting for the disk to its host. So the simulator
+/// drives the same code as a member. See <c>docs/design/storage.md</c>.
+/// </remarks>
+internal sealed partial class SnapshotKeeper : IDisposable
+{
+    private static readonly TimeSpan DeleteRetryDelay = TimeSpan.FromSeconds(5);
+
+    private readonly ISnapshotHost _host;
+    private readonly StoragePolicy _policy;
+    private readonly Roles _roles;
+    private readonly KvStateMachine _state;
+    private readonly SnapshotFiles _files;
+    private readonly DiskSpace _disk;
+    private readonly ILogger _log;
+    private readonly CancellationToken _stopping;
+    private readonly LogThrottle _logThrottle = new(TimeProvider.System);
+    private volatile SnapshotManifest? _kept;
+    private long _coveredRepairs;
+    private bool _hasSparedGarbage;
+    private bool _mayHaveUnusedFiles = true;
+    private bool _isDeleting;
+    private TimeSpan _nextDeleteAt;
+
+    /// <param name="host">The member.</param>
+    /// <param name="policy">Its policy.</param>
+    /// <param name="roles">Its roles, of which this class uses the learner.</param>
+    /// <param name="state">Its state machine.</param>
+    /// <param name="files">Its snapshot files and value files.</param>
+    /// <param name="kept">The snapshot that the start has loaded, or null.</param>
+    /// <param name="disk">Its disk.</param>
+    /// <param name="log">The log.</param>
+    /// <param name="stopping">Ends the background work.</param>
+    public SnapshotKeeper(
+        ISnapshotHost host,
+        StoragePolicy policy,
+        Roles roles,
+        KvStateMachine state,
+        SnapshotFiles files,
+        SnapshotManifest? kept,
+        DiskSpace disk,
+        ILogger log,
+        CancellationToken stopping
+    )
+    {
+        _host = host;
+        _policy = policy;
+        _roles = roles;
+        _state = state;
+        _files = files;
+        _kept = kept;
+        _disk = disk;
+        _log = log;
+        _stopping = stopping;
+        RecordSnapshot();
+        RequestIfErased();
+    }
+
+    /// <summary>Gets the status. It changes only during a call of this class or of its completions.</summary>
+    public SnapshotStatus Status { get; private set; }
+
+    /// <summary>Gets the member's snapshot, or null. Any thread may read it.</summary>
+    public SnapshotManifest? Kept => _kept;
+
+    private ValueFiles Values => _files.Values;
+
+    /// <inheritdoc cref="StoragePolicy.OnApplied"/>
+    public void OnApplied(long valueBytes, long work) => _policy.OnApplied(valueBytes, work);
+
+    /// <summary>Asks for a new snapshot, because the kept one or the journal is damaged.</summary>
+    public void RequestSnapshot() => _policy.Request(SnapshotKind.Regular);
+
+    /// <summary>Asks for a snapshot that frees all the space that it can; see <see cref="Status"/>.</summary>
+    public void Defragment() => _policy.Request(SnapshotKind.Thorough, isUrgent: true);
+
+    /// <summary>Starts the work that time or other users of the disk have made due.</summary>
+    public void Tick()
+    {
+        var view = _state.View;
+        if (_policy.TryBeginErasure(view.Cluster.ErasedAtSlot, _host.Now))
+        {
+            _host.RenewJournal();
+        }
+
+        // The snapshot still names the damaged location of a repaired value, for a restart and for a peer.
+        if (Values.Repairs > _coveredRepairs)
+        {
+            _coveredRepairs = Values.Repairs;
+            RequestSnapshot();
+        }
+
+        if (_hasSparedGarbage && !_host.HasQueuedHistory && _state.Pins.Count == 0)
+        {
+            _hasSparedGarbage = false;
+            _policy.OnReadersEnded();
+        }
+
+        // The log before the snapshot serves only peers that lag, and the next snapshot may need its space.
+        if (_kept is { } kept && StoragePolicy.IsUnderPressure(RecordState()))
+        {
+            Truncate(kept.Base);
+        }
+
+        TakeSnapshotIfDue();
+        DeleteIfDue();
+        Status = Status with { AwaitsSlot = _policy.AwaitsSlot(view.AppliedSlot, _host.Now) };
+    }
+
+    /// <summary>Starts a snapshot if one is due. Call it after the learner has applied values.</summary>
+    public void TakeSnapshotIfDue()
+    {
+        var slot = _state.View.AppliedSlot;
+        if (slot >= _receiver?.Slot)
+        {
+            DropReceiver();
+        }
+
+        var usage = RecordState();
+        var kind = _policy.Decide(usage, slot, _host.Now);
+        if (kind == SnapshotKind.None || _roles.Learner.IsFetchingSnapshot || _isReceiving || _isDeleting)
+        {
+            return;
+        }
+
+        DropReceiver();
+        _policy.OnSnapshotStarted(kind, usage, slot, _host.Now);
+        var pin = _state.PinView(isOptional: false);
+        var collection = new ValueCollection(Values, _state, pin, _host.GetQueuedHistory())
+        {
+            IsThorough = kind == SnapshotKind.Thorough,
+        };
+        var job = new Job(pin, _roles.Learner.Base, collection, _kept, _host.Now);
+        _host.RunInBackground(() => Write(job), error => OnWritten(job, error));
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _receiver?.Dispose();
+
+    /// <summary>Runs in the background.</summary>
+    private void Write(Job job)
+    {
+        using (job.Pin)
+        {
+            // No replay can write the history that the new snapshot lacks.
+            _host.FlushHistory();
+            CollectGarbage(job);
+            job.Written = _files.Write(job.Pin.View, job.Covers, _disk, _stopping);
+        }
+    }
+
+    /// <summary>
+    /// Deletes first what needs no space, because the copies and the snapshot may need that space. The snapshot goes on
+    /// even if the copies fail.
+    /// </summary>
+    private void CollectGarbage(Job job)
+    {
+        var needed = _files.GetValueFiles(job.Previous);
+        job.Collection.Mark();
+        job.FreedBytes += Values.DeleteUnused(needed).Bytes;
+        try
+        {
+            job.Collection.Copy(StoragePolicy.GetMaxCopy(_disk.Measure()), _stopping);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            if (!_stopping.IsCancellationRequested && _logThrottle.ShouldLog(nameof(CollectGarbage)))
+            {
+                _log.CollectionFailed(e.Message);
+            }
+        }
+
+        job.FreedBytes += Values.DeleteUnused(needed).Bytes - job.Collection.CopiedBytes;
+    }
+
+    private void OnWritten(Job job, Exception? error)
+    {
+        if (job.Written is { } written)
+        {
+            _log.SnapshotWritten(written.Slot, written.FileBytes);
+            _kept = written;
+            job.FreedBytes += Math.Max(0, (job.Previous?.FileBytes ?? 0) - written.FileBytes);
+
+            // A peer that is a little behind, for example after a restart, would otherwise need the whole snapshot.
+            if ((job.Collection.IsThorough ? written : job.Previous) is { } beginning)
+            {
+                Truncate(beginning.Base);
+            }
+        }
+
+        // A stop cancels the snapshot, which says nothing about the disk.
+        if (_stopping.IsCancellationRequested)
+        {
+            return;
+        }
+
+        if (error is not null && _logThrottle.ShouldLog(nameof(OnWritten)))
+        {
+            _log.SnapshotFailed(job.Covers.Through.Number, error.Message);
+        }
+
+        Status = Status with { Error = error?.Message };
+        DeleteUnusedFiles(freedBytes => End(job, job.FreedBytes + freedBytes));
+    }
+
+    private void End(Job job, long freedBytes)
+    {
+        _policy.OnSnapshotEnded(job.Written is not null, freedBytes, _host.Now);
+        _hasSparedGarbage = job.Collection.HasSparedFiles;
+        if (job.Written is null)
+        {
+            return;
+        }
+
+        if (job.Collection.HasMoreToCopy)
+        {
+            Defragment();
+        }
+        else if (job.Collection.IsThorough)
+        {
+            Status = Status with { DefragmentedAt = job.StartedAt };
+        }
+
+        RequestIfErased();
+    }
+
+    /// <summary>
+    /// The files show whether an erasure is complete, so it goes on after an error and after a restart.
+    /// </summary>
+    private void RequestIfErased()
+    {
+        var erasedAtSlot = _state.View.Cluster.ErasedAtSlot;
+        if (Values.All.Any(file => !file.IsRetired && file.ErasedAtSlot != erasedAtSlot))
+        {
+            _policy.Request(SnapshotKind.Thorough);
+        }
+    }
+
+    private void Truncate(LogBase through)
+    {
+        _policy.OnTruncated(through.Through.Number);
+        _host.TruncateLog(through);
+    }
+
+    private void DeleteIfDue()
+    {
+        if (
+            _mayHaveUnusedFiles
+            && !_policy.IsRunning
+            && !_isDeleting
+            && _receiver is null
+            && _host.Now >= _nextDeleteAt
+        )
+        {
+            DeleteUnusedFiles(then: _ => { });
+        }
+    }
+
+    /// <summary>
+    /// Deletes all other snapshots, and the retired value files that the kept one does not need. No snapshot is written
+    /// or received meanwhile.
+    /// </summary>
+    /// <param name="then">Gets the size of the deleted value files.</param>
+    private void DeleteUnusedFiles(Action<long> then)
+    {
+        var kept = _kept;
+        var result = (Bytes: 0L, Error: (string?)null);
+        _isDeleting = true;
+        _host.RunInBackground(Delete, OnDeleted);
+
+        void Delete()
+        {
+            result = Values.DeleteUnused(_files.GetValueFiles(kept));
+            result.Error = _files.DeleteAllExcept(kept) ?? result.Error;
+        }
+
+        void OnDeleted(Exception? failure)
+        {
+            var error = failure?.Message ?? result.Error;
+            if (error is not null && _logThrottle.ShouldLog(nameof(DeleteUnusedFiles)))
+            {
+                _log.DeleteFailed(error);
+            }
+
+            _isDeleting = false;
+            _nextDeleteAt = error is null ? TimeSpan.Zero : _host.Now + DeleteRetryDelay;
+            _mayHaveUnusedFiles = error is not null;
+            Status = Status with { DeleteError = error };
+            RecordSnapshot();
+            then(result.Bytes);
+        }
+    }
+
+    private DiskUsage RecordState()
+    {
+        var view = _state.View;
+        return _disk.RecordState(view.SnapshotBytes, view.LargeBytes, Values.Bytes, view.Cluster.Settings.QuotaBytes);
+    }
+
+    private void RecordSnapshot() =>
+        _disk.Record(usage =>
+            usage with
+            {
+                SnapshotBytes = _kept?.FileBytes ?? 0,
+                NewSnapshotBytes = 0,
+                IsSnapshotFailing = Status.Error is not null,
+            }
+        );
+
+    /// <summary>One garbage collection and its snapshot.</summary>
+    private sealed record Job(
+        KvPin Pin,
+        LogBase Covers,
+        ValueCollection Collection,
+        SnapshotManifest? Previous,
+        TimeSpan StartedAt
+    )
+    {
+        public SnapshotManifest? Written { get; set; }
+
+        public long FreedBytes { get; set; }
+    }
+}

@@ -1,0 +1,344 @@
+using PaxosStore.Consensus;
+
+namespace PaxosStore.Node.Storage;
+
+/// <summary>The kind of snapshot that is due. A garbage collection of the value files precedes each snapshot.</summary>
+internal enum SnapshotKind
+{
+    /// <summary>No snapshot is due.</summary>
+    None,
+
+    /// <summary>It tolerates some garbage, and keeps the log since the previous snapshot for peers that lag.</summary>
+    Regular,
+
+    /// <summary>It frees all the space that it can.</summary>
+    Thorough,
+}
+
+/// <summary>
+/// Makes all decisions about a member's disk, from facts alone. The static members decide what a filling disk gives
+/// up, on any thread. An instance decides when to take a snapshot, to collect garbage and to erase, on the thread that
+/// applies the log. <c>docs/design/storage.md</c> explains the rules with an example.
+/// </summary>
+/// <param name="maxSlots">The number of slots after which a shorter log suffices for a snapshot.</param>
+/// <param name="journalBase">The slot at which the journal begins.</param>
+/// <param name="headStart">The fraction, from 0 to 1, by which the first snapshot is brought forward.</param>
+internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double headStart = 0)
+{
+    // The margins, in files of 8 MiB.
+    private const double TruncationFiles = 1.125;
+    private const double FloorFiles = 2.5;
+    private const int ReserveFiles = 5;
+    private const int MinLogFiles = 2;
+    private const int MinQuotaFiles = 8;
+
+    /// <summary>The oldest file of a journal, its newest file and its spare file are partly unused.</summary>
+    public const int PartlyUsedFiles = 3;
+
+    private const int PauseInDurations = 4;
+
+    private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxTimeBetweenPieces = TimeSpan.FromMinutes(1);
+
+    // The journal's old file can go only if the snapshot covers all votes in it, so those must be applied first.
+    private static readonly TimeSpan ErasureDelay = TimeSpan.FromSeconds(1);
+
+    // Since the last snapshot began.
+    private long _slots;
+    private long _logBytes;
+    private long _maxWeight;
+    private double _headStart = headStart;
+    private TimeSpan? _pieceServedAt;
+
+    // The garbage that the last collection could not free.
+    private long _leftGarbageBytes;
+    private SnapshotKind _requested;
+    private bool _isUrgent;
+    private TimeSpan _pauseEnd;
+    private (SnapshotKind Kind, TimeSpan At, long ErasedSlot, long GarbageBytes)? _running;
+
+    private long _truncatedSlot = journalBase;
+    private long _cleanSlot = journalBase;
+    private long _erasedSlot;
+    private TimeSpan _erasureDueAt;
+
+    /// <summary>Gets whether a snapshot has begun and not ended.</summary>
+    public bool IsRunning => _running is not null;
+
+    // The three steps of a filling disk.
+
+    /// <summary>
+    /// Returns the reserve: the free space for the next snapshot, and for the deletes that make it smaller.
+    /// </summary>
+    /// <remarks>
+    /// Only a snapshot frees the journal and the value files. If new data could take its space, the member could never
+    /// free anything again.
+    /// </remarks>
+    public static long GetReserve(DiskUsage disk) => disk.StateBytes + (ReserveFiles * disk.FileBytes);
+
+    /// <summary>
+    /// Step 1: returns the bytes of history files to delete to have twice the reserve; or less than 1.
+    /// </summary>
+    public static long GetHistoryExcess(DiskUsage disk) => (2 * GetReserve(disk)) - GetFree(disk);
+
+    /// <summary>Returns the bytes that the disk lacks even without the history files; or less than 1.</summary>
+    public static long GetShortage(DiskUsage disk) => GetHistoryExcess(disk) - disk.HistoryBytes;
+
+    /// <summary>Returns the step that the disk has reached, as long as the journal can be written.</summary>
+    public static DiskLevel GetLevel(DiskUsage disk) =>
+        RefusesData(disk) ? DiskLevel.RefusesData
+        : GetShortage(disk) > 0 ? DiskLevel.Short
+        : DiskLevel.Ample;
+
+    /// <summary>Step 3: returns whether the journal may take a write. A member that can't write doesn't vote.</summary>
+    /// <param name="disk">The disk.</param>
+    /// <param name="bytes">The size of the write.</param>
+    /// <param name="isTruncating">
+    /// Whether a truncation is part of the write or waits behind it. It may use the floor, because it frees space.
+    /// </param>
+    public static bool MayWrite(DiskUsage disk, long bytes, bool isTruncating) =>
+        isTruncating
+            ? bytes <= GetFreeBeyond(disk, TruncationFiles)
+            : bytes <= GetFreeBeyond(disk, FloorFiles) && GetJournalSpace(disk) > 0;
+
+    /// <summary>
+    /// Returns the limit for the records that wait for the disk. Votes and fetched values can each reach it, and a
+    /// truncation waits behind both, so each gets half of the space.
+    /// </summary>
+    public static long GetMaxBacklog(DiskUsage disk) => (Math.Max(0, GetJournalSpace(disk)) + (disk.FileBytes / 2)) / 2;
+
+    /// <summary>Returns whether a new file fits, and leaves space for the truncation after a snapshot.</summary>
+    public static bool Fits(DiskUsage disk, long bytes) => bytes <= GetFreeBeyond(disk, TruncationFiles + 0.5);
+
+    /// <summary>Returns the bytes that one garbage collection may copy. It leaves the space for its snapshot.</summary>
+    public static long GetMaxCopy(DiskUsage disk) =>
+        Math.Min((GetFreeBeyond(disk, TruncationFiles + 0.5) - disk.StateBytes) / 2, GetBound(disk) / 24);
+
+    /// <summary>Returns whether the member must free space soon, even at a higher cost.</summary>
+    public static bool IsUnderPressure(DiskUsage disk) => GetShortage(disk) > 0 || IsJournalLong(disk);
+
+    /// <summary>Returns the size that the journal, the snapshots and the value files never exceed together.</summary>
+    public static long GetBound(DiskUsage disk)
+    {
+        // A store can be 2.25 times as large as its quota, during a restore or after a delete of all keys. A larger
+        // one has a quota that was lowered.
+        var quota = Math.Max(disk.QuotaBytes, (disk.StateBytes + disk.LargeBytes) / 9 * 4);
+        return (6 * Math.Max(quota, MinQuotaFiles * disk.FileBytes)) + (8 * disk.FileBytes);
+    }
+
+    /// <summary>Returns the largest quota whose <see cref="GetBound"/> a disk can hold.</summary>
+    public static long GetMaxQuota(long diskBytes) => Math.Max((diskBytes - (64 << 20)) / 6, diskBytes / 16);
+
+    // When to take a snapshot.
+
+    /// <summary>
+    /// Returns a different head start for each voter. All voters apply the same log, so they would otherwise write
+    /// their snapshots at the same time, and slow down every quorum.
+    /// </summary>
+    public static double GetHeadStart(Configuration members, MemberId member) =>
+        Math.Max(0.0, members.Voters.IndexOf(member)) / members.Voters.Length;
+
+    /// <summary>Records an applied entry. A unit of work counts like a byte of log, since replay repeats it.</summary>
+    public void OnApplied(long valueBytes, long work = 0)
+    {
+        _slots++;
+        _logBytes += Math.Max(valueBytes, work);
+    }
+
+    /// <summary>Records that a peer is in the middle of fetching the snapshot.</summary>
+    public void OnPieceServed(TimeSpan now) => _pieceServedAt = now;
+
+    /// <summary>Records that the journal begins after a slot.</summary>
+    public void OnTruncated(long slot) => _truncatedSlot = Math.Max(_truncatedSlot, slot);
+
+    /// <summary>Records that the readers have ended for which the last collection left garbage.</summary>
+    public void OnReadersEnded() => _leftGarbageBytes = 0;
+
+    /// <summary>Asks for a snapshot that begins after this call.</summary>
+    /// <param name="kind">The least kind that it must have.</param>
+    /// <param name="isUrgent">
+    /// Whether it skips the pause after the last snapshot. That pause keeps a cause that returns, such as a disk that
+    /// needs many repairs, from occupying the member with snapshots.
+    /// </param>
+    public void Request(SnapshotKind kind, bool isUrgent = false)
+    {
+        _isUrgent |= isUrgent;
+        _requested = kind > _requested ? kind : _requested;
+    }
+
+    /// <summary>Returns the snapshot that is due.</summary>
+    public SnapshotKind Decide(DiskUsage disk, long appliedSlot, TimeSpan now)
+    {
+        // Otherwise a compaction would lower the threshold below the log, and the next write would start a snapshot.
+        _maxWeight = Math.Max(_maxWeight, disk.StateBytes + (disk.LargeBytes / 8));
+        _leftGarbageBytes = Math.Min(_leftGarbageBytes, GetGarbage(disk));
+        if (IsRunning || appliedSlot == 0 || (disk.IsSnapshotFailing && now < _pauseEnd))
+        {
+            return SnapshotKind.None;
+        }
+
+        var isRequested = _requested != SnapshotKind.None && (_isUrgent || now >= _pauseEnd);
+        var mustErase = MustErase(appliedSlot, now);
+        var isUnderPressure = IsUnderPressure(disk);
+        var isDue =
+            isRequested
+            || mustErase
+            || (isUnderPressure && RelievesPressure(disk))
+            || (IsWorthItsCost(disk) && !IsBeingFetched(disk, now));
+        if (!isDue)
+        {
+            return SnapshotKind.None;
+        }
+
+        var isThorough = isUnderPressure || mustErase || _requested == SnapshotKind.Thorough;
+        return isThorough ? SnapshotKind.Thorough : SnapshotKind.Regular;
+    }
+
+    /// <summary>Records that the snapshot has begun which <see cref="Decide"/> returned.</summary>
+    public void OnSnapshotStarted(SnapshotKind kind, DiskUsage disk, long appliedSlot, TimeSpan now)
+    {
+        _running = (kind, now, MustErase(appliedSlot, now) ? _erasedSlot : 0, GetGarbage(disk));
+        _slots = 0;
+        _logBytes = 0;
+        _maxWeight = 0;
+        _headStart = 0;
+        _pieceServedAt = null;
+        _requested = SnapshotKind.None;
+        _isUrgent = false;
+    }
+
+    /// <summary>Records the end of a snapshot, after the files that it freed are deleted.</summary>
+    /// <param name="isWritten">
+    /// Whether it is durable. A failed one is repeated, because a journal without space no longer grows.
+    /// </param>
+    /// <param name="freedBytes">The garbage that it has freed.</param>
+    /// <param name="now">The time.</param>
+    public void OnSnapshotEnded(bool isWritten, long freedBytes, TimeSpan now)
+    {
+        var (kind, startedAt, erasedSlot, garbageBytes) = _running!.Value;
+        _running = null;
+        _leftGarbageBytes = Math.Max(0, garbageBytes - freedBytes);
+        _pauseEnd = now + TimeSpan.FromTicks(Math.Max(MinPause.Ticks, PauseInDurations * (now - startedAt).Ticks));
+        if (isWritten)
+        {
+            _cleanSlot = Math.Max(_cleanSlot, erasedSlot);
+        }
+        else
+        {
+            Request(kind);
+        }
+    }
+
+    // When to erase.
+
+    /// <summary>
+    /// Returns whether the journal must begin a new file, so that a later snapshot can delete all files that hold
+    /// erased values. That is true once for each erasure and each start, because a crash may have left such files.
+    /// </summary>
+    public bool TryBeginErasure(long erasedSlot, TimeSpan now)
+    {
+        if (erasedSlot <= _erasedSlot)
+        {
+            return false;
+        }
+
+        _erasedSlot = erasedSlot;
+        _erasureDueAt = now + ErasureDelay;
+        return true;
+    }
+
+    /// <summary>
+    /// Returns whether an erasure needs another slot, which an idle cluster would not choose. The journal deletes files
+    /// only when its beginning moves, and it begins at the applied slot already.
+    /// </summary>
+    public bool AwaitsSlot(long appliedSlot, TimeSpan now) =>
+        !IsRunning && IsErasureDue(now) && appliedSlot <= _truncatedSlot;
+
+    /// <summary>Step 2.</summary>
+    /// <remarks>
+    /// While snapshots fail, the journal runs into its limit on any disk, and the member would stop voting. Refusing
+    /// new data earlier leaves the rest of the journal to deletes and renewals.
+    /// </remarks>
+    private static bool RefusesData(DiskUsage disk) =>
+        GetFree(disk) < GetReserve(disk)
+        || GetJournalShare(disk) - disk.JournalBytes < FloorFiles * disk.FileBytes
+        || (disk.IsSnapshotFailing && IsJournalLong(disk));
+
+    /// <summary>A snapshot in progress uses the reserve as intended, so its space still counts as free.</summary>
+    private static long GetFree(DiskUsage disk) => disk.FreeBytes + disk.NewSnapshotBytes;
+
+    private static long GetFreeBeyond(DiskUsage disk, double files) => disk.FreeBytes - (long)(files * disk.FileBytes);
+
+    private static long GetJournalSpace(DiskUsage disk) =>
+        Math.Min(GetFreeBeyond(disk, FloorFiles), GetJournalLimit(disk) - disk.JournalBytes);
+
+    /// <summary>Returns the size at which the journal takes only truncations.</summary>
+    /// <remarks>
+    /// Suppose that snapshots fail for a long time, and that the journal had no limit:
+    /// <list type="number">
+    /// <item>Deletes and renewals go on, and so does new data if the other members have space.</item>
+    /// <item>The journal and the value files grow until they have taken the reserve.</item>
+    /// <item>When snapshots work again, none fits any more, and nothing can ever be freed.</item>
+    /// </list>
+    /// A member that catches up may pass the limit. It has voted for new slots before it has the older ones, and no
+    /// snapshot can free its journal until it has written those too.
+    /// </remarks>
+    private static long GetJournalLimit(DiskUsage disk)
+    {
+        var limit = Math.Min(GetBound(disk) / 4, GetJournalShare(disk));
+        limit = disk.TotalBytes > 0 ? Math.Min(limit, disk.TotalBytes / 3) : limit;
+        return Math.Max(limit, disk.PinnedBytes + (limit / 8));
+    }
+
+    /// <summary>Returns what the other files and the next snapshot leave of the bound.</summary>
+    private static long GetJournalShare(DiskUsage disk)
+    {
+        var margin = (long)((PartlyUsedFiles + FloorFiles) * disk.FileBytes);
+        var others = disk.SnapshotBytes + disk.ValueBytes + disk.StateBytes + margin;
+        return disk.QuotaBytes > 0 ? GetBound(disk) - others : long.MaxValue;
+    }
+
+    /// <summary>
+    /// Returns whether the journal is at three quarters of its limit, and a snapshot would shorten it.
+    /// </summary>
+    private static bool IsJournalLong(DiskUsage disk)
+    {
+        var limit = GetJournalLimit(disk with { PinnedBytes = 0 });
+        return disk.JournalBytes >= limit / 4 * 3 && disk.JournalBytes - disk.PinnedBytes >= limit / 16;
+    }
+
+    /// <summary>Returns the bytes of the value files and of the snapshot that the state no longer needs.</summary>
+    private static long GetGarbage(DiskUsage disk) =>
+        Math.Max(0, disk.ValueBytes - disk.LargeBytes) + Math.Max(0, disk.SnapshotBytes - disk.StateBytes);
+
+    private bool IsErasureDue(TimeSpan now) => _erasedSlot > _cleanSlot && now >= _erasureDueAt;
+
+    private bool MustErase(long appliedSlot, TimeSpan now) => IsErasureDue(now) && appliedSlot > _truncatedSlot;
+
+    /// <summary>
+    /// A new snapshot deletes the one that a peer is fetching, and the peer begins again. So it waits until the log is
+    /// as large as the whole transfer. Any peer that fetches faster than the log grows then catches up.
+    /// </summary>
+    private bool IsBeingFetched(DiskUsage disk, TimeSpan now) =>
+        now - _pieceServedAt < MaxTimeBetweenPieces && _logBytes < disk.SnapshotBytes + disk.LargeBytes;
+
+    /// <summary>
+    /// A snapshot costs about the size of the state, so it must free half as much log or garbage. Large values are not
+    /// copied, but they count a little, because a log of them is long and cheap to replay.
+    /// </summary>
+    private bool IsWorthItsCost(DiskUsage disk)
+    {
+        var minBytes = MinLogFiles * disk.FileBytes;
+        var weight = Math.Max(_maxWeight, disk.SnapshotBytes);
+        var logBytes = _logBytes + (long)(_headStart * minBytes);
+        var slots = _slots + (long)(_headStart * maxSlots);
+        return logBytes >= Math.Max(minBytes, weight / 2)
+            || (slots >= maxSlots && logBytes >= weight / 8)
+            || GetGarbage(disk) - _leftGarbageBytes >= minBytes + ((disk.StateBytes + disk.LargeBytes) / 2);
+    }
+
+    private bool RelievesPressure(DiskUsage disk) =>
+        _logBytes >= disk.FileBytes / 2
+        || (_logBytes > 0 && disk.JournalBytes >= GetJournalLimit(disk))
+        || GetGarbage(disk) - _leftGarbageBytes >= disk.FileBytes;
+}

@@ -1,0 +1,227 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Snapshots;
+using PaxosStore.Node.Storage;
+using PaxosStore.Node.Values;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Node.Tests.Storage;
+
+/// <summary>Drives the keeper of one member on real files, and runs its background work on the test's thread.</summary>
+public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
+{
+    private const int MB = 1 << 20;
+
+    private static readonly MemberId Self = new(1);
+
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("paxosstore-keeper-");
+    private readonly Queue<(Action Work, Action<Exception?> Then)> _background = [];
+    private readonly Roles _roles = new(
+        new RolesStart(Self, LogBase.Initial(new([Self]))),
+        TestMember.Settings().Paxos
+    );
+    private readonly ValueFiles _values;
+    private readonly KvStateMachine _state;
+    private readonly SnapshotKeeper _keeper;
+    private long _truncatedSlot;
+
+    public SnapshotKeeperTests()
+    {
+        _values = new ValueFiles(new ValueDirectory(PathOf("values")));
+        _state = new KvStateMachine { Files = _values.Appender };
+        _keeper = new SnapshotKeeper(
+            this,
+            new StoragePolicy(maxSlots: 1_000_000),
+            _roles,
+            _state,
+            new SnapshotFiles(PathOf("snapshots"), _values, NullLogger.Instance),
+            kept: null,
+            new DiskSpace(TimeProvider.System, () => (0, 1L << 40)),
+            NullLogger.Instance,
+            CancellationToken.None
+        );
+        Apply(new OpenClientSessionCommand());
+    }
+
+    public TimeSpan Now { get; private set; }
+
+    bool ISnapshotHost.HasQueuedHistory => false;
+
+    private long Slot => _state.View.AppliedSlot;
+
+    [Fact]
+    public void It_keeps_one_snapshot_and_the_log_since_the_one_before()
+    {
+        Put(1);
+        Snapshot();
+        var first = Slot;
+        Put(1);
+        Snapshot();
+
+        Assert.Equal([$"{Slot}.snapshot"], Directory.GetFiles(PathOf("snapshots")).Select(Path.GetFileName));
+        Assert.Equal(first, _truncatedSlot);
+    }
+
+    [Fact]
+    public void Deleted_data_frees_its_space_without_any_later_write()
+    {
+        Put(40);
+        Snapshot();
+
+        DeleteAll();
+        Run();
+
+        Assert.InRange(_values.Bytes, 0, 8 * MB);
+    }
+
+    [Fact]
+    public void A_defragmentation_frees_the_garbage_that_a_regular_snapshot_tolerates_and_the_whole_log()
+    {
+        Put(64);
+        for (var key = 0; key < 64; key += 4)
+        {
+            Apply(new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey(Commands.Bytes($"k{key}")))));
+        }
+
+        Apply(new CompactCommand(_state.View.Revision));
+        Snapshot();
+        Assert.InRange(_values.Bytes, 64 * MB, 65 * MB);
+
+        _keeper.Defragment();
+        Run();
+
+        Assert.InRange(_values.Bytes, 48 * MB, 58 * MB);
+        Assert.Equal((Slot, Now), (_truncatedSlot, _keeper.Status.DefragmentedAt));
+    }
+
+    [Fact]
+    public void A_backup_keeps_its_values_and_their_space_is_free_when_it_ends()
+    {
+        Put(40);
+        var backup = _state.PinView();
+        DeleteAll();
+        _keeper.Defragment();
+        Run();
+        Assert.All(StoredValues.Of(backup.View), value => value.CopyTo(new byte[value.Length]));
+
+        backup.Dispose();
+        Run();
+
+        Assert.InRange(_values.Bytes, 0, 8 * MB);
+    }
+
+    [Fact]
+    public void A_file_that_can_not_be_deleted_stops_no_other_and_is_reported_until_it_is_gone()
+    {
+        Put(40);
+        Snapshot();
+        var oldest = Path.Combine(PathOf("values"), _values.All[0].Name);
+        File.Delete(oldest);
+        Directory.CreateDirectory(oldest);
+
+        DeleteAll();
+        Run();
+        Assert.InRange(_values.Bytes, 0, 16 * MB);
+        Assert.Contains(oldest, _keeper.Status.DeleteError, StringComparison.Ordinal);
+
+        Directory.Delete(oldest);
+        Run();
+        Assert.Null(_keeper.Status.DeleteError);
+    }
+
+    [Fact]
+    public void A_transfer_that_the_log_has_overtaken_is_dropped()
+    {
+        Run();
+        _keeper.Receive(new SnapshotPiece(new LogBase(new Slot(2), default, []), 3, 0, default, new byte[1]));
+        Run();
+        Assert.Single(Directory.GetFiles(PathOf("snapshots")));
+
+        Put(2);
+
+        Assert.Empty(Directory.GetFiles(PathOf("snapshots")));
+    }
+
+    public void Dispose()
+    {
+        _keeper.Dispose();
+        _values.Dispose();
+        _folder.Delete(recursive: true);
+    }
+
+    void ISnapshotHost.RunInBackground(Action work, Action<Exception?> then) => _background.Enqueue((work, then));
+
+    void ISnapshotHost.TruncateLog(LogBase through) => _truncatedSlot = through.Through.Number;
+
+    void ISnapshotHost.Send(Outgoing message) { }
+
+    void ISnapshotHost.RenewJournal() { }
+
+    void ISnapshotHost.FlushHistory() { }
+
+    IEnumerable<LargeValue> ISnapshotHost.GetQueuedHistory() => [];
+
+    void ISnapshotHost.OnPieceStored(long stateBytes) { }
+
+    void ISnapshotHost.Install(CompletedSnapshot snapshot) { }
+
+    private string PathOf(string name) => Path.Combine(_folder.FullName, name);
+
+    private void Put(int megabytes)
+    {
+        for (var key = 0; key < megabytes; key++)
+        {
+            Apply(new WriteCommand(new PutOp(Commands.Bytes($"k{key}"), new byte[MB])));
+        }
+
+        Assert.InRange(_values.Bytes, megabytes * MB, long.MaxValue);
+    }
+
+    private void DeleteAll()
+    {
+        Apply(new WriteCommand(new DeleteRangeOp(Commands.Prefix("k"))));
+        Apply(new CompactCommand(_state.View.Revision));
+    }
+
+    /// <summary>
+    /// The keeper does not learn the size of the log, so only a request or garbage starts a snapshot.
+    /// </summary>
+    private void Apply(KvCommand command)
+    {
+        var slot = new Slot(Slot + 1);
+        var entries = new Entries(
+            slot,
+            [TestMember.Value(CommandCodec.Encode(7, slot.Number, slot.Number, command))],
+            slot
+        );
+        foreach (var chosen in _roles.Step(Role.Learner, Self, entries, new Instant(Now, 0)).ValuesToApply)
+        {
+            _state.Apply(chosen.ToBatch());
+        }
+
+        _values.Appender.Write();
+        _keeper.TakeSnapshotIfDue();
+    }
+
+    private void Snapshot()
+    {
+        _keeper.RequestSnapshot();
+        Run();
+    }
+
+    /// <summary>Lets a minute pass, and runs all work that is due.</summary>
+    private void Run()
+    {
+        Now += TimeSpan.FromMinutes(1);
+        for (_keeper.Tick(); _background.TryDequeue(out var next); _keeper.Tick())
+        {
+            next.Then(Record.Exception(next.Work));
+        }
+    }
+}

@@ -1,0 +1,176 @@
+using PaxosStore.Consensus;
+using PaxosStore.Node.Storage;
+
+namespace PaxosStore.Node.Tests.Storage;
+
+/// <summary>When a snapshot is due, and which kind.</summary>
+public sealed partial class StoragePolicyTests
+{
+    private static readonly DiskUsage Ample = new(0, 1L << 40);
+
+    private StoragePolicy _policy = new(maxSlots: 1_000_000);
+    private TimeSpan _now = TimeSpan.FromHours(1);
+    private long _slot = 1;
+
+    [Theory]
+    [InlineData(0, 0, 16)]
+    [InlineData(100, 0, 50)]
+    [InlineData(100, 800, 100)]
+    public void A_snapshot_is_due_when_the_log_reaches_half_of_the_state(long state, long large, long log)
+    {
+        var disk = Ample with { StateBytes = state * MB, LargeBytes = large * MB };
+        _policy.OnApplied((log * MB) - 1);
+        Assert.Equal(SnapshotKind.None, Decide(disk));
+        _policy.OnApplied(1);
+        Assert.Equal(SnapshotKind.Regular, Decide(disk));
+    }
+
+    [Fact]
+    public void A_transfer_delays_the_next_snapshot_until_the_log_is_as_large_as_the_transfer()
+    {
+        var disk = Ample with { SnapshotBytes = MB, StateBytes = MB, LargeBytes = 400 * MB };
+        _policy.OnPieceServed(_now);
+        _policy.OnApplied(400 * MB);
+        Assert.Equal(SnapshotKind.None, Decide(disk));
+        _policy.OnApplied(MB);
+        Assert.Equal(SnapshotKind.Regular, Decide(disk));
+    }
+
+    [Fact]
+    public void A_transfer_that_has_ended_delays_nothing()
+    {
+        var disk = Ample with { SnapshotBytes = 100 * MB, StateBytes = 100 * MB };
+        _policy.OnPieceServed(_now);
+        _policy.OnApplied(50 * MB);
+        _now += TimeSpan.FromMinutes(1);
+        Assert.Equal(SnapshotKind.Regular, Decide(disk));
+    }
+
+    [Fact]
+    public void A_small_write_after_a_compaction_causes_no_snapshot()
+    {
+        _policy.OnApplied(45 * MB);
+        Assert.Equal(SnapshotKind.None, Decide(Ample with { StateBytes = 100 * MB }));
+        _policy.OnApplied(100);
+        Assert.Equal(SnapshotKind.None, Decide(Ample with { StateBytes = 60 * MB }));
+    }
+
+    [Fact]
+    public void The_slot_limit_lowers_the_threshold_to_an_eighth_of_the_state()
+    {
+        _policy = new StoragePolicy(maxSlots: 2);
+        _policy.OnApplied(20 * MB);
+        Assert.Equal(SnapshotKind.None, Decide(Ample with { StateBytes = 80 * MB }));
+        _policy.OnApplied(0);
+        Assert.Equal(SnapshotKind.Regular, Decide(Ample with { StateBytes = 80 * MB }));
+        Assert.Equal(SnapshotKind.None, Decide(Ample with { StateBytes = 800 * MB }));
+    }
+
+    [Fact]
+    public void Writes_during_a_snapshot_count_toward_the_next_snapshot()
+    {
+        _policy.OnSnapshotStarted(SnapshotKind.Regular, Ample, _slot, _now);
+        _policy.OnApplied(17 * MB);
+        Assert.Equal(SnapshotKind.None, Decide(Ample));
+        _policy.OnSnapshotEnded(isWritten: true, freedBytes: 0, _now);
+        Assert.Equal(SnapshotKind.Regular, Decide(Ample));
+    }
+
+    [Fact]
+    public void Small_entries_that_cost_much_work_make_a_snapshot_due()
+    {
+        _policy.OnApplied(valueBytes: 100, work: 16 * MB);
+        Assert.Equal(SnapshotKind.Regular, Decide(Ample));
+    }
+
+    [Theory]
+    [InlineData(3, 16)]
+    [InlineData(5, 11)]
+    [InlineData(7, 6)]
+    [InlineData(1, 16)]
+    public void Voters_stagger_their_first_snapshots(ulong id, int expectedMB)
+    {
+        var members = new Configuration([new(7), new(3), new(5)], [new(1)]);
+        _policy = new StoragePolicy(1_000_000, headStart: StoragePolicy.GetHeadStart(members, new MemberId(id)));
+        var logMB = 0;
+        for (; Decide(Ample) == SnapshotKind.None; logMB++)
+        {
+            _policy.OnApplied(MB);
+        }
+
+        Assert.Equal(expectedMB, logMB);
+    }
+
+    [Theory]
+    [InlineData(150, 0)]
+    [InlineData(0, 150)]
+    public void Garbage_alone_starts_a_collection(long values, long snapshot) =>
+        Assert.Equal(
+            SnapshotKind.Regular,
+            Decide(Ample with { ValueBytes = values * MB, SnapshotBytes = snapshot * MB })
+        );
+
+    [Fact]
+    public void Garbage_that_a_collection_has_left_starts_the_next_one_only_when_its_readers_have_ended()
+    {
+        var disk = Ample with { ValueBytes = 150 * MB };
+        Take(disk);
+        Assert.Equal(SnapshotKind.None, Decide(disk));
+        _policy.OnReadersEnded();
+        Assert.Equal(SnapshotKind.Regular, Decide(disk));
+    }
+
+    [Fact]
+    public void Garbage_that_arises_during_a_collection_starts_the_next_one()
+    {
+        var disk = Ample with { ValueBytes = 150 * MB };
+        Take(disk, freedBytes: 150 * MB);
+        Assert.Equal(SnapshotKind.Regular, Decide(disk));
+    }
+
+    [Fact]
+    public void A_short_disk_takes_a_thorough_snapshot_for_a_little_log()
+    {
+        _policy.OnApplied(4 * MB);
+        Assert.Equal(SnapshotKind.None, Decide(new DiskUsage(0, 80 * MB)));
+        Assert.Equal(SnapshotKind.Thorough, Decide(new DiskUsage(0, 79 * MB)));
+    }
+
+    [Fact]
+    public void A_failed_snapshot_is_repeated_after_a_pause_although_the_log_does_not_grow()
+    {
+        var failing = Ample with { IsSnapshotFailing = true };
+        _policy.OnSnapshotStarted(SnapshotKind.Thorough, Ample, _slot, _now);
+        _policy.OnSnapshotEnded(isWritten: false, freedBytes: 0, _now);
+        Assert.Equal(SnapshotKind.None, Decide(failing));
+        _now += TimeSpan.FromSeconds(1);
+        Assert.Equal(SnapshotKind.Thorough, Decide(failing));
+    }
+
+    [Fact]
+    public void An_erasure_needs_a_new_journal_file_and_then_a_snapshot_that_moves_the_beginning_of_the_journal()
+    {
+        Assert.True(_policy.TryBeginErasure(erasedSlot: 1, _now));
+        Assert.False(_policy.TryBeginErasure(erasedSlot: 1, _now));
+        Assert.Equal(SnapshotKind.None, Decide(Ample));
+
+        _policy.OnTruncated(_slot);
+        _now += TimeSpan.FromSeconds(1);
+        Assert.Equal((SnapshotKind.None, true), (Decide(Ample), _policy.AwaitsSlot(_slot, _now)));
+
+        _slot++;
+        Assert.Equal(SnapshotKind.Thorough, Take(Ample));
+        _policy.OnTruncated(_slot);
+        Assert.Equal((SnapshotKind.None, false), (Decide(Ample), _policy.AwaitsSlot(_slot, _now)));
+    }
+
+    private SnapshotKind Decide(DiskUsage disk) => _policy.Decide(disk, _slot, _now);
+
+    private SnapshotKind Take(DiskUsage disk, long freedBytes = 0)
+    {
+        var kind = Decide(disk);
+        _policy.OnSnapshotStarted(kind, disk, _slot, _now);
+        _policy.OnSnapshotEnded(isWritten: true, freedBytes, _now);
+        return kind;
+    }
+}
