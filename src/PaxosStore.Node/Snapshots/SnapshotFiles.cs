@@ -68,6 +68,10 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
             .. _uncertain.Where(other => other.Slot == snapshot?.Slot).SelectMany(other => other.Locations.Files),
         ];
 
+    /// <summary>Prepares the value files for the replay of the log after a snapshot, or of the whole log.</summary>
+    public void BeginReplay(SnapshotManifest? snapshot) =>
+        values.BeginReuse(GetValueFiles(snapshot), snapshot?.NextLocation ?? 0);
+
     /// <summary>Begins a snapshot, and takes its room at once, so that the journal can't take it meanwhile.</summary>
     /// <exception cref="IOException">The disk has no room.</exception>
     public SnapshotWriter Create(long slot, long expectedBytes = 0, DiskSpace? disk = null)
@@ -90,10 +94,18 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
     /// <param name="covers">The part of the log that the snapshot replaces.</param>
     /// <param name="disk">The disk.</param>
     /// <param name="cancellation">Ends the snapshot.</param>
-    public SnapshotManifest Write(KvView view, LogBase covers, DiskSpace disk, CancellationToken cancellation)
+    /// <param name="nextLocation">See <see cref="SnapshotManifest.NextLocation"/>.</param>
+    public SnapshotManifest Write(
+        KvView view,
+        LogBase covers,
+        DiskSpace disk,
+        CancellationToken cancellation,
+        long nextLocation = 0
+    )
     {
         values.Appender.Flush();
         using var writer = Create(covers.Through.Number, view.SnapshotBytes, disk);
+        writer.NextLocation = nextLocation;
         using var digest = KvSnapshot.NewHash();
         var dutyCycle = new DutyCycle();
         var detached = new List<LargeValue>();
@@ -377,6 +389,9 @@ internal sealed class SnapshotWriter : IDisposable
     /// <inheritdoc cref="SnapshotManifest.DirectoryId"/>
     public ulong DirectoryId { get; init; }
 
+    /// <inheritdoc cref="SnapshotManifest.NextLocation"/>
+    public long NextLocation { get; set; }
+
     /// <summary>The snapshot from the moment on at which it may have its final name, or null.</summary>
     public SnapshotManifest? Renaming { get; private set; }
 
@@ -439,6 +454,7 @@ internal sealed class SnapshotWriter : IDisposable
         var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums])
         {
             DirectoryId = DirectoryId,
+            NextLocation = NextLocation,
             Locations = LocationTable.Write(_file, values, SnapshotFiles.PieceBytes),
         };
         var encoded = manifest.Encode();

@@ -144,7 +144,10 @@ internal sealed partial class SnapshotKeeper : IDisposable
         {
             IsThorough = kind == SnapshotKind.Thorough,
         };
-        var job = new Job(pin, _roles.Learner.Base, collection, _kept, _host.Now);
+        var job = new Job(pin, _roles.Learner.Base, collection, _kept, _host.Now)
+        {
+            NextLocation = Values.Appender.NextLocation,
+        };
         _host.RunInBackground(() => Write(job), error => OnWritten(job, error));
     }
 
@@ -159,7 +162,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
             // No replay can write the history that the new snapshot lacks.
             _host.FlushHistory();
             CollectGarbage(job);
-            job.Written = _files.Write(job.Pin.View, job.Covers, _disk, _stopping);
+            job.Written = _files.Write(job.Pin.View, job.Covers, _disk, _stopping, job.NextLocation);
         }
     }
 
@@ -330,6 +333,8 @@ internal sealed partial class SnapshotKeeper : IDisposable
         TimeSpan StartedAt
     )
     {
+        public long NextLocation { get; init; }
+
         public SnapshotManifest? Written { get; set; }
 
         public long FreedBytes { get; set; }

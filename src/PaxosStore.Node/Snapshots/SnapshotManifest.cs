@@ -29,6 +29,9 @@ internal sealed record SnapshotManifest(
     /// <summary>The table that follows the content.</summary>
     public LocationTable Locations { get; init; } = LocationTable.Empty;
 
+    /// <summary>Where the first value after the snapshot was to be written; or 0.</summary>
+    public long NextLocation { get; init; }
+
     /// <summary>The number of pieces of the content.</summary>
     public int Pieces => Checksums.Length;
 
@@ -47,6 +50,7 @@ internal sealed record SnapshotManifest(
             Sha256 = UnsafeByteOperations.UnsafeWrap(Sha256),
             Owner = DirectoryId,
             Locations = Locations.Count,
+            NextLocation = NextLocation,
             ValueFiles = { Locations.Files },
             PieceEntries = { Locations.Pieces.Select(piece => piece.Entry) },
             PieceOffsets = { Locations.Pieces.Select(piece => piece.Offset) },
@@ -67,6 +71,7 @@ internal sealed record SnapshotManifest(
         )
         {
             DirectoryId = wire.Owner,
+            NextLocation = wire.NextLocation,
             Locations = new LocationTable(
                 wire.Locations,
                 [.. wire.ValueFiles],

@@ -294,6 +294,7 @@ internal sealed class MemberStart
         Files.Values.Appender.SetErasure(state?.View.Cluster.ErasedAtSlot ?? 0);
         state?.Files = Files.Values.Appender;
         state?.ResumeRestore();
+        Files.BeginReplay(startup.Snapshot);
         var bytes = 0L;
         var loggedAt = Stopwatch.GetTimestamp();
         foreach (var chosen in startup.Roles.Replay(source).SelectMany(output => output.ValuesToApply))
@@ -432,7 +433,7 @@ internal sealed class MemberStart
         var kept = GetValueFiles(survey.Snapshots);
         if (Files.PathsExcept(survey.Snapshots.Usable).Count == 0)
         {
-            DeleteValueFilesExcept(kept);
+            Files.Values.Discard(Files.Values.All.Where(file => !kept.Contains(file.Number)));
         }
 
         KvStateMachine state;
@@ -450,19 +451,6 @@ internal sealed class MemberStart
             .RunAsync(() => Files.Write(state.View, plan.Identity.Start, _directory.Space, cancellation), cancellation)
             .ConfigureAwait(false);
         return new SnapshotSurvey(state, [manifest]);
-    }
-
-    /// <summary>
-    /// A file that can't be deleted does not prevent the start. The member tries again, and reports it.
-    /// </summary>
-    private void DeleteValueFilesExcept(HashSet<int> kept)
-    {
-        foreach (var file in Files.Values.All.Where(file => !kept.Contains(file.Number)))
-        {
-            file.IsRetired = true;
-        }
-
-        Files.Values.DeleteUnused(kept);
     }
 
     private static HashSet<int> GetValueFiles(SnapshotSurvey snapshots) =>
@@ -524,9 +512,12 @@ internal sealed class MemberStart
         {
             _log.SetAside(_directory.SetAside(unusedValues));
         }
+        else if (plan.Journal is null)
+        {
+            // Without a journal, no replay can reuse their values.
+            Files.Values.Discard(unusedValues);
+        }
 
-        // Otherwise they hold the values after the last snapshot, which the replay writes again.
-        DeleteValueFilesExcept(kept);
         foreach (var file in unusedSnapshots)
         {
             var aside = _directory.SetAside(file);

@@ -12,6 +12,9 @@ internal interface IValueDisk
     /// <summary>Creates a file. Until it and the names are flushed, a crash may lose any part of it.</summary>
     IOpenFile Create(string name);
 
+    /// <summary>Makes the content of a file durable that an earlier process has written.</summary>
+    void Flush(string name);
+
     /// <summary>Makes the names of the created files durable.</summary>
     void FlushNames();
 

@@ -4,8 +4,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Node.Values;
 
 /// <summary>
-/// Appends values to new files. <see cref="Add"/> only fills a buffer, so it never waits for the disk; any other thread
-/// may write the buffers meanwhile. A value is readable at once, and durable after <see cref="Flush"/>.
+/// Appends values to new files. <see cref="Add"/> only fills a buffer, so it waits for the disk only in a replay; any
+/// other thread may write the buffers meanwhile. A value is readable at once, and durable after <see cref="Flush"/>.
 /// </summary>
 /// <param name="files">The files, which get the new ones.</param>
 /// <param name="isProvisional">Whether its files stay open until <see cref="Close"/> or <see cref="Discard"/>.</param>
@@ -31,6 +31,23 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
 
     /// <summary>Runs on the thread of <see cref="Add"/> when there is a full buffer to write.</summary>
     public Action? OnBufferFull { get; set; }
+
+    /// <summary>
+    /// Finds the values of a replay in the old files, or is null. It belongs to the thread of <see cref="Add"/>.
+    /// </summary>
+    public ValueReuse? Reuse { get; set; }
+
+    /// <summary>Where the next value goes if it fits into the present file; or 0.</summary>
+    public long NextLocation
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _file?.LocationOf(_file.Bytes) ?? 0;
+            }
+        }
+    }
 
     /// <summary>The bytes in the buffers.</summary>
     public long BacklogBytes => Volatile.Read(ref _backlogBytes);
@@ -58,6 +75,11 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
 
     public LargeValue Add(ReadOnlySpan<byte> bytes)
     {
+        if (TryReuse(bytes) is { } reused)
+        {
+            return LargeValue.Of(bytes, files, reused);
+        }
+
         long location;
         bool isFull;
         lock (_gate)
@@ -168,6 +190,23 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
             _chunks.Clear();
             Close();
         }
+    }
+
+    private long? TryReuse(ReadOnlySpan<byte> bytes)
+    {
+        if (Reuse is not { } reuse)
+        {
+            return null;
+        }
+
+        var location = reuse.Find(bytes);
+        if (location is null || reuse.IsAtEnd)
+        {
+            Reuse = null;
+            files.Discard(reuse.Skipped);
+        }
+
+        return location;
     }
 
     private ValueFile BeginFile()

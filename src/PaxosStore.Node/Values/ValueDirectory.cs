@@ -31,6 +31,12 @@ internal sealed class ValueDirectory(string path, Func<long, bool>? hasRoom = nu
         return Open(name, FileMode.CreateNew, FileAccess.ReadWrite);
     }
 
+    public void Flush(string name)
+    {
+        using var file = Durable.OpenPrivate(Path.Combine(path, name), FileMode.Open, Shared);
+        Durable.Flush(file);
+    }
+
     public void FlushNames() => Durable.FlushDirectory(path);
 
     public void Delete(string name) => File.Delete(Path.Combine(path, name));

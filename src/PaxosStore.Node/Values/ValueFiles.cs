@@ -77,6 +77,27 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         }
     }
 
+    /// <summary>
+    /// Prepares the replay of the journal: the <see cref="Appender"/> reuses what the last process has written after
+    /// the snapshot. It deletes the files that turn out to hold nothing of the replay, because the replay needs their
+    /// space.
+    /// </summary>
+    /// <param name="needed">The files that the snapshot needs.</param>
+    /// <param name="next">
+    /// The <see cref="ValueAppender.NextLocation"/> when the state of the snapshot was pinned.
+    /// </param>
+    public void BeginReuse(IReadOnlySet<int> needed, long next)
+    {
+        var starts =
+            from file in All
+            where file is { IsRetired: false, IsMissing: false }
+            let isNext = file.Number == ValueFile.NumberOf(next)
+            let offset = isNext ? ValueFile.OffsetOf(next) : 0
+            where (isNext || !needed.Contains(file.Number)) && offset < file.WrittenBytes
+            select (file, offset);
+        Appender.Reuse = new ValueReuse(_disk, starts, BlockBytes);
+    }
+
     /// <summary>Returns an appender that writes on the caller's thread, into files of its own.</summary>
     public ValueAppender CreateAppender(long erasedAtSlot)
     {
@@ -328,6 +349,13 @@ internal sealed class ValueFiles : IValueSource, IDisposable
             // Nothing refers to a deleted file.
         }
     }
+
+    /// <summary>Deletes files that no snapshot and no state refers to. A later garbage collection retries.</summary>
+    public void Discard(IEnumerable<ValueFile> files) => Cleanup.ForEach(files, file =>
+        {
+            file.IsRetired = true;
+            Delete(file);
+        });
 
     public void FlushNames() => _disk.FlushNames();
 

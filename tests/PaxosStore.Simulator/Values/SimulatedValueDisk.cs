@@ -33,7 +33,7 @@ internal sealed class SimulatedValueDisk(SplitMix random, Counters counters) : I
     /// <inheritdoc cref="SkipsFlushes"/>
     public bool SkipsNames { get; set; }
 
-    /// <summary>Runs before each change, in the location of the member's other threads.</summary>
+    /// <summary>Runs before each change, in place of the member's other threads.</summary>
     public Action? Interleave { get; set; }
 
     public long Bytes => _files.Values.Sum(file => (long)file.Cached.Length);
@@ -49,6 +49,8 @@ internal sealed class SimulatedValueDisk(SplitMix random, Counters counters) : I
         _files.Add(name, new Content());
         return Open(name);
     }
+
+    public void Flush(string name) => Flush(_files[name]);
 
     public void FlushNames()
     {

@@ -77,9 +77,6 @@ internal sealed class ValueMember : IDisposable
         }
 
         _kept.AddRange(survey.Usable);
-        var kept = _kept.SelectMany(manifest => manifest.Locations.Files).ToHashSet();
-        Values.All.Where(file => !kept.Contains(file.Number)).ToList().ForEach(file => file.IsRetired = true);
-        Values.DeleteUnused(kept);
         if (survey.State is { } loaded)
         {
             Values.Appender.SetErasure(loaded.View.Cluster.ErasedAtSlot);
@@ -87,6 +84,8 @@ internal sealed class ValueMember : IDisposable
             loaded.ResumeRestore();
             State.Install(loaded);
         }
+
+        _files.BeginReplay(_kept.FirstOrDefault());
     }
 
     public void ApplyNext()
