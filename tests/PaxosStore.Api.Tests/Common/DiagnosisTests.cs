@@ -371,9 +371,11 @@ public sealed class DiagnosisTests
 
     [Theory]
     [InlineData("snapshot", "member n2 can't write snapshots: access denied")]
+    [InlineData("damage", "member n2 can't repair 2 of its values: it fails its checksum")]
+    [InlineData("repairs", "member n2 has repaired 20 of its values")]
     [InlineData("short", "the disk of n2 has only")]
     [InlineData("refusal", "the store refuses new data")]
-    public void Failed_snapshots_and_short_disks_are_problems(string fault, string message)
+    public void Failed_snapshots_and_short_or_failing_disks_are_problems(string fault, string message)
     {
         Start(2);
         var storage = new StorageStatus
@@ -382,6 +384,9 @@ public sealed class DiagnosisTests
             SnapshotError = fault == "snapshot" ? "access denied" : null,
             MissingBytes = fault == "short" ? 1 << 20 : 0,
             RefusesData = fault == "refusal",
+            DamagedValues = fault == "damage" ? 2 : 0,
+            ValueDamage = "it fails its checksum",
+            RepairedValues = fault == "repairs" ? 20 : 19,
         };
         Change(2, status => status with { Storage = storage });
 

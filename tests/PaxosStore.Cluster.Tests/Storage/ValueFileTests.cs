@@ -1,3 +1,4 @@
+using System.Globalization;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
@@ -15,7 +16,7 @@ public sealed class ValueFileTests(ITestOutputHelper output)
 {
     private const int ValueBytes = 4_096;
 
-    // So many bytes cause a snapshot, after which the journal no longer rewrites their file.
+    // So many bytes cause a snapshot, which truncates the journal.
     private const int SnapshotKeys = 5_000;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(10);
@@ -77,26 +78,45 @@ public sealed class ValueFileTests(ITestOutputHelper output)
     }
 
     [SkippableFact]
-    public async Task Two_members_find_a_damaged_value_without_a_read_and_replace_themselves_in_turn()
+    public async Task A_hundred_flipped_bits_on_three_members_under_load_are_all_repaired()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd uses different data files");
-        await using var cluster = await TestCluster.StartAsync("damaged-value");
+        await using var cluster = await TestCluster.StartAsync("damaged-values");
         await cluster.RunAsync(async () =>
         {
-            var (damaged, membership) = (cluster.Members[..2], new Membership(cluster));
-            var old = await Task.WhenAll(damaged.Select(membership.MemberAsync));
-            using var load = await DamageAsync(cluster, ByteString.CopyFromUtf8("a-victim"), damaged);
+            var membership = new Membership(cluster);
+            var before = await Task.WhenAll(cluster.Members.Select(membership.MemberAsync));
+            var victims = Enumerable.Range(0, 100).Select(CreateVictim).ToList();
+            await Task.WhenAll(victims.Select(victim => cluster.Clients[0].Kv.PutAsync(victim).ResponseAsync));
+            using var load = new BulkLoad(cluster, keys: 1_000, ValueBytes);
+            await load.FillAsync(clients: 4);
+            await Poll.UntilAsync("the values are in the files", () =>
+                cluster.Members.All(member => victims.All(victim => Find(member, "values", victim.Value) is not null))
+            );
+            var flips = victims
+                .Select((victim, i) => Find(cluster.Members[i % 3], "values", victim.Value)!.Value)
+                .ToList();
+            using var stop = new CancellationTokenSource();
+            var writing = load.PutAsync(puts: 20_000, clients: 4, stop.Token);
 
-            foreach (var (member, entry) in damaged.Zip(old).OrderBy(pair => pair.Second.ID))
-            {
-                await membership.WaitReplacedAsync(member, entry.ID);
-                Assert.Contains("the key a-victim is damaged", member.LogSinceStart, StringComparison.Ordinal);
-            }
+            flips.ForEach(Flip);
+            await Task.WhenAll(
+                cluster.Clients.Select(async client =>
+                {
+                    foreach (var victim in victims)
+                    {
+                        var read = await client.Kv.RangeAsync(new RangeRequest { Key = victim.Key });
+                        Assert.Equal(victim.Value, read.Kvs.Single().Value);
+                    }
+                })
+            );
+            await stop.CancelAsync();
+            await writing;
 
-            var read = await cluster
-                .Clients[0]
-                .Kv.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("a-victim") });
-            Assert.Equal(VictimsValue, read.Kvs.Single().Value);
+            var repairs = await Task.WhenAll(cluster.Members.Select(CountRepairsAsync));
+            Assert.Equal([34, 33, 33], repairs);
+            var after = await Task.WhenAll(cluster.Members.Select(membership.MemberAsync));
+            Assert.Equal(before.Select(member => member.ID), after.Select(member => member.ID));
             await load.AssertNoLostWritesAsync();
         });
     }
@@ -109,7 +129,7 @@ public sealed class ValueFileTests(ITestOutputHelper output)
         await cluster.RunAsync(async () =>
         {
             var (member, kv) = (cluster.Members[0], cluster.Clients[0].Kv);
-            using var load = await DamageAsync(cluster, Victim, [member]);
+            using var load = await DamageAsync(cluster);
 
             var error = await Assert.ThrowsAsync<RpcException>(() =>
                 kv.RangeAsync(new RangeRequest { Key = Victim }).ResponseAsync
@@ -121,7 +141,7 @@ public sealed class ValueFileTests(ITestOutputHelper output)
                 Target.ControlProgram(),
                 ["doctor", $"--endpoints={member.ClientUrl}"]
             );
-            Assert.Contains("fault in its value files", doctor.Output, StringComparison.Ordinal);
+            Assert.Contains("can't repair 1 of its values", doctor.Output, StringComparison.Ordinal);
 
             member.Kill();
             var export = await OfflineAsync(member, "export", Path.Combine(cluster.Directory, "export"));
@@ -142,7 +162,7 @@ public sealed class ValueFileTests(ITestOutputHelper output)
         await cluster.RunAsync(async () =>
         {
             var (member, kv) = (cluster.Members[0], cluster.Clients[0].Kv);
-            using var load = await DamageAsync(cluster, Victim, [member]);
+            using var load = await DamageAsync(cluster);
             var swap = new TxnRequest
             {
                 Compare =
@@ -176,37 +196,81 @@ public sealed class ValueFileTests(ITestOutputHelper output)
                     ["doctor", $"--endpoints={member.ClientUrl}"]
                 );
                 return doctor.Output.Contains("quota", StringComparison.Ordinal)
-                    && !doctor.Output.Contains("value files", StringComparison.Ordinal);
+                    && !doctor.Output.Contains("can't repair", StringComparison.Ordinal);
             });
             await PaxosctlAsync(member, "snapshot", "save", Path.Combine(cluster.Directory, "backup"));
             await load.AssertNoLostWritesAsync();
         });
     }
 
-    /// <summary>Writes a key and many others, flips a bit of its value at some members, and restarts those.</summary>
-    private static async Task<BulkLoad> DamageAsync(
-        TestCluster cluster,
-        ByteString key,
-        IReadOnlyList<MemberProcess> members
-    )
+    /// <summary>Damages the only copy that a sole member has of a value, and restarts the member.</summary>
+    private static async Task<BulkLoad> DamageAsync(TestCluster cluster)
     {
-        await cluster.Clients[0].Kv.PutAsync(new PutRequest { Key = key, Value = VictimsValue });
+        var member = cluster.Members[0];
+        await cluster.Clients[0].Kv.PutAsync(new PutRequest { Key = Victim, Value = VictimsValue });
         var load = new BulkLoad(cluster, SnapshotKeys, ValueBytes);
-        await load.FillAsync(clients: 4);
-        await Poll.UntilAsync("a snapshot", () =>
-            members.All(member => member.LogSinceStart.Contains("snapshot written", StringComparison.Ordinal))
+        await Poll.UntilAsync(
+            "the journal has lost the value",
+            async () =>
+            {
+                await load.FillAsync(clients: 4);
+                return Find(member, "journal", VictimsValue) is null;
+            },
+            Timeout
         );
-        foreach (var member in members)
-        {
-            member.Kill();
-            var file = Directory.GetFiles(Path.Combine(member.DataDirectory, "values")).Min()!;
-            var bytes = await File.ReadAllBytesAsync(file);
-            bytes[bytes.AsSpan().IndexOf(VictimsValue.Span) + 100] ^= 1;
-            await File.WriteAllBytesAsync(file, bytes);
-        }
-
+        member.Kill();
+        Flip(Find(member, "values", VictimsValue)!.Value);
         await cluster.StartAllAsync();
         return load;
+    }
+
+    private static PutRequest CreateVictim(int number)
+    {
+        var value = new byte[ValueBytes];
+        new Random(1_000 + number).NextBytes(value);
+        return new PutRequest { Key = ByteString.CopyFromUtf8($"victim/{number}"), Value = ByteString.CopyFrom(value) };
+    }
+
+    private static (string File, int Offset)? Find(MemberProcess member, string folder, ByteString value)
+    {
+        var directory = new DirectoryInfo(Path.Combine(member.DataDirectory, folder));
+        foreach (
+            var file in directory.Exists ? directory.GetFiles().Select(file => file.FullName).Order().ToList() : []
+        )
+        {
+            try
+            {
+                if (File.ReadAllBytes(file).AsSpan().IndexOf(value.Span) is >= 0 and var offset)
+                {
+                    return (file, offset);
+                }
+            }
+            catch (FileNotFoundException)
+            {
+                // The member has renamed or deleted the file.
+                return Find(member, folder, value);
+            }
+        }
+
+        return null;
+    }
+
+    private static void Flip((string File, int Offset) at)
+    {
+        using var file = File.Open(at.File, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
+        file.Position = at.Offset + 100;
+        var flipped = (byte)(file.ReadByte() ^ 1);
+        file.Position--;
+        file.WriteByte(flipped);
+    }
+
+    private static async Task<int> CountRepairsAsync(MemberProcess member)
+    {
+        using var http = new HttpClient();
+        var page = await http.GetStringAsync(new Uri($"{member.ClientUrl}/metrics"));
+        var line = page.Split('\n')
+            .Single(line => line.StartsWith("paxosstore_value_repairs_total", StringComparison.Ordinal));
+        return int.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture);
     }
 
     private static async Task PaxosctlAsync(MemberProcess member, params string[] arguments) =>

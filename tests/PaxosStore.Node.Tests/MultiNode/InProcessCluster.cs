@@ -3,6 +3,7 @@ using Akka.Configuration;
 using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Storage;
 using PaxosStore.Node.Tests.Startup;
@@ -248,6 +249,10 @@ internal sealed class InProcessCluster : IAsyncDisposable
         );
         return attempts - 1;
     }
+
+    /// <summary>Runs an idempotent command through a member, and retries until it has a result.</summary>
+    public Task ExecuteAsync(string name, KvCommand command) =>
+        Poll.RetryAsync(async () => await this[name].Store.ExecuteAsync(command, End), IsTransient);
 
     /// <summary>Reads linearizably through a member, and retries until the read succeeds.</summary>
     public Task<string?> GetAsync(string name, string key) =>

@@ -1,0 +1,326 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Node.Values;
+using PaxosStore.Node.Wire;
+
+namespace PaxosStore.Node.Tests.Storage;
+
+/// <summary>A member with real value files repairs its values. Its peers keep theirs in memory.</summary>
+public sealed class ValueRepairTests : IDisposable
+{
+    private const int ValueBytes = 1_000;
+
+    private static readonly MemberId[] Peers = [new(2), new(3)];
+
+    private readonly string _path = Directory.CreateTempSubdirectory("paxosstore-values-").FullName;
+    private readonly KvStateMachine _peer = new();
+    private readonly List<JournalWrite> _journal = [];
+    private readonly ValueFiles _files;
+    private readonly KvStateMachine _state;
+    private readonly ValueRepair _repair;
+    private TimeSpan _now;
+    private bool _keepsResults;
+
+    public ValueRepairTests()
+    {
+        _files = new ValueFiles(new ValueDirectory(_path) { MaxOpenFiles = 4 }) { FileBytes = 64 << 10 };
+        _files.Damaged.Changed = () => { };
+        _state = new KvStateMachine { Files = _files.Appender };
+        _repair = new ValueRepair(_files, NullLogger.Instance);
+        Run(new OpenClientSessionCommand());
+    }
+
+    public void Dispose()
+    {
+        _files.Dispose();
+        Directory.Delete(_path, recursive: true);
+    }
+
+    [Theory]
+    [InlineData("live")]
+    [InlineData("history")]
+    [InlineData("result")]
+    [InlineData("restore")]
+    public void A_peer_repairs_whatever_the_state_needs(string owner)
+    {
+        Put("key", seed: 1);
+        _keepsResults = owner == "result";
+        if (owner == "restore")
+        {
+            var image = new RestoreImage(Copy(_peer.View), id: 5, isMigration: false);
+            Run(new RestoreBeginCommand(image.Offer));
+            Run(image.Pieces(pieceBytes: 500).First());
+        }
+        else if (owner != "live")
+        {
+            Run(new WriteCommand(new DeleteRangeOp(Commands.Prefix("key")) { PreviousKvs = true }));
+            Put("other", seed: 2);
+            Run(new CompactCommand(_keepsResults ? _state.View.Revision : 1));
+        }
+
+        var (value, name) = ValueName
+            .FindAll(_state.View, value => value.Length == 500)
+            .DefaultIfEmpty(FindWithSeed(1))
+            .First();
+        var wait = Damage(value);
+        Settle(Peers);
+
+        Assert.Equal(
+            owner switch
+            {
+                "result" => ValueOwner.Result,
+                "restore" => ValueOwner.Restore,
+                _ => ValueOwner.Version,
+            },
+            name.Owner
+        );
+        Assert.True(wait.IsCompletedSuccessfully && IsIntact(value));
+        Assert.Equal(1, _files.Repairs);
+    }
+
+    [Fact]
+    public void The_next_peer_is_asked_after_wrong_bytes_and_a_silent_one_is_asked_last()
+    {
+        var (first, second) = (Put("a", seed: 1), Put("b", seed: 2));
+        _ = Damage(first);
+        _repair.OnReply(Assert.Single(Step(Peers)).To, new ValueReply(first.Location, Content(seed: 2)));
+        Assert.Equal(Peers[1], Assert.Single(Step(Peers)).To);
+        Assert.Empty(Step(Peers));
+        _now += TimeSpan.FromSeconds(3);
+        Assert.Empty(Step(Peers));
+        Assert.True(_files.Damaged.Find(first.Location) is { Failures: 1, HasSilentPeer: true });
+
+        _ = Damage(second);
+
+        Assert.Equal(Peers[0], Assert.Single(Step([.. Peers.Reverse()])).To);
+    }
+
+    [Fact]
+    public void A_peer_serves_no_value_of_another_key_with_that_hash()
+    {
+        Put("key", seed: 1);
+        var name = FindWithSeed(1).Name;
+
+        Assert.False(name.Read(_peer.View).IsEmpty);
+        Assert.True((name with { Key = Commands.Bytes("other") }).Read(_peer.View).IsEmpty);
+        Assert.True((name with { Number = name.Number + 1 }).Read(_peer.View).IsEmpty);
+    }
+
+    [Fact]
+    public void One_read_of_a_lost_file_repairs_all_its_values_with_few_requests_at_a_time()
+    {
+        var values = Enumerable.Range(0, 60).Select(seed => Put($"k{seed}", seed)).ToList();
+        _files.Appender.Flush();
+        File.WriteAllBytes(Assert.Single(Directory.GetFiles(_path)), []);
+
+        Assert.False(IsIntact(values[7]));
+        var requests = Step(Peers).Concat(Step(Peers)).Concat(Step(Peers)).ToList();
+        Assert.InRange(requests.Count, 2, 32);
+        requests.ForEach(Answer);
+        Settle(Peers);
+
+        Assert.Equal(values.Count, _files.Repairs);
+        Assert.All(values, value => Assert.True(IsIntact(value)));
+    }
+
+    [Fact]
+    public void A_sole_member_takes_the_value_from_its_journal()
+    {
+        var value = Put("key", seed: 1);
+        _repair.ReadJournal = () => _journal;
+
+        var wait = Damage(value);
+        Settle([]);
+
+        Assert.True(wait.IsCompletedSuccessfully && IsIntact(value));
+    }
+
+    [Theory]
+    [InlineData("etcd")]
+    [InlineData("consul")]
+    [InlineData("comparison")]
+    public async Task An_equal_write_repairs_a_value_and_a_comparison_does_not(string kind)
+    {
+        var set = new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Set, Commands.Bytes("key"), Content(seed: 1))]);
+        Run(set);
+        var (value, name) = FindWithSeed(1);
+        var wait = Damage(value);
+        Settle([]);
+        Assert.Equal(
+            KvErrorCode.ValueDamaged,
+            (await Assert.ThrowsAsync<KvException>(() => value.WaitForRepairAsync(default).AsTask())).Code
+        );
+
+        var isEqual = new Comparison(
+            KeyRange.SingleKey(name.Key),
+            CompareTarget.Value,
+            CompareResult.Equal,
+            0,
+            Content(1)
+        );
+        Run(
+            kind switch
+            {
+                "etcd" => new WriteCommand(new PutOp(name.Key, Content(seed: 1))),
+                "consul" => set,
+                _ => new WriteCommand(new TxnOp([isEqual], [], [])),
+            }
+        );
+        Settle([]);
+
+        Assert.False(await wait);
+        Assert.Equal(kind != "comparison", IsIntact(value));
+    }
+
+    [Fact]
+    public void A_read_error_that_passes_is_no_damage()
+    {
+        var value = Put("key", seed: 1);
+        CloseOldFiles();
+        var file = Directory.GetFiles(_path).Min()!;
+        File.Move(file, file + ".away");
+        Directory.CreateDirectory(file);
+        Assert.False(IsIntact(value));
+        var wait = _files.Damaged.WaitAsync(value);
+        Assert.Empty(Step(Peers));
+
+        _now += ValueRepair.ReadErrorTime / 2;
+        Assert.Empty(Step(Peers));
+        Directory.Delete(file);
+        File.Move(file + ".away", file);
+        _now += ValueRepair.ReadErrorTime;
+        Assert.Empty(Step(Peers));
+
+        Assert.True(wait.IsCompletedSuccessfully && IsIntact(value));
+        Assert.Equal((0, 0), (_files.Repairs, _files.Damaged.Count));
+        Assert.DoesNotContain(_files.All, stored => stored.Damage is not null);
+    }
+
+    [Fact]
+    public void A_damaged_value_that_is_compacted_asks_for_a_snapshot_and_is_forgotten()
+    {
+        var wait = Damage(Put("key", seed: 1));
+        Settle([]);
+        Put("key", seed: 2);
+        Run(new CompactCommand(_state.View.Revision));
+
+        for (var attempt = 0; attempt < 2; attempt++)
+        {
+            _now += ValueRepair.MaxPause;
+            Settle([]);
+        }
+
+        Assert.True(wait.IsCompleted);
+        Assert.Equal((1, 0), (_repair.Obsolete, _files.Damaged.Count));
+    }
+
+    [Fact]
+    public void The_scrub_finds_damage_in_the_history()
+    {
+        var old = Put("key", seed: 1);
+        Put("key", seed: 2);
+        CloseOldFiles();
+        Flip(old);
+
+        Assert.InRange(ValueScrub.Run(_files, _state).Sum(), 2 * ValueBytes, _files.Bytes);
+
+        Assert.Equal(old.Location, Assert.Single(_files.Damaged.All).Location);
+    }
+
+    [SkippableFact]
+    public void Only_a_few_files_are_open_at_a_time()
+    {
+        Skip.IfNot(OperatingSystem.IsLinux(), "the test lists /proc/self/fd");
+        CloseOldFiles();
+
+        Assert.All(StoredValues.Of(_state.View), value => Assert.True(IsIntact(value)));
+
+        var open = new DirectoryInfo("/proc/self/fd").EnumerateFileSystemInfos().Select(link => link.LinkTarget);
+        Assert.InRange(open.Count(target => target?.StartsWith(_path, StringComparison.Ordinal) == true), 1, 4);
+    }
+
+    private static byte[] Content(int seed, int length = ValueBytes)
+    {
+        var bytes = new byte[length];
+        new Random(seed).NextBytes(bytes);
+        return bytes;
+    }
+
+    private static bool IsIntact(LargeValue value) => value.TryCopyTo(new byte[value.Length]);
+
+    private static KvView Copy(KvView view)
+    {
+        using var reader = new KvSnapshotReader();
+        reader.Add([.. KvSnapshot.Write(view).SelectMany(chunk => chunk.ToArray())]);
+        return reader.Complete(RestoreOptions.ForRunningCluster).View;
+    }
+
+    private void Run(KvCommand command)
+    {
+        var slot = _state.View.AppliedSlot + 1;
+        ReadOnlyMemory<byte> encoded = CommandCodec.Encode(7, slot, _keepsResults ? 0 : slot, command);
+        var batch = new LogBatch(slot, 1, TimeSpan.Zero, slot, [encoded]);
+        _journal.Add(new(slot, [new LearnRecord(new Slot(slot), new Value(default, default, slot, [encoded]))]));
+        _state.Apply(batch);
+        _peer.Apply(batch);
+    }
+
+    private LargeValue Put(string key, int seed)
+    {
+        Run(new WriteCommand(new PutOp(Commands.Bytes(key), Content(seed))));
+        return FindWithSeed(seed).Value;
+    }
+
+    private (LargeValue Value, ValueName Name) FindWithSeed(int seed) =>
+        ValueName.FindAll(_state.View, value => value.Hash == LargeValue.ComputeHash(Content(seed))).First();
+
+    /// <summary>Writes more files than may be open.</summary>
+    private void CloseOldFiles()
+    {
+        for (var file = 0; file < 10; file++)
+        {
+            Run(new WriteCommand(new PutOp(Commands.Bytes($"pad{file}"), Content(file, _files.FileBytes))));
+        }
+
+        _files.Appender.Flush();
+    }
+
+    private void Flip(LargeValue value)
+    {
+        _files.Appender.Flush();
+        var name = _files.All.Single(file => file.Number == ValueFile.NumberOf(value.Location)).Name;
+        using var file = File.Open(Path.Combine(_path, name), FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite);
+        file.Position = ValueFile.OffsetOf(value.Location);
+        var flipped = (byte)(file.ReadByte() ^ 1);
+        file.Position--;
+        file.WriteByte(flipped);
+    }
+
+    /// <summary>Flips a bit, reads the value, and returns the wait for its repair.</summary>
+    private Task<bool> Damage(LargeValue value)
+    {
+        Flip(value);
+        Assert.False(IsIntact(value));
+        return _files.Damaged.WaitAsync(value);
+    }
+
+    private List<Outgoing> Step(MemberId[] peers) => _repair.Step(_state, peers, _now);
+
+    private void Answer(Outgoing request) =>
+        _repair.OnReply(request.To, ValueRepair.Serve((ValueRequest)request.Message, _peer.View));
+
+    private void Settle(MemberId[] peers)
+    {
+        while (Step(peers) is [_, ..] requests)
+        {
+            requests.ForEach(Answer);
+        }
+    }
+}
