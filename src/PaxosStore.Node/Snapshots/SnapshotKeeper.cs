@@ -242,12 +242,13 @@ internal sealed partial class SnapshotKeeper : IDisposable
     }
 
     /// <summary>
-    /// The files show whether an erasure is complete, so it goes on after an error and after a restart.
+    /// The files show whether an erasure is complete, so it goes on after an error and after a restart. No collection
+    /// can empty a file while one of its values can't be repaired, and the end of that asks for a snapshot itself.
     /// </summary>
     private void RequestIfErased()
     {
         var erasedAtSlot = _state.View.Cluster.ErasedAtSlot;
-        if (Values.All.Any(file => !file.IsRetired && file.ErasedAtSlot != erasedAtSlot))
+        if (Values.All.Any(file => !file.IsRetired && file.ErasedAtSlot != erasedAtSlot && !Values.AwaitsRepair(file)))
         {
             _policy.Request(SnapshotKind.Thorough);
         }

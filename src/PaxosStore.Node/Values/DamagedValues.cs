@@ -30,6 +30,8 @@ internal sealed class DamagedValues
 
     public DamagedValue? Find(long location) => _count == 0 ? null : _values.GetValueOrDefault(location);
 
+    public bool Any(Func<DamagedValue, bool> test) => _count > 0 && _values.Any(pair => test(pair.Value));
+
     public void Add(DamagedValue value)
     {
         lock (_gate)
@@ -120,6 +122,9 @@ internal sealed class DamagedValue(long location, int length, ulong hash)
         get => Volatile.Read(ref field);
         set => Volatile.Write(ref field, value);
     }
+
+    /// <summary>Whether the state needs the value, and an attempt to repair it has failed.</summary>
+    public bool IsUnrepaired => Failures > 0 && Name is not null;
 
     // Only the thread of the repair sets the following properties.
 

@@ -50,7 +50,7 @@ internal sealed partial class RepairWorker
         );
     }
 
-    /// <summary>Runs when a damaged value is obsolete, so that only a new snapshot is free of it.</summary>
+    /// <summary>Runs when <see cref="ValueRepair.Obsolete"/> has grown.</summary>
     public Action? SnapshotNeeded { get; init; }
 
     /// <inheritdoc cref="StorageStatus.RepairedValues"/>
@@ -190,7 +190,7 @@ internal sealed partial class RepairWorker
     private void Report()
     {
         var damaged = _files.Damaged.All.FindAll(value => !_files.IsFreed(value.Location));
-        var unrepaired = damaged.FindAll(value => value is { Failures: > 0, Name: not null });
+        var unrepaired = damaged.FindAll(value => value.IsUnrepaired);
         _shortfall = unrepaired is [var first, ..] ? new Shortfall(unrepaired.Count, first.Description) : null;
         if (_repair.Obsolete > _obsolete)
         {

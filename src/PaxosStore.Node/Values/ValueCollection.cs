@@ -51,9 +51,11 @@ internal sealed class ValueCollection
     public bool HasSparedFiles { get; private set; }
 
     /// <summary>
-    /// Whether a thorough collection has made progress, but lacked the space to copy all that is due.
+    /// Whether the collection has made progress, but lacked the space to copy all that is due: the repaired values, and
+    /// the sparse files of a thorough one.
     /// </summary>
-    public bool HasMoreToCopy => IsThorough && CopiedBytes > 0 && SelectSparse().Any(file => file.Damage is null);
+    public bool HasMoreToCopy =>
+        CopiedBytes > 0 && SelectSparse().Any(file => file.Damage is null ? IsThorough : !_files.AwaitsRepair(file));
 
     /// <summary>Counts the live bytes of each file, and retires the unused ones.</summary>
     public void Mark()

@@ -164,6 +164,12 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     /// <summary>Returns whether the file of a location is retired or deleted.</summary>
     public bool IsFreed(long location) => Find(location)?.IsRetired != false;
 
+    /// <summary>Returns whether a file, or the file that it patches, has a value whose repair has failed.</summary>
+    public bool AwaitsRepair(ValueFile file) =>
+        Damaged.Any(value =>
+            value.IsUnrepaired && Find(value.Location) is { } owner && (owner == file || owner.Patch?.File == file)
+        );
+
     public bool IsRepaired(long location) => Redirect(location) != location;
 
     public string Describe(long location) =>

@@ -51,7 +51,8 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
     public Func<IEnumerable<JournalWrite>> ReadJournal { get; set; } = () => [];
 
     /// <summary>
-    /// The number of damaged values that the state no longer needed. The last snapshot may still refer to them.
+    /// The number of repairs that have become obsolete: the state no longer needs the value, or it is readable again
+    /// after a failed attempt. The snapshot may still refer to such a value, and an erasure may wait for its file.
     /// </summary>
     public long Obsolete { get; private set; }
 
@@ -109,6 +110,7 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
         var isObsolete = value is { Failures: > 0, Name: null };
         if (isObsolete || inCache.IsFreed || onDisk.IsFreed || (value.Matches(cached) && value.Matches(stored)))
         {
+            Obsolete += value.IsUnrepaired && !inCache.IsFreed ? 1 : 0;
             files.Damaged.Remove(value);
             return false;
         }
