@@ -38,7 +38,7 @@ public interface IValueSource
 
 /// <summary>
 /// Refers to a value outside memory, as in WiscKey (Lu et al., FAST 2016). Its length and hash are replicated state.
-/// Its location is local, and may change. See <c>docs/reference/storage.md</c>.
+/// Its location is local, and may change. See <c>docs/design/storage.md</c>.
 /// </summary>
 /// <param name="length">The length in bytes.</param>
 /// <param name="hash">The <see cref="ComputeHash"/> of the bytes.</param>

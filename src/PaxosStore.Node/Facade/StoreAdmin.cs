@@ -227,6 +227,10 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
 
     public async ValueTask DefragmentAsync(CancellationToken cancellationToken)
     {
+        // A running backup keeps the compacted data. A short one is worth the wait.
+        await context
+            .Applied.WaitAsync(applied => !applied.View.HoldsCompacted, SnapshotTimeout, cancellationToken)
+            .ConfigureAwait(false);
         var requestedAt = context.Elapsed;
         context.Routes.Forward(new DefragmentRequested(), Role.Learner);
         await context.Facts.WaitAsync(facts => HasEnded(facts.Snapshots), cancellationToken).ConfigureAwait(false);
@@ -234,11 +238,6 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
         {
             throw new KvException(KvErrorCode.DefragmentFailed);
         }
-
-        // The memory of the compacted history follows within a few ticks, unless a backup still reads it.
-        await context
-            .Applied.WaitAsync(applied => !applied.View.HoldsCompacted, SnapshotTimeout, cancellationToken)
-            .ConfigureAwait(false);
 
         bool HasEnded(SnapshotStatus status) => status.DefragmentedAt >= requestedAt || status.Error is not null;
     }

@@ -6,7 +6,7 @@ namespace PaxosStore.Node.Values;
 
 /// <summary>
 /// The files that hold a member's large values. The journal is the only flush of a write: a replay appends the values
-/// after the last snapshot again. It is thread-safe, and has no thread. See <c>docs/reference/storage.md</c>.
+/// after the last snapshot again. It is thread-safe, and has no thread. See <c>docs/design/storage.md</c>.
 /// </summary>
 internal sealed class ValueFiles : IValueSource, IDisposable
 {
