@@ -78,6 +78,7 @@ internal static class CommandTable
             RestoreCancelCommand.Tag => RestoreCancelCommand.Read(ref reader),
             RevertCommand.Tag => RevertCommand.Read(ref reader),
             EraseHistoryCommand.Tag => new EraseHistoryCommand(),
+            ComparedCommand.Tag => ComparedCommand.Read(ref reader),
             _ => throw ByteReader.Malformed("command is unknown"),
         };
 

@@ -17,7 +17,7 @@ public sealed record EraseHistoryCommand : KvCommand
         // The compaction fails only if nothing is left to compact.
         state.Store.Compact(state.Store.Revision);
         state.Sessions.ForgetRecords(state.Store.Edit, state.Budget);
-        state.RetryClients.ForgetRecords(CommandTable.ReadResult, state.Budget);
+        state.RetryClients.ForgetRecords(state.Budget);
         state.Cluster = state.Cluster with { HistoryStart = state.Store.Revision, ErasedAtSlot = state.Slot };
         return new DoneResult();
     }

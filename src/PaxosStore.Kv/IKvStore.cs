@@ -35,6 +35,9 @@ public interface IKvStore
     /// </summary>
     TimeSpan LogTimeEstimate => View.LogTime;
 
+    /// <summary>Gets how long a request may wait for other members: for consensus, or for a repair.</summary>
+    TimeSpan RequestTimeout { get; }
+
     /// <summary>Replicates <paramref name="command"/>, and completes when this member has applied it.</summary>
     /// <exception cref="KvException">
     /// The command was rejected or timed out. <see cref="KvException.Outcome"/> indicates whether it may have been

@@ -37,6 +37,9 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
     internal override void Write(ByteWriter writer) =>
         Op.Write(writer.Byte(Tag).Signed(ClientId).Signed(Number).Signed(AcknowledgedBelow));
 
+    internal override IEnumerable<ValueComparison> FindValueComparisons(ApiSettings apis) =>
+        Inner.FindValueComparisons(apis);
+
     internal override KvErrorCode Check(in Authorizer caller) => Inner.Check(caller);
 
     /// <summary>Checks only permissions. A repeat gets its result even if the store has become full since.</summary>
@@ -52,15 +55,13 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
 
         if (client.Results.TryGetValue(Number, out var remembered))
         {
-            return remembered.Length > 0
-                ? ByteCodec.Decode(remembered, CommandTable.ReadResult)
-                : new RefusedResult(KvErrorCode.RequestForgotten);
+            return remembered ?? new RefusedResult(KvErrorCode.RequestForgotten);
         }
 
         var result = state.Run(Inner);
         var isTooLarge = result is WriteResult written && Size(written.Op) > MaxResultBytes;
         client = client.ForgetThrough(Math.Clamp(AcknowledgedBelow, 1, Number) - 1);
-        client = client.Remember(Number, isTooLarge ? [] : ByteCodec.Encode(result.Write));
+        client = client.Remember(Number, isTooLarge ? null : result);
         state.Budget.Record(RetryClients.UnitsPerChange);
         state.RetryClients.Set(client with { LastUsed = state.LogTime }, state.Quota.CacheBytes);
         return result;

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv;
@@ -37,6 +38,9 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
     internal override void Write(ByteWriter writer) =>
         writer.Enter().Byte(Tag).List(Commands, static (w, command) => command.Write(w)).Leave();
 
+    internal override IEnumerable<ValueComparison> FindValueComparisons(ApiSettings apis) =>
+        Commands.SelectMany(command => command.FindValueComparisons(apis));
+
     /// <summary>Requires only a valid user. Permissions and alarms are checked separately for each command.</summary>
     internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
@@ -66,6 +70,13 @@ public sealed record SequenceResult(ImmutableArray<KvResult> Results) : KvResult
 
     /// <inheritdoc/>
     public override int RecordCount => Results.Sum(result => result.RecordCount);
+
+    /// <inheritdoc/>
+    public override KvResult Load(IReadBudget budget) =>
+        this with
+        {
+            Results = [.. Results.Select(result => result.Load(budget))],
+        };
 
     internal static SequenceResult Read(ref ByteReader reader)
     {

@@ -8,6 +8,7 @@ public static partial class FileReads
 {
     private const int NoWait = 8;
     private const int WouldBlock = 11;
+    private const int WillNeed = 3;
     private const int SetFlags = 4;
     private const int SectorBytes = 4 << 10;
     private const FileOptions NoBuffering = (FileOptions)0x2000_0000;
@@ -46,6 +47,21 @@ public static partial class FileReads
             return read >= 0 || Marshal.GetLastPInvokeError() == WouldBlock ? read == into.Length : null;
         }
     }
+
+    /// <summary>
+    /// Asks Linux to bring a part of a file into the page cache, in one request to the disk. It is only a hint, so it
+    /// reports no error.
+    /// </summary>
+    public static void ReadAhead(SafeFileHandle file, long offset, int length)
+    {
+        if (IsSupported)
+        {
+            _ = Advise(file, offset, length, WillNeed);
+        }
+    }
+
+    [LibraryImport("libc", EntryPoint = "posix_fadvise")]
+    private static partial int Advise(SafeFileHandle descriptor, long offset, long length, int advice);
 
     /// <summary>
     /// Fills a span from the disk, and leaves the page cache as it is. Where the system can't bypass the cache, as on

@@ -23,6 +23,13 @@ public partial class ApplyCostTests
             machine.Run(new RegisterClientCommand(1));
             return new NumberedWriteCommand(1, 1, 1, new DeleteRangeOp(Bytes.AllKeys) { PreviousKvs = true });
         },
+        ["compared"] = (machine, n) =>
+        {
+            machine.RunAll(Many<KvCommand>(n, i => new WriteCommand(new PutOp(Bytes.Of($"k{i}"), new byte[300]))));
+            var all = new Comparison(Bytes.AllKeys, CompareTarget.Value, CompareResult.Equal, 0, new byte[300]);
+            var command = new WriteCommand(new TxnOp([all], [], []));
+            return ComparisonPlan.Create(machine.View, command, isLogged: true)!.AttachTo(command);
+        },
         ["revoke"] = After(AddLease, new LeaseRevokeCommand(1)),
         ["compact"] = After(AddLease, new CompactCommand(2)),
         ["erase history"] = After(AddLease, new EraseHistoryCommand()),

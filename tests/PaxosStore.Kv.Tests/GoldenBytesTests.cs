@@ -112,6 +112,15 @@ public class GoldenBytesTests
         ("33010300000000000000", new ConfigureCommand([3])),
         ("340300000000000000", new ForgetMemberCommand(3)),
         ("350300000000000000", new RecordPromotionCommand(3)),
+        (
+            "4008060300000000000000040102016B000101",
+            new ComparedCommand(
+                new RegisterClientCommand(3),
+                3,
+                2,
+                [new(1, KeyRange.SingleKey(Bytes.Of("k")), new byte[] { 1 })]
+            )
+        ),
         ("0806", new RegisterClientCommand(3)),
         ("0906040203016B0000", new NumberedWriteCommand(3, 2, 1, new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("k"))))),
         ("0A00000000000000000002", new AlarmCommand(false, 0, AlarmKind.Corrupt)),

@@ -38,6 +38,9 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
         _ticks = new Timer(_ => Tick(), null, TimeSpan.FromMilliseconds(100), TimeSpan.FromMilliseconds(100));
     }
 
+    /// <summary>Gets the large values of a store that began empty.</summary>
+    public MemoryValues Values => (MemoryValues)_machine.Files!;
+
     /// <summary>Gets or sets the leader that this member reports, or 0 for none.</summary>
     public ulong LeaderId { get; set; } = Self;
 
@@ -101,6 +104,9 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
 
     /// <inheritdoc/>
     public TimeSpan LogTimeEstimate => Now;
+
+    /// <inheritdoc/>
+    public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromMinutes(1);
 
     /// <summary>Gets or sets how far log time is ahead of real time.</summary>
     public TimeSpan TimeJump { get; set; }

@@ -6,6 +6,7 @@ using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 using Paxosstorepb;
@@ -55,22 +56,13 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
     {
         var filter = (request.Selection ?? throw EtcdErrors.EmptyKey).ToFilter();
         var (_, reader) = await ReadAsync(context, filter);
-        var reply = new VersionsReply();
-        foreach (var (change, stamp) in reader.Versions(filter))
-        {
-            reply.More = reply.Versions.Count >= request.Limit;
-            if (reply.More)
-            {
-                break;
-            }
-
-            var type = change.IsDelete ? Mvccpb.Event.Types.EventType.Delete : Mvccpb.Event.Types.EventType.Put;
-            var wire = new Mvccpb.Event { Type = type, Kv = FromKv.ToWire(change.Kv) };
-            reply.Versions.Add(new WireVersion { Event = wire, Stamp = stamp.ToWire() });
-        }
-
-        reply.Reach = reply.More ? null : ToWire(reader.Reach);
-        return reply;
+        return await context
+            .Store()
+            .Account.FetchAsync(
+                reader,
+                (reader, _) => ReadVersions(reader, filter, request.Limit),
+                context.CancellationToken
+            );
     }
 
     /// <inheritdoc/>
@@ -88,8 +80,13 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
             _ => view.Revision,
         };
         var pageBytes = revision < view.CompactRevision ? PastPageBytes : PageBytes;
-        var entries = reader.List(filter, revision, request.After.Memory, pageBytes);
-        return new ListReply { Revision = revision, Entries = { entries.Select(entry => entry.ToWire()) } };
+        return await context.Store().Account.FetchAsync(reader, ReadPage, context.CancellationToken);
+
+        ListReply ReadPage(ChangeReader reader, IReadBudget _)
+        {
+            var entries = reader.List(filter, revision, request.After.Memory, pageBytes);
+            return new ListReply { Revision = revision, Entries = { entries.Select(entry => entry.ToWire()) } };
+        }
     }
 
     /// <inheritdoc/>
@@ -126,6 +123,26 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
     {
         var result = await context.Store().ExecuteAsync(new EraseHistoryCommand(), context.CancellationToken);
         return new EraseReply { Revision = result.Revision };
+    }
+
+    private static VersionsReply ReadVersions(ChangeReader reader, EntryFilter filter, long limit)
+    {
+        var reply = new VersionsReply();
+        foreach (var (change, stamp) in reader.Versions(filter))
+        {
+            reply.More = reply.Versions.Count >= limit;
+            if (reply.More)
+            {
+                break;
+            }
+
+            var type = change.IsDelete ? Mvccpb.Event.Types.EventType.Delete : Mvccpb.Event.Types.EventType.Put;
+            var wire = new Mvccpb.Event { Type = type, Kv = FromKv.ToWire(change.Kv) };
+            reply.Versions.Add(new WireVersion { Event = wire, Stamp = stamp.ToWire() });
+        }
+
+        reply.Reach = reply.More ? null : ToWire(reader.Reach);
+        return reply;
     }
 
     private static WireReach ToWire(HistoryReach reach) =>

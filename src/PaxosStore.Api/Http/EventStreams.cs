@@ -124,7 +124,8 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
         var batch = await call.Account.ReadAsync(
             watcher,
             static (cursor, budget) => cursor.TryRead(BatchBytes, budget),
-            cancellation
+            cancellation,
+            ValueUse.PassesOn
         );
         if (batch.Auth is { } auth)
         {

@@ -41,13 +41,15 @@ internal static class KeyListing
         revision ??= view.Revision;
         call.SetRevision(revision.Value);
         var (count, nextFrom) = FindEndOfPage(view, read, limit);
+        var entries =
+            count > 0 ? (await call.Account.RangeAsync(view, read with { Limit = count }, call.Aborted)).Kvs : [];
 
         var page = new ReplyBuffer(call.Account);
         using var json = EntryJson.CreateWriter(page);
         json.WriteStartObject();
         json.WriteNumber("revision", revision.Value);
         json.WriteStartArray("entries");
-        foreach (var entry in count > 0 ? view.Range(read with { Limit = count }).Kvs : [])
+        foreach (var entry in entries)
         {
             json.WriteStartObject();
             json.WriteKeyAndValue(entry);

@@ -58,7 +58,8 @@ internal sealed class KeyOperations(int maxWriteBytes)
         var read = new RangeOp(call.Keys);
         var view = await call.Store.ReadKeysAsync(read, serializable: false, call.Aborted);
         call.SetRevision(view.Revision);
-        var entry = view.Range(read).Kvs is [var found] ? found : throw HttpProblem.KeyNotFound(call.Keys.Start.Span);
+        var result = await call.Account.RangeAsync(view, read, call.Aborted);
+        var entry = result.Kvs is [var found] ? found : throw HttpProblem.KeyNotFound(call.Keys.Start.Span);
         if (preconditions.IfMatch?.Matches(entry.ModRevision) == false)
         {
             throw HttpProblem.PreconditionFailed();

@@ -6,7 +6,6 @@ using System.Text.Unicode;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
@@ -527,7 +526,7 @@ public sealed class KvBackupReader
     /// <summary>Reads large values from the database, so that no state holds a second copy of them.</summary>
     private sealed class FileValues(ReadAt read) : IValueSource
     {
-        public bool TryRead(long location, Span<byte> into, IReadBudget? budget)
+        public bool TryRead(long location, Span<byte> into)
         {
             read(location, into);
             return true;

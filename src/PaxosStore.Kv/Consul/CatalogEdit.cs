@@ -644,7 +644,7 @@ internal sealed class CatalogEdit
         // A restore refuses a longer list, so no command may write one.
         _isIncomplete |= writer.LongestList > RestoreOffer.MaxItems;
         var content = new KeyContent(writer.Written.ToArray(), lease);
-        if (Keys.Find(key) == content)
+        if (Keys.Has(key, content))
         {
             return false;
         }

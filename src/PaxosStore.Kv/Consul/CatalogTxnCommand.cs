@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Consul;
@@ -23,6 +24,9 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
         writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w.Flag(op is ConsulKvOp)));
 
     internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
+
+    internal override IEnumerable<ValueComparison> FindValueComparisons(ApiSettings apis) =>
+        ConsulKvOp.FindValueComparisons(Ops.OfType<ConsulKvOp>(), apis);
 
     internal override KvResult Apply(KvState state) => Run(state, Caller, Ops);
 
@@ -164,6 +168,13 @@ public sealed record CatalogTxnResult(ImmutableArray<TxnEntry> Entries, Immutabl
 
     /// <inheritdoc/>
     public override int RecordCount => Entries.Length;
+
+    /// <inheritdoc/>
+    public override KvResult Load(IReadBudget budget) =>
+        this with
+        {
+            Entries = [.. Entries.Select(entry => entry is ConsulEntry key ? key.Load(budget) : entry)],
+        };
 
     internal static CatalogTxnResult Read(ref ByteReader reader) =>
         new(

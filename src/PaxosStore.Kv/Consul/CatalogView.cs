@@ -260,11 +260,7 @@ public sealed class CatalogView(KvView view)
     public ConsulEntry? Key(ReadOnlyMemory<byte> key) =>
         view.Find(InternalKey(key)) is { } version ? Entry(version) : null;
 
-    /// <summary>Reads the large value of an entry of this view, and charges it to the view's budget.</summary>
-    public ConsulEntry Load(ConsulEntry entry) =>
-        entry.Stored is { Large: not null } value ? entry with { Stored = value.Load(view.Reader.Budget) } : entry;
-
-    /// <summary>All keys under the root that continue with <paramref name="prefix"/>. See <see cref="Load"/>.</summary>
+    /// <summary>All keys under the root that continue with <paramref name="prefix"/>. It loads no value.</summary>
     public IEnumerable<ConsulEntry> Keys(ReadOnlyMemory<byte> prefix) => view.Under(InternalKey(prefix)).Select(Entry);
 
     /// <summary>Returns the revision of the last change to a topic. The value never decreases.</summary>

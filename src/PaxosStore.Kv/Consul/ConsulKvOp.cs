@@ -78,6 +78,12 @@ public sealed record ConsulKvOp(
         return Verb is ConsulVerb.GetTree or ConsulVerb.DeleteTree ? KeyRange.Prefix(key) : KeyRange.SingleKey(key);
     }
 
+    /// <summary>A write of the value that a key has already changes nothing, so each write compares.</summary>
+    internal static IEnumerable<ValueComparison> FindValueComparisons(IEnumerable<ConsulKvOp> ops, ApiSettings apis) =>
+        from op in ops
+        where op.Puts
+        select new ValueComparison(op.RangeUnder(apis), op.Value, IsEquality: true);
+
     internal static ConsulKvOp Read(ref ByteReader reader) =>
         new(
             reader.Enum<ConsulVerb>(),

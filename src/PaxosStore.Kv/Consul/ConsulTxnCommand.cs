@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Consul;
@@ -19,6 +20,9 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
     internal static ConsulTxnCommand Read(ref ByteReader reader) => new(reader.List(ConsulKvOp.Read));
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w));
+
+    internal override IEnumerable<ValueComparison> FindValueComparisons(ApiSettings apis) =>
+        ConsulKvOp.FindValueComparisons(Ops, apis);
 
     /// <summary>
     /// Requires only a valid user. Operations are authorized individually, and reads omit inaccessible keys.
@@ -50,6 +54,13 @@ public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, Immuta
     /// <inheritdoc/>
     public override int RecordCount => Entries.Length;
 
+    /// <inheritdoc/>
+    public override KvResult Load(IReadBudget budget) =>
+        this with
+        {
+            Entries = [.. Entries.Select(entry => entry.Load(budget))],
+        };
+
     internal static ConsulTxnResult Read(ref ByteReader reader) =>
         new(reader.List(ConsulEntry.Read), reader.List(ConsulFailure.Read));
 
@@ -79,6 +90,10 @@ public sealed record ConsulEntry(
 {
     /// <inheritdoc cref="KeyValue.Value"/>
     public ReadOnlyMemory<byte>? Value => Stored?.Read();
+
+    /// <inheritdoc cref="StoredValue.Load"/>
+    public ConsulEntry Load(IReadBudget budget) =>
+        Stored is { Large: not null } value ? this with { Stored = value.Load(budget) } : this;
 
     internal static ConsulEntry Read(ref ByteReader reader) =>
         new(

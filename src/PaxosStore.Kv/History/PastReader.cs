@@ -27,7 +27,7 @@ internal sealed class PastReader
         var compacted = new RevisionRange(view.Cluster.HistoryStart, view.CompactRevision);
         if (!compacted.IsEmpty && view.HistorySource is { } store)
         {
-            view.Reader.Budget?.Charge(0, IReadBudget.DiskAccessBytes);
+            view.Reader.Budget?.BeginFileScan();
             _parts.AddRange(compacted.Divide(store.GetRuns(view.Cluster.HistoryId)));
         }
 

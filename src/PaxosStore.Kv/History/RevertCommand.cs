@@ -79,6 +79,11 @@ public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> St
         return error;
     }
 
+    internal override IEnumerable<ValueComparison> FindValueComparisons(ApiSettings apis) =>
+        from step in Steps
+        where Space == KeySpace.User
+        select new ValueComparison(KeyRange.SingleKey(step.Name), step.Content?.Value ?? default, IsEquality: true);
+
     internal override KvResult Apply(KvState state) =>
         KvResult.Of(Space == KeySpace.User ? RevertKeys(state) : RevertZnodes(state));
 

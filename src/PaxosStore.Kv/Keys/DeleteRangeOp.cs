@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -44,6 +45,12 @@ public sealed record DeleteRangeOp(KeyRange Range) : KvOp
 public sealed record DeleteRangeResult(long Deleted, ImmutableArray<KeyValue> Previous) : KvOpResult
 {
     internal override int RecordCount => Previous.Length;
+
+    internal override KvOpResult Load(IReadBudget budget) =>
+        this with
+        {
+            Previous = [.. Previous.Select(kv => kv.Load(budget))],
+        };
 
     internal static DeleteRangeResult Read(ref ByteReader reader) => new(reader.Signed(), reader.List(KeyValue.Read));
 

@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -39,6 +40,9 @@ public abstract record KvOpResult
 {
     /// <inheritdoc cref="KvResult.RecordCount"/>
     internal virtual int RecordCount => 0;
+
+    /// <inheritdoc cref="KvResult.Load"/>
+    internal abstract KvOpResult Load(IReadBudget budget);
 
     /// <summary>Writes the operation's tag, then the fields.</summary>
     internal abstract void Write(ByteWriter writer);

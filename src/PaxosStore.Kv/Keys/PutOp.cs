@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -112,6 +113,8 @@ public sealed record PutResult(KeyValue? Previous) : KvOpResult
     internal static PutResult Nothing { get; } = new(Previous: null);
 
     internal override int RecordCount => Previous is null ? 0 : 1;
+
+    internal override KvOpResult Load(IReadBudget budget) => new PutResult(Previous?.Load(budget));
 
     internal static PutResult Read(ref ByteReader reader) => new(KeyValue.ReadOptional(ref reader));
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -118,6 +119,8 @@ public sealed record RangeOp(KeyRange Range) : KvOp
 public sealed record RangeResult(ImmutableArray<KeyValue> Kvs, bool More, long Count) : KvOpResult
 {
     internal override int RecordCount => Kvs.Length;
+
+    internal override KvOpResult Load(IReadBudget budget) => this with { Kvs = [.. Kvs.Select(kv => kv.Load(budget))] };
 
     internal static RangeResult Read(ref ByteReader reader) =>
         new(reader.List(KeyValue.Read), reader.Flag(), reader.Signed());

@@ -194,9 +194,13 @@ internal static class RangeQueries
                 CompareTarget.Create => version.CreateRevision.CompareTo(comparison.Number),
                 CompareTarget.Mod => version.ModRevision.CompareTo(comparison.Number),
                 CompareTarget.Lease => version.Lease.CompareTo(comparison.Number),
-                _ when comparison.Result is CompareResult.Equal or CompareResult.NotEqual =>
-                    version.Value.SequenceEqual(comparison.Value, reader.Budget) ? 0 : 1,
-                _ => version.Value.SequenceCompareTo(comparison.Value, reader.Budget),
+                _ when comparison.Result is CompareResult.Equal or CompareResult.NotEqual => reader.IsEqual(
+                    version.Value,
+                    comparison.Value
+                )
+                    ? 0
+                    : 1,
+                _ => reader.Compare(version.Value, comparison.Value),
             };
             Failed = !Satisfies(comparison, order);
             return !Failed;

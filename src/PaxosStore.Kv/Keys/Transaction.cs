@@ -10,8 +10,11 @@ namespace PaxosStore.Kv.Keys;
 /// </summary>
 internal sealed class Transaction
 {
-    // Every member reads these values from its disk while it applies the log.
-    private const long MaxComparedBytes = 32 << 20;
+    /// <summary>
+    /// The large values that a transaction in the log may compare. The log carries an outcome for each of them, and
+    /// every member reads those that have changed since.
+    /// </summary>
+    public const long MaxComparedBytes = 32 << 20;
 
     private readonly MvccStore? _store;
     private readonly WorkBudget _budget;

@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -32,6 +34,12 @@ public sealed record TxnOp(
 
     internal override bool HasPut => AllOps.Any(op => op.HasPut);
 
+    /// <summary>Whether a comparison at any depth is one of values. It allocates nothing.</summary>
+    internal bool ComparesValues =>
+        Compare.Any(static comparison => comparison.Target == CompareTarget.Value)
+        || Success.Any(static op => op is TxnOp { ComparesValues: true })
+        || Failure.Any(static op => op is TxnOp { ComparesValues: true });
+
     private IEnumerable<KvOp> AllOps => Success.Concat(Failure);
 
     internal static TxnOp Read(ref ByteReader reader)
@@ -54,6 +62,17 @@ public sealed record TxnOp(
             .List(Success, static (w, op) => op.Write(w))
             .List(Failure, static (w, op) => op.Write(w))
             .Leave();
+
+    /// <inheritdoc cref="KvCommand.FindValueComparisons"/>
+    internal IEnumerable<ValueComparison> FindValueComparisons()
+    {
+        var own =
+            from comparison in Compare
+            where comparison.Target == CompareTarget.Value
+            let isEquality = comparison.Result is CompareResult.Equal or CompareResult.NotEqual
+            select new ValueComparison(comparison.Range, comparison.Value, isEquality);
+        return own.Concat(AllOps.OfType<TxnOp>().SelectMany(nested => nested.FindValueComparisons()));
+    }
 
     internal override KvErrorCode Check(in Authorizer caller)
     {
@@ -127,6 +146,12 @@ public sealed record TxnOp(
 public sealed record TxnResult(bool Succeeded, ImmutableArray<KvOpResult> Responses) : KvOpResult
 {
     internal override int RecordCount => Responses.Sum(static response => response.RecordCount);
+
+    internal override KvOpResult Load(IReadBudget budget) =>
+        this with
+        {
+            Responses = [.. Responses.Select(response => response.Load(budget))],
+        };
 
     internal static TxnResult Read(ref ByteReader reader)
     {

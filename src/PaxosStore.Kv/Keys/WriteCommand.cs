@@ -1,5 +1,6 @@
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -23,6 +24,9 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
     internal static WriteCommand Read(ref ByteReader reader) => new(OperationTable.ReadOp(ref reader));
 
     internal override void Write(ByteWriter writer) => Op.Write(writer.Byte(Tag));
+
+    internal override IEnumerable<ValueComparison> FindValueComparisons(ApiSettings apis) =>
+        Op is TxnOp { ComparesValues: true } txn ? txn.FindValueComparisons() : [];
 
     internal override KvErrorCode Check(in Authorizer caller) => Op.Check(caller);
 
@@ -61,6 +65,9 @@ public sealed record WriteResult(KvOpResult Op) : KvResult
 
     /// <inheritdoc/>
     public override int RecordCount => Op.RecordCount;
+
+    /// <inheritdoc/>
+    public override KvResult Load(IReadBudget budget) => this with { Op = Op.Load(budget) };
 
     internal static WriteResult Read(ref ByteReader reader) => new(OperationTable.ReadOpResult(ref reader));
 

@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
@@ -70,6 +71,12 @@ public abstract record KvCommand
     /// </summary>
     internal abstract void Write(ByteWriter writer);
 
+    /// <summary>
+    /// Enumerates the comparisons of user keys' values that the command may make, always in the same order. A command
+    /// that leaves one out makes every member wait for its disk.
+    /// </summary>
+    internal virtual IEnumerable<ValueComparison> FindValueComparisons(ApiSettings apis) => [];
+
     /// <summary>Authorizes the caller. By default, the <c>root</c> role is required.</summary>
     internal virtual KvErrorCode Check(in Authorizer caller) => caller.CheckAdmin();
 
@@ -124,6 +131,15 @@ public abstract record KvResult
                 refused.Code,
                 compactRevision: refused.Code == KvErrorCode.Compacted ? view.CompactRevision : 0
             );
+
+    /// <summary>Returns whether the result refers to a large value.</summary>
+    public bool NeedsLoading() => RecordCount > 0 && FindLargeValues().Count > 0;
+
+    /// <summary>
+    /// Returns an equal result that is all in memory, and charges that to a budget. The state machine only refers to
+    /// large values, so no member but the client's reads them, and a slow disk delays no other command.
+    /// </summary>
+    public virtual KvResult Load(IReadBudget budget) => this;
 
     /// <summary>Converts an error code to a result without data.</summary>
     internal static KvResult Of(KvErrorCode error) =>

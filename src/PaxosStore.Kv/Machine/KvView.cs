@@ -173,6 +173,14 @@ public sealed class KvView
         return view;
     }
 
+    /// <summary>Returns the same state, whose comparisons use known outcomes.</summary>
+    internal KvView WithKnownOrders(KnownOrders known)
+    {
+        var view = (KvView)MemberwiseClone();
+        view._reader = _reader with { KnownOrders = known };
+        return view;
+    }
+
     /// <summary>Returns this view with a tree that reaches back to an older revision.</summary>
     internal KvView WithRoot(KeyNode? root, long revision)
     {

@@ -13,7 +13,7 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
     public const int MaxResultBytes = 1 << 20;
 
     private const int ClientOverhead = 512;
-    private const int ResultOverhead = 96;
+    private const int ResultOverhead = 192;
 
     /// <summary>The caller that the client's memory counts for; see <see cref="KvCommand.GetCallerName"/>.</summary>
     public string Caller { get; init; } = "";
@@ -21,16 +21,19 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
     /// <summary>Requests up to this number are never applied, because their results may be gone.</summary>
     public long ForgottenThrough { get; private init; }
 
-    /// <summary>The encoded results by request number. An empty one was too large to keep, or was erased.</summary>
-    public ImmutableSortedDictionary<long, byte[]> Results { get; private init; } =
-        ImmutableSortedDictionary<long, byte[]>.Empty;
+    /// <summary>
+    /// The results by request number; null for one that was too large to keep, or was erased. They only refer to their
+    /// large values, so that keeping them needs no disk.
+    /// </summary>
+    public ImmutableSortedDictionary<long, KvResult?> Results { get; private init; } =
+        ImmutableSortedDictionary<long, KvResult?>.Empty;
 
     /// <summary>The approximate memory of the client.</summary>
     public long Bytes => ClientOverhead + (2L * (User.Length + Caller.Length)) + ResultBytes;
 
     private long ResultBytes { get; init; }
 
-    public static RetryClient Read(ref ByteReader reader)
+    public static RetryClient Read(ref ByteReader reader, ByteReader.Item<KvResult> readResult)
     {
         var client = new RetryClient(reader.Signed(), reader.Text(), new TimeSpan(reader.Signed()))
         {
@@ -46,7 +49,8 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
                 throw new FormatException("the results of a client are not in order");
             }
 
-            client = client.Remember(number, reader.Bytes().ToArray());
+            var encoded = reader.Bytes().ToArray();
+            client = client.Remember(number, encoded.Length == 0 ? null : ByteCodec.Decode(encoded, readResult));
             previous = number;
         }
 
@@ -59,7 +63,7 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
         writer.Signed(ForgottenThrough).Unsigned((uint)Results.Count);
         foreach (var (number, result) in Results)
         {
-            writer.Signed(number).Bytes(result);
+            writer.Signed(number).Bytes(result is null ? [] : ByteCodec.Encode(result.Write));
         }
     }
 
@@ -67,16 +71,16 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
     public RetryClient Forget(long number) =>
         this with
         {
-            Results = Results.SetItem(number, []),
-            ResultBytes = ResultBytes - Results[number].Length,
+            Results = Results.SetItem(number, null),
+            ResultBytes = ResultBytes - Measure(Results[number]),
         };
 
-    public RetryClient Remember(long number, byte[] result)
+    public RetryClient Remember(long number, KvResult? result)
     {
         var client = this with
         {
             Results = Results.Add(number, result),
-            ResultBytes = ResultBytes + ResultOverhead + result.Length,
+            ResultBytes = ResultBytes + ResultOverhead + Measure(result),
         };
         while (client.ResultBytes > MaxResultBytes)
         {
@@ -93,7 +97,9 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
         {
             ForgottenThrough = Math.Max(ForgottenThrough, number),
             Results = Results.RemoveRange(forgotten.Select(result => result.Key)),
-            ResultBytes = ResultBytes - forgotten.Sum(result => ResultOverhead + result.Value.Length),
+            ResultBytes = ResultBytes - forgotten.Sum(result => ResultOverhead + Measure(result.Value)),
         };
     }
+
+    private static long Measure(KvResult? result) => result?.Measure() ?? 0;
 }

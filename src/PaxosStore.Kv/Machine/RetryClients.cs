@@ -38,15 +38,15 @@ internal sealed class RetryClients
     }
 
     /// <summary>Forgets the results that hold stored records. A repeat still has no effect.</summary>
-    public void ForgetRecords(ByteReader.Item<KvResult> decode, WorkBudget budget)
+    public void ForgetRecords(WorkBudget budget)
     {
         foreach (var client in ById.Values)
         {
             budget.Record(UnitsPerChange + client.Results.Count);
             var kept = client;
-            foreach (var (number, encoded) in client.Results.Where(result => result.Value.Length > 0))
+            foreach (var (number, _) in client.Results.Where(result => result.Value?.RecordCount > 0))
             {
-                kept = ByteCodec.Decode(encoded, decode).RecordCount > 0 ? kept.Forget(number) : kept;
+                kept = kept.Forget(number);
             }
 
             Set(kept, long.MaxValue);

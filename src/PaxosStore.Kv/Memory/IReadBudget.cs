@@ -9,13 +9,11 @@ public interface IReadBudget
     /// <summary>The work of visiting one record, in scanned bytes.</summary>
     const int VisitBytes = 32;
 
-    /// <summary>
-    /// The work of waiting for a disk. It makes any read a large one, which leaves the shared threads.
-    /// </summary>
-    const int DiskAccessBytes = 4 << 20;
-
     /// <summary>Charges the next step of a read before it runs.</summary>
     /// <param name="allocatedBytes">The memory that the step allocates and the reply keeps.</param>
     /// <param name="scannedBytes">The stored bytes that the step reads, but does not copy.</param>
     void Charge(long allocatedBytes, long scannedBytes);
+
+    /// <summary>Reports that the read will scan the history files, and so wait for the disk on its thread.</summary>
+    void BeginFileScan() { }
 }

@@ -3,15 +3,10 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
 
-/// <summary>The value, lease and attributes of a key.</summary>
+/// <summary>The value, lease and attributes of a key. <see cref="Edit.Has"/> compares the bytes.</summary>
 internal readonly record struct KeyContent(StoredValue Value, long Lease = 0, KeyAttributes? Attributes = null)
 {
     public static KeyContent Of(KeyVersion version) => new(version.Value, version.Lease, version.Attributes);
-
-    public bool Equals(KeyContent other) =>
-        Lease == other.Lease && Attributes == other.Attributes && Value.SequenceEqual(other.Value);
-
-    public override int GetHashCode() => (Value.Length, Lease).GetHashCode();
 }
 
 /// <summary>
@@ -93,9 +88,12 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
         return RanksUnder(_added, prefix).Count == 0 && stored.CountUnder(prefix) == RanksUnder(_removed, prefix).Count;
     }
 
+    /// <summary>Returns whether a key has this content already, including staged changes.</summary>
+    public bool Has(byte[] key, KeyContent content) => Find(key) is { } present && IsSame(present, content);
+
     public void Put(byte[] key, KeyContent content)
     {
-        if (Find(key) is { } present && present == content)
+        if (Find(key) is { } present && IsSame(present, content))
         {
             present.Value.OnWritten(content.Value);
             return;
@@ -149,6 +147,11 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
 
         store.Commit();
     }
+
+    private bool IsSame(KeyContent present, KeyContent next) =>
+        present.Lease == next.Lease
+        && present.Attributes == next.Attributes
+        && stored.IsEqual(present.Value, next.Value);
 
     private void Change(byte[] key, KeyContent? content)
     {

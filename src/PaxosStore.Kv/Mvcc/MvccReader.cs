@@ -22,6 +22,17 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>The budget for <see cref="StoredValue.Load"/>.</summary>
     public IReadBudget? ValueBudget => DefersValues ? null : Budget;
 
+    /// <summary>The comparisons of large values that were made before the request ran; or null.</summary>
+    public KnownOrders? KnownOrders { get; init; }
+
+    /// <summary>Returns whether a stored value equals the bytes of the request.</summary>
+    public bool IsEqual(StoredValue value, StoredValue operand) =>
+        KnownOrders?.Find(value, operand) is { } order ? order == 0 : value.SequenceEqual(operand, Budget);
+
+    /// <summary>Orders a stored value and the bytes of the request.</summary>
+    public int Compare(StoredValue value, StoredValue operand) =>
+        KnownOrders?.Find(value, operand) ?? value.SequenceCompareTo(operand, Budget);
+
     /// <summary>Charges records that the read returns, and their keys and values, which it shares.</summary>
     public void ChargeRecords(long count, long sharedBytes = 0) =>
         Budget?.Charge(count * IReadBudget.RecordBytes, sharedBytes);

@@ -115,7 +115,10 @@ internal sealed class MvccStore
     public long WallClockUnixMs { get; private set; }
 
     /// <summary>Gets a reader for the current state. A request must get the reader before its first write.</summary>
-    public MvccReader Reader => new(Root, Revision, CompactRevision, Trim);
+    public MvccReader Reader => new(Root, Revision, CompactRevision, Trim) { KnownOrders = KnownOrders };
+
+    /// <summary>The comparisons that the log entry of the running command carries; or null.</summary>
+    public KnownOrders? KnownOrders { get; set; }
 
     /// <summary>Whether compacted versions are still in memory.</summary>
     public bool HoldsCompacted => History.NeedsUnlink(CompactRevision) || !_pinned.IsEmpty;

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Text;
-using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Kv.Primitives;
 
@@ -23,9 +22,6 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
     private long _discarded;
 
     public int Length => _length;
-
-    /// <summary>Pays for the reads of large values; or null.</summary>
-    public IReadBudget? Budget { get; init; }
 
     /// <summary>Receives each large value that is written; or null.</summary>
     public List<LargeValue>? LargeValues { get; init; }
@@ -144,7 +140,7 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
         }
 
         Reserve(large.Length);
-        large.CopyTo(_buffer.AsSpan(_length, large.Length), Budget);
+        large.CopyTo(_buffer.AsSpan(_length, large.Length));
         _length += large.Length;
         return this;
     }

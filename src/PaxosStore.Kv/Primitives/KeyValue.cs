@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Kv.Primitives;
 
@@ -20,6 +21,10 @@ public sealed record KeyValue(
 {
     /// <summary>Gets the bytes of <see cref="Stored"/>. A read with a budget has loaded them already.</summary>
     public ReadOnlyMemory<byte> Value => Stored.Read();
+
+    /// <inheritdoc cref="StoredValue.Load"/>
+    public KeyValue Load(IReadBudget budget) =>
+        Stored.Large is null ? this : this with { Stored = Stored.Read(budget) };
 
     internal static KeyValue Read(ref ByteReader reader) =>
         new(reader.Bytes(), reader.Bytes(), reader.Signed(), reader.Signed(), reader.Signed(), reader.Signed());

@@ -31,6 +31,12 @@ public sealed class KvException : Exception
     /// <summary>Gets the oldest readable revision if the code is <see cref="KvErrorCode.Compacted"/>.</summary>
     public long CompactRevision { get; }
 
+    /// <summary>
+    /// Gets whether a large value of an old view has been compacted since, and garbage collection has freed it. The
+    /// request may have named no revision, and then a newer view answers it.
+    /// </summary>
+    public bool IsValueFreed => Code == KvErrorCode.Compacted && CompactRevision == 0;
+
     private static string Describe(KvErrorCode code) =>
         code switch
         {

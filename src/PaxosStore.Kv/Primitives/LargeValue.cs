@@ -1,5 +1,3 @@
-using PaxosStore.Kv.Memory;
-
 namespace PaxosStore.Kv.Primitives;
 
 /// <summary>Takes large values out of memory. One thread at a time uses it.</summary>
@@ -15,9 +13,14 @@ public interface IValueSource
     /// <summary>Reads the bytes at a location. Returns false if that location has been freed.</summary>
     /// <param name="location">The <see cref="LargeValue.Location"/>.</param>
     /// <param name="into">Receives the bytes.</param>
-    /// <param name="budget">Gets <see cref="IReadBudget.DiskAccessBytes"/> before a wait for the disk; or null.</param>
     /// <exception cref="KvException"><see cref="KvErrorCode.ValueDamaged"/>: the bytes can't be read.</exception>
-    bool TryRead(long location, Span<byte> into, IReadBudget? budget);
+    bool TryRead(long location, Span<byte> into);
+
+    /// <summary>Reads the bytes at a location if that surely needs no disk. Returns false otherwise.</summary>
+    bool TryReadCached(long location, Span<byte> into) => false;
+
+    /// <summary>Asks the disk for some bytes in one request, because values in them will be read next.</summary>
+    void ReadAhead(long location, int length) { }
 
     /// <summary>Learns that the bytes of a value at a location can't be read, or fail their hash.</summary>
     void OnDamaged(LargeValue value, long location);
@@ -82,19 +85,18 @@ public sealed class LargeValue(int length, ulong hash)
     }
 
     /// <summary>
-    /// Fills a span of <see cref="Length"/> bytes, and checks them. A reader without a budget, such as a command or a
-    /// backup, blocks while a damaged value is repaired. A request has a budget, and must not hold its thread: it fails
-    /// at once, and may use <see cref="WaitForRepairAsync"/>.
+    /// Fills a span of <see cref="Length"/> bytes, and checks them. It blocks while a damaged value is repaired, as a
+    /// command or a backup may. A request must not hold its thread, so it uses <see cref="TryCopyTo"/> and
+    /// <see cref="WaitForRepairAsync"/>.
     /// </summary>
     /// <exception cref="KvException">
-    /// <see cref="KvErrorCode.ValueDamaged"/>; or <see cref="KvErrorCode.Compacted"/> if the value belongs to an old
-    /// view, and has been compacted and deleted since.
+    /// <see cref="KvErrorCode.ValueDamaged"/>; or see <see cref="KvException.IsValueFreed"/>.
     /// </exception>
-    public void CopyTo(Span<byte> into, IReadBudget? budget = null)
+    public void CopyTo(Span<byte> into)
     {
-        while (!TryCopyTo(into, budget) && !_source!.TolerateDamage())
+        while (!TryCopyTo(into) && !_source!.TolerateDamage())
         {
-            if (budget is not null || !_source.TryAwaitRepair(this))
+            if (!_source.TryAwaitRepair(this))
             {
                 throw new KvException(KvErrorCode.ValueDamaged);
             }
@@ -104,13 +106,13 @@ public sealed class LargeValue(int length, ulong hash)
     /// <summary>
     /// Like <see cref="CopyTo"/>, but returns false for a damaged value. Its source has learned of that.
     /// </summary>
-    public bool TryCopyTo(Span<byte> into, IReadBudget? budget = null)
+    public bool TryCopyTo(Span<byte> into)
     {
         var source = _source ?? throw new InvalidOperationException("The value has no location yet.");
         var location = Location;
         try
         {
-            while (!source.TryRead(location, into, budget))
+            while (!source.TryRead(location, into))
             {
                 location = location != Location ? Location : throw new KvException(KvErrorCode.Compacted);
             }
@@ -143,10 +145,19 @@ public sealed class LargeValue(int length, ulong hash)
     /// <inheritdoc cref="IValueSource.OnWritten"/>
     internal void OnWritten(ReadOnlySpan<byte> bytes) => _source?.OnWritten(Location, bytes);
 
-    internal byte[] ToArray(IReadBudget? budget)
+    /// <summary>
+    /// Fills a span without a wait for the disk, and checks it. Returns false if only <see cref="TryCopyTo"/> can tell.
+    /// </summary>
+    public bool TryCopyCached(Span<byte> into) =>
+        _source?.TryReadCached(Location, into) == true && ComputeHash(into) == hash;
+
+    /// <summary>Asks the disk in one request for this value and its neighbors, up to a length.</summary>
+    public void ReadAhead(int bytes) => _source?.ReadAhead(Location, bytes);
+
+    internal byte[] ToArray()
     {
         var bytes = GC.AllocateUninitializedArray<byte>(length);
-        CopyTo(bytes, budget);
+        CopyTo(bytes);
         return bytes;
     }
 }

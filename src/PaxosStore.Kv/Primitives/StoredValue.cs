@@ -46,7 +46,10 @@ public readonly record struct StoredValue
     /// <inheritdoc cref="StoredValue(ReadOnlyMemory{byte})"/>
     public static implicit operator StoredValue(byte[] bytes) => new(bytes);
 
-    /// <summary>Returns the bytes. A large value is read again at each call, and charged to the budget.</summary>
+    /// <summary>
+    /// Returns the bytes. A large value is read again at each call, and charged to the budget. An
+    /// <see cref="IValueLoader"/> may fill them in later.
+    /// </summary>
     public ReadOnlyMemory<byte> Read(IReadBudget? budget = null)
     {
         if (Large is not { } large)
@@ -55,7 +58,7 @@ public readonly record struct StoredValue
         }
 
         budget?.Charge(Length, 0);
-        return large.ToArray(budget);
+        return budget is IValueLoader loader ? loader.Load(large) : large.ToArray();
     }
 
     /// <summary>
@@ -65,11 +68,11 @@ public readonly record struct StoredValue
     public StoredValue Load(IReadBudget? budget) => budget is null || Large is null ? this : Read(budget);
 
     /// <summary>Fills a span of <see cref="Length"/> bytes.</summary>
-    internal void CopyTo(Span<byte> into, IReadBudget? budget = null)
+    internal void CopyTo(Span<byte> into)
     {
         if (Large is { } large)
         {
-            large.CopyTo(into, budget);
+            large.CopyTo(into);
         }
         else
         {
@@ -100,7 +103,7 @@ public readonly record struct StoredValue
 
         budget?.Charge(0, Length);
         var bytes = GC.AllocateUninitializedArray<byte>(Length);
-        return !large.TryCopyTo(bytes, budget) || other.SequenceEqual(bytes, budget);
+        return !large.TryCopyTo(bytes) || other.SequenceEqual(bytes, budget);
     }
 
     /// <summary>
@@ -119,7 +122,7 @@ public readonly record struct StoredValue
     internal int SequenceCompareTo(StoredValue other, IReadBudget? budget = null)
     {
         budget?.Charge(0, Length);
-        return (Large?.ToArray(budget) ?? InMemory).Span.SequenceCompareTo(other.Read().Span);
+        return (Large?.ToArray() ?? InMemory).Span.SequenceCompareTo(other.Read().Span);
     }
 
     /// <summary>

@@ -118,7 +118,7 @@ internal sealed class StateBuilder(
                 _state.Cluster = ClusterMetadata.Read(ref reader);
                 break;
             case SnapshotTag.RetryClient:
-                _state.RetryClients.Set(RetryClient.Read(ref reader), maxBytes: long.MaxValue);
+                _state.RetryClients.Set(RetryClient.Read(ref reader, CommandTable.ReadResult), maxBytes: long.MaxValue);
                 break;
             case SnapshotTag.Restore:
                 Take(StagedRestore.ReadHead(ref reader));

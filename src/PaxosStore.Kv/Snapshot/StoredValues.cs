@@ -13,6 +13,7 @@ public static class StoredValues
     public static IEnumerable<LargeValue> Of(KvView view)
     {
         var results = view.Sessions.Values.SelectMany(session => session.Results());
+        var retryResults = view.RetryClients.Values.SelectMany(client => client.Results.Values);
         return SnapshotVersions
             .All(view)
             .Select(version => version.Value)
@@ -20,7 +21,8 @@ public static class StoredValues
             .Select(value => value.Large)
             .OfType<LargeValue>()
             .Concat(view.Restore?.Loaded ?? [])
-            .Concat(results.SelectMany(cached => cached.Result.FindLargeValues()));
+            .Concat(results.SelectMany(cached => cached.Result.FindLargeValues()))
+            .Concat(retryResults.SelectMany(result => result?.FindLargeValues() ?? []));
     }
 
     /// <summary>Returns whether a piece of an unfinished restore is damaged. It reads them all.</summary>
@@ -63,6 +65,7 @@ public static class StoredValues
             store.BeginBatch(store.WallClockUnixMs);
             state.DropRestore();
             state.Sessions.ForgetRecords(store.Edit, state.Budget);
+            state.RetryClients.ForgetRecords(state.Budget);
             if (damaged.Count > 0)
             {
                 store.Begin();

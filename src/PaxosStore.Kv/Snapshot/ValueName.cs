@@ -1,5 +1,4 @@
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -16,6 +15,9 @@ public enum ValueOwner
 
     /// <summary>An unfinished restore.</summary>
     Restore = 2,
+
+    /// <summary>The result that is kept for the retry of an application's client.</summary>
+    RetryResult = 3,
 }
 
 /// <summary>Identifies a large value on every member, so that one member can ask another for its bytes.</summary>
@@ -25,7 +27,7 @@ public enum ValueOwner
 /// </remarks>
 /// <param name="Owner">What the value belongs to.</param>
 /// <param name="Key">The key of a version; otherwise empty.</param>
-/// <param name="Id">The ID of the client session or the restore; otherwise 0.</param>
+/// <param name="Id">The ID of the client session, the client or the restore; otherwise 0.</param>
 /// <param name="Number">The revision of a version, the request number of a result, or the index of a piece.</param>
 /// <param name="Length">The length of the value.</param>
 /// <param name="Hash">Its <see cref="LargeValue.Hash"/>.</param>
@@ -72,6 +74,18 @@ public sealed record ValueName(
             }
         }
 
+        foreach (var client in view.RetryClients.Values)
+        {
+            foreach (var (number, result) in client.Results)
+            {
+                foreach (var value in result?.FindLargeValues().Where(isChosen) ?? [])
+                {
+                    var id = (ulong)client.Id;
+                    yield return (value, new(ValueOwner.RetryResult, default, id, number, value.Length, value.Hash));
+                }
+            }
+        }
+
         foreach (var (index, piece) in (view.Restore?.Pieces ?? []).Index())
         {
             if (piece.Large is { } value && isChosen(value))
@@ -100,15 +114,14 @@ public sealed record ValueName(
                     version = version.Previous;
                 }
 
-                return version?.ModRevision == Number ? version.Value.Read(Unlimited.Instance) : default;
+                return version?.ModRevision == Number ? version.Value.Read(NoRepair.Instance) : default;
             case ValueOwner.Result when view.Sessions.GetValueOrDefault(Id)?.Find(Number) is { } result:
-                // A result from a snapshot holds its values in memory, so only its encoding is alike on all members.
-                var writer = new ByteWriter(256) { Budget = Unlimited.Instance };
-                result.Write(writer);
-                return FindIn([writer.WrittenMemory]);
+                return FindIn(result);
+            case ValueOwner.RetryResult when view.RetryClients.GetValueOrDefault((long)Id) is { } client:
+                return client.Results.GetValueOrDefault(Number) is { } kept ? FindIn(kept) : default;
             case ValueOwner.Restore when view.Restore is { } restore && restore.Offer.Id == Id:
                 var piece = Number >= 0 && Number < restore.Pieces.Count ? restore.Pieces[(int)Number] : default;
-                return Is(piece) ? piece.Read(Unlimited.Instance) : default;
+                return Is(piece) ? piece.Read(NoRepair.Instance) : default;
             default:
                 return default;
         }
@@ -146,13 +159,23 @@ public sealed record ValueName(
         return found;
     }
 
+    /// <summary>A result from a snapshot holds its values in memory, so members agree only on its encoding.</summary>
+    private ReadOnlyMemory<byte> FindIn(KvResult result) =>
+        FindIn([ByteCodec.Encode(result.Load(NoRepair.Instance).Write)]);
+
     private bool Is(StoredValue value) => value.Length == Length && value.Hash == Hash;
 
-    /// <summary>A read with a budget fails at a damaged value, and does not wait for its repair.</summary>
-    private sealed class Unlimited : IReadBudget
+    /// <summary>Fails at a damaged value, and does not wait for its repair.</summary>
+    private sealed class NoRepair : IValueLoader
     {
-        public static readonly Unlimited Instance = new();
+        public static readonly NoRepair Instance = new();
 
         public void Charge(long allocatedBytes, long scannedBytes) { }
+
+        public ReadOnlyMemory<byte> Load(LargeValue value)
+        {
+            var bytes = new byte[value.Length];
+            return value.TryCopyTo(bytes) ? bytes : throw new KvException(KvErrorCode.ValueDamaged);
+        }
     }
 }

@@ -153,9 +153,8 @@ internal sealed class KvWatcher : IKvWatcher
         {
             through = Scan(view, from, maxBytes, events, budget);
         }
-        catch (KvException e) when (e is { Code: KvErrorCode.Compacted, CompactRevision: 0 })
+        catch (KvException e) when (e.IsValueFreed)
         {
-            // A large value of this view has been compacted and deleted meanwhile.
             throw new KvException(KvErrorCode.Compacted, compactRevision: _hub.View.CompactRevision);
         }
 

@@ -68,6 +68,8 @@ internal sealed class PaxosKvStore : IKvStore
 
     public MemoryAccount Memory => _state.Memory;
 
+    public TimeSpan RequestTimeout => _context.Settings.RequestTimeout;
+
     /// <inheritdoc cref="StoreStatus.LacksVote"/>
     public bool LacksVote => _context.Newest.IsVoter(_context.Self) && !_context.Facts.Value.MayVote;
 
@@ -196,7 +198,7 @@ internal sealed class PaxosKvStore : IKvStore
         }
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        limit.CancelAfter(_context.Settings.RequestTimeout);
+        limit.CancelAfter(RequestTimeout);
         try
         {
             return await _state.Watches.WaitForRevisionAsync(revision, limit.Token).ConfigureAwait(false);

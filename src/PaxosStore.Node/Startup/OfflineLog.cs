@@ -7,7 +7,6 @@ using PaxosStore.Consensus;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Journal;
@@ -322,7 +321,7 @@ public sealed class OfflineLog : IDisposable
 
     private sealed class RescuedValue(ReadOnlyMemory<byte> bytes) : IValueSource
     {
-        public bool TryRead(long location, Span<byte> into, IReadBudget? budget) => bytes.Span.TryCopyTo(into);
+        public bool TryRead(long location, Span<byte> into) => bytes.Span.TryCopyTo(into);
 
         public void OnDamaged(LargeValue value, long location) =>
             throw new InvalidOperationException("A value has changed in memory.");

@@ -29,6 +29,9 @@ internal interface IOpenFile : IDisposable
     /// <inheritdoc cref="FileReads.TryReadCached"/>
     bool? TryReadCached(long offset, Span<byte> into);
 
+    /// <inheritdoc cref="FileReads.ReadAhead"/>
+    void ReadAhead(long offset, int length) { }
+
     /// <exception cref="IOException">The disk has failed, or the file is too short.</exception>
     void Read(long offset, Span<byte> into);
 

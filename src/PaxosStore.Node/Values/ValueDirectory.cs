@@ -109,21 +109,36 @@ internal sealed class ValueDirectory(string path, Func<long, bool>? hasRoom = nu
         public bool? TryReadCached(long offset, Span<byte> into)
         {
             // Opening a file may wait for the disk.
-            if (!_canAskCache || _handle is null)
+            if (!_canAskCache || _handle is not { } handle)
             {
                 return _canAskCache ? false : null;
             }
 
-            var handle = Acquire(FileMode.Open, FileAccess.Read);
             try
             {
                 var isRead = FileReads.TryReadCached(handle, into, offset);
                 _canAskCache = isRead is not null;
                 return isRead;
             }
-            finally
+            catch (ObjectDisposedException)
             {
-                handle.DangerousRelease();
+                // The descriptor has just been closed. The read that follows opens the file again, or finds it freed.
+                return false;
+            }
+        }
+
+        public void ReadAhead(long offset, int length)
+        {
+            try
+            {
+                if (_handle is { } handle)
+                {
+                    FileReads.ReadAhead(handle, offset, length);
+                }
+            }
+            catch (ObjectDisposedException)
+            {
+                // The descriptor has just been closed, and the reads that follow do without the hint.
             }
         }
 

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Values;
@@ -143,9 +142,9 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     }
 
     /// <inheritdoc/>
-    public bool TryRead(long location, Span<byte> into, IReadBudget? budget)
+    public bool TryRead(long location, Span<byte> into)
     {
-        var outcome = Read(Redirect(location), into, budget, skipsCache: false);
+        var outcome = Read(Redirect(location), into, skipsCache: false);
         if (outcome.IsFreed && _isDisposed)
         {
             throw new KvException(KvErrorCode.Stopped);
@@ -154,12 +153,24 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         return outcome.Error is null ? !outcome.IsFreed : throw new KvException(KvErrorCode.ValueDamaged);
     }
 
+    /// <inheritdoc/>
+    public bool TryReadCached(long location, Span<byte> into)
+    {
+        location = Redirect(location);
+        var (file, offset) = (Find(location), ValueFile.OffsetOf(location));
+        return TryReadUnwritten(file, offset, into) || file?.Handle?.TryReadCached(offset, into) == true;
+    }
+
+    /// <inheritdoc/>
+    public void ReadAhead(long location, int length) =>
+        Find(location)?.Handle?.ReadAhead(ValueFile.OffsetOf(location), length);
+
     /// <summary>Reads a value for its repair.</summary>
     public ReadOutcome Examine(long location, Span<byte> into, bool skipsCache) =>
-        IsFreed(location) ? new(IsFreed: true) : Read(Redirect(location), into, budget: null, skipsCache);
+        IsFreed(location) ? new(IsFreed: true) : Read(Redirect(location), into, skipsCache);
 
     /// <summary>Reads a part of a file from the disk, with its damaged values and not their good copies.</summary>
-    public ReadOutcome ReadStored(long location, Span<byte> into) => Read(location, into, null, skipsCache: true);
+    public ReadOutcome ReadStored(long location, Span<byte> into) => Read(location, into, skipsCache: true);
 
     /// <summary>Returns whether the file of a location is retired or deleted.</summary>
     public bool IsFreed(long location) => Find(location)?.IsRetired != false;
@@ -205,7 +216,7 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         var offset = file.Bytes;
         var written = new byte[bytes.Length];
         Write(file, offset, bytes);
-        var outcome = Read(file.LocationOf(offset), written, budget: null, skipsCache: false);
+        var outcome = Read(file.LocationOf(offset), written, skipsCache: false);
         if (!outcome.IsFreed && (outcome.Error is not null || !bytes.SequenceEqual(written)))
         {
             throw new IOException(outcome.Error ?? "the disk returns other bytes");
@@ -389,10 +400,10 @@ internal sealed class ValueFiles : IValueSource, IDisposable
             ? patch.File.LocationOf(offset)
             : location;
 
-    private ReadOutcome Read(long location, Span<byte> into, IReadBudget? budget, bool skipsCache)
+    private ReadOutcome Read(long location, Span<byte> into, bool skipsCache)
     {
         var (file, offset) = (Find(location), ValueFile.OffsetOf(location));
-        if (offset >= file?.WrittenBytes && file.Appender?.TryRead(file, offset, into) == true)
+        if (TryReadUnwritten(file, offset, into))
         {
             return default;
         }
@@ -410,7 +421,7 @@ internal sealed class ValueFiles : IValueSource, IDisposable
             }
             else
             {
-                Read(handle, offset, into, budget);
+                handle.Read(offset, into);
             }
 
             return default;
@@ -427,19 +438,8 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         }
     }
 
-    private static void Read(IOpenFile file, long offset, Span<byte> into, IReadBudget? budget)
-    {
-        var isRead = budget is null ? null : file.TryReadCached(offset, into);
-        if (isRead == false)
-        {
-            budget!.Charge(0, IReadBudget.DiskAccessBytes);
-        }
-
-        if (isRead != true)
-        {
-            file.Read(offset, into);
-        }
-    }
+    private static bool TryReadUnwritten(ValueFile? file, long offset, Span<byte> into) =>
+        offset >= file?.WrittenBytes && file.Appender?.TryRead(file, offset, into) == true;
 
     private ValueFile? Find(long location) => _files.GetValueOrDefault(ValueFile.NumberOf(location));
 }

@@ -125,7 +125,7 @@ public sealed class LargeValueTests
         Put("a", 300);
         Put("b", 300);
 
-        Files.Damage(location: 0);
+        Files.Damage(number: 0);
 
         Assert.Equal(KvErrorCode.ValueDamaged, Assert.Throws<KvException>(() => _machine.Get("a").Kvs[0].Value).Code);
         Assert.Throws<KvException>(() => new KvBackup(_machine.State.PinView()).Chunks().Count());

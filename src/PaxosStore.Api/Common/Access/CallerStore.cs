@@ -131,10 +131,13 @@ internal sealed class CallerStore(
         for (var attempt = 1; ; attempt++)
         {
             var caller = renews && _renewsWithoutAuth ? Caller.Member : await AuthorizeAsync(command, cancellation);
+            var logged = ComparisonPlan.MayBeNeeded(store.View, command)
+                ? await account.CompareAheadAsync(store, command, cancellation)
+                : command;
             account.Scheduler.OnWrite();
             try
             {
-                var result = await store.ExecuteAsync(command with { Caller = caller, Origin = Origin }, cancellation);
+                var result = await store.ExecuteAsync(logged with { Caller = caller, Origin = Origin }, cancellation);
                 Monitor.Audit.RecordCommand(this, command, before, result);
 
                 result = await account.LoadAsync(result, cancellation);

@@ -21,6 +21,17 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
 
     public FairQueue LargeReads { get; } = new("large reads", maxThreads: Math.Max(1, Environment.ProcessorCount / 2));
 
+    /// <summary>
+    /// Gets the queue of the reads that wait for the disk on their own thread: those of the history files, and those
+    /// that visit every value. Among the large reads, one of them would hold up every list for minutes.
+    /// </summary>
+    public FairQueue FileScans { get; } = new("file scans", maxThreads: Math.Max(1, Environment.ProcessorCount / 4));
+
+    public DiskThreads DiskThreads { get; } = new();
+
+    /// <inheritdoc cref="IKvStore.RequestTimeout"/>
+    public TimeSpan RequestTimeout => store.RequestTimeout;
+
     /// <summary>Gets the turn of connections without a user that open many streams at once.</summary>
     public SemaphoreSlim AnonymousTurn { get; } = new(1);
 

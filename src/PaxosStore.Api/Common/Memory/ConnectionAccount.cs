@@ -167,7 +167,7 @@ internal sealed class ConnectionAccount : MemoryHolder
     public RequestAccount OpenRequest()
     {
         _usedAt = _accounts.Time.GetTimestamp();
-        return new RequestAccount(this, _accounts.LargeReads);
+        return new RequestAccount(this, _accounts);
     }
 
     /// <summary>Makes the connection's memory count for a user.</summary>

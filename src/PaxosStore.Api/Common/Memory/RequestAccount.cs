@@ -9,12 +9,25 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Common;
 
+/// <summary>Tells what a read does with the bytes of the large values that it loads.</summary>
+internal enum ValueUse
+{
+    /// <summary>
+    /// It may look at them, for example to sort them. If some were cold, it has seen buffers that were not filled yet,
+    /// so it runs again when they are. It must therefore change nothing.
+    /// </summary>
+    Inspects,
+
+    /// <summary>It only puts the buffers into its result, so it does not run again for them.</summary>
+    PassesOn,
+}
+
 /// <summary>
 /// Charges one request, or one stream of requests, to its connection: its input, what it reads from the store, and its
 /// reply. Each is charged before it is allocated, so a request that does not fit fails instead of the member.
 /// </summary>
 /// <remarks>One task may charge input while another one reads and replies.</remarks>
-internal sealed class RequestAccount(ConnectionAccount connection, FairQueue largeReads) : IReadBudget, IDisposable
+internal sealed class RequestAccount(ConnectionAccount connection, ClientAccounts member) : IValueLoader, IDisposable
 {
     private const long MaxChargeAheadBytes = 2 << 20;
 
@@ -31,12 +44,16 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     private Part _reply;
     private long _reservedBytes;
 
+    // Whether a read runs whose caller will fetch its cold values, and those values.
+    private bool _defersValues;
+    private ColdValues? _cold;
+
     public ConnectionAccount Connection => connection;
 
     /// <summary>Gets or sets what names the request for <see cref="Metering"/>.</summary>
     public object Subject { get; set; } = typeof(RequestAccount);
 
-    public RequestScheduler Scheduler { get; } = new(connection, largeReads);
+    public RequestScheduler Scheduler { get; } = new(connection, member);
 
     /// <summary>Gets whether a charged reply waits for the client.</summary>
     public bool IsSending { get; private set; }
@@ -110,13 +127,60 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         Scheduler.RunAsync(this, handler, disconnected);
 
     /// <summary>
-    /// Runs one read of a stream. Its result stays charged until <see cref="EndRead"/> or the next read.
+    /// Runs one read of a stream, as <see cref="FetchAsync"/> does. Its result stays charged until
+    /// <see cref="EndRead"/> or the next read.
     /// </summary>
     public ValueTask<T> ReadAsync<TState, T>(
         TState state,
         Func<TState, IReadBudget, T> read,
-        CancellationToken disconnected
-    ) => Scheduler.ReadAsync(this, state, read, disconnected);
+        CancellationToken disconnected,
+        ValueUse use = ValueUse.Inspects
+    ) => Scheduler.ReadAsync(this, state, read, use, disconnected);
+
+    /// <summary>
+    /// Runs a read that is part of a handler, and completes when its large values are in memory. A value in the page
+    /// cache is copied at once. The others are fetched side by side when the read has returned.
+    /// </summary>
+    /// <exception cref="KvException">The read has failed, or a value can't be read.</exception>
+    public ValueTask<T> FetchAsync<TState, T>(
+        TState state,
+        Func<TState, IReadBudget, T> read,
+        CancellationToken disconnected,
+        ValueUse use = ValueUse.Inspects
+    )
+    {
+        var bytesBefore = _read.Bytes;
+        var (result, cold) = RunWithoutDisk(state, read, fetched: null);
+        return cold is null ? new(result) : FetchColdAsync(state, read, use, result, cold, bytesBefore, disconnected);
+    }
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Load(LargeValue value)
+    {
+        if (_cold?.Find(value) is { } known)
+        {
+            return known;
+        }
+
+        if (!_defersValues)
+        {
+            throw new InvalidOperationException($"A request loads large values only within {nameof(FetchAsync)}.");
+        }
+
+        var buffer = GC.AllocateUninitializedArray<byte>(value.Length);
+
+        // After one miss, the cache is not asked again. Linux begins to read at each miss, so a list would fill the
+        // queue of the disk with its values, ahead of every other request.
+        if (_cold is { HasMissing: true } || !value.TryCopyCached(buffer))
+        {
+            (_cold ??= new ColdValues()).Add(value, buffer);
+        }
+
+        return buffer;
+    }
+
+    /// <inheritdoc/>
+    public void BeginFileScan() => Scheduler.RequireFileScan();
 
     /// <summary>Reads the large values of a write's result, and charges them.</summary>
     /// <exception cref="KvException">They can't be read. The error says that the write was applied.</exception>
@@ -140,7 +204,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
     }
 
     /// <summary>Makes the request wait for its turn, because it will visit the whole state.</summary>
-    public Task BeginFullScanAsync(CancellationToken disconnected) => Scheduler.WaitForTurnAsync(disconnected);
+    public Task BeginFullScanAsync(CancellationToken disconnected) => Scheduler.WaitForFileScanAsync(disconnected);
 
     /// <summary>Reports a scan of the whole state. It holds one value at a time, and pays with its turn.</summary>
     public void OnFullScan(KvView view) => _measurement?.Charge(view.Used.Bytes);
@@ -225,11 +289,68 @@ internal sealed class RequestAccount(ConnectionAccount connection, FairQueue lar
         _measurement?.Dispose();
     }
 
+    private (T Result, ColdValues? Cold) RunWithoutDisk<TState, T>(
+        TState state,
+        Func<TState, IReadBudget, T> read,
+        ColdValues? fetched
+    )
+    {
+        (_defersValues, _cold) = (true, fetched);
+        try
+        {
+            return (read(state, this), _cold);
+        }
+        finally
+        {
+            (_defersValues, _cold) = (false, null);
+        }
+    }
+
+    private async ValueTask<T> FetchColdAsync<TState, T>(
+        TState state,
+        Func<TState, IReadBudget, T> read,
+        ValueUse use,
+        T result,
+        ColdValues cold,
+        long bytesBefore,
+        CancellationToken disconnected
+    )
+    {
+        while (cold.HasMissing)
+        {
+            // The request keeps its view meanwhile.
+            connection.OnWaiting(true);
+            try
+            {
+                await cold.FetchAsync(member, connection.Caller, disconnected);
+            }
+            finally
+            {
+                connection.OnWaiting(false);
+            }
+
+            await Scheduler.WaitIfLargeAsync();
+            if (use == ValueUse.Inspects)
+            {
+                // The new run charges the same buffers again.
+                _read.Bytes = bytesBefore;
+                (result, _) = RunWithoutDisk(state, read, cold);
+            }
+        }
+
+        return result;
+    }
+
     private async ValueTask<KvResult> LoadLargeAsync(KvResult result, CancellationToken disconnected)
     {
         try
         {
-            return await ReadAsync(result, static (result, budget) => result.Load(budget), disconnected);
+            return await ReadAsync(
+                result,
+                static (result, budget) => result.Load(budget),
+                disconnected,
+                ValueUse.PassesOn
+            );
         }
         catch (KvException e)
         {

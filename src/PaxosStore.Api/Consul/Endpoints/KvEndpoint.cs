@@ -72,13 +72,9 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
     {
         var range = KeyRange.SingleKey(UnderRoot(state, key));
         Authenticator.ThrowIfError(state.Check(range));
-        var catalog = new CatalogView(state.View);
-        var entry = catalog.Key(key);
+        var entry = new CatalogView(state.View).Key(key);
         var index = entry?.ModRevision ?? LastChangeOfAnyKey(state);
-        return Result(index, range, () => WriteEntryAsync(call, entry is null ? null : catalog.Load(entry))) with
-        {
-            ModifyIndex = entry?.ModRevision,
-        };
+        return Result(index, range, () => WriteEntryAsync(call, entry)) with { ModifyIndex = entry?.ModRevision };
     }
 
     /// <summary>A move of the root counts as a change of every key.</summary>
@@ -90,22 +86,36 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
     private static long LastChangeOfAnyKey(CallerView state) =>
         state.View.LastChange(KeyRange.Prefix(UnderRoot(state, [])));
 
-    private static Task WriteEntryAsync(ConsulCall call, ConsulEntry? entry)
+    private static async Task WriteEntryAsync(ConsulCall call, ConsulEntry? found)
     {
-        if (entry is null)
+        if (found is null)
         {
-            return call.WriteEmptyAsync(StatusCodes.Status404NotFound);
+            await call.WriteEmptyAsync(StatusCodes.Status404NotFound);
+            return;
         }
 
+        var entry = (await LoadAsync(call, [found]))[0];
         if (!call.Has("raw"))
         {
-            return call.WriteJsonAsync<KvPair[]>([new KvPair(entry)]);
+            await call.WriteJsonAsync<KvPair[]>([new KvPair(entry)]);
+            return;
         }
 
         call.SetHeader("X-Content-Type-Options", "nosniff");
         call.SetHeader("Content-Security-Policy", "sandbox");
-        return call.WriteAsync(entry.Value ?? default, "text/plain");
+        await call.WriteAsync(entry.Value ?? default, "text/plain");
     }
+
+    private static async Task WriteEntriesAsync(ConsulCall call, ConsulEntry[] entries) =>
+        await call.WriteJsonAsync(Array.ConvertAll(await LoadAsync(call, entries), entry => new KvPair(entry)));
+
+    private static ValueTask<ConsulEntry[]> LoadAsync(ConsulCall call, ConsulEntry[] entries) =>
+        call.Account.FetchAsync(
+            entries,
+            static (entries, budget) => Array.ConvertAll(entries, entry => entry.Load(budget)),
+            call.Aborted,
+            ValueUse.PassesOn
+        );
 
     private static BlockingResult List(ConsulCall call, CallerView state, byte[] prefix)
     {
@@ -114,7 +124,7 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         var lastChange = state.View.LastChange(range);
         var index = lastChange > 0 ? lastChange : LastChangeOfAnyKey(state);
         var catalog = new CatalogView(state.View);
-        return Result(index, range, () => WriteListAsync(call, catalog, ReadEntries(), prefix.Length));
+        return Result(index, range, () => WriteListAsync(call, ReadEntries(), prefix.Length));
 
         ConsulEntry[] ReadEntries() =>
             [
@@ -126,7 +136,7 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
             ];
     }
 
-    private static Task WriteListAsync(ConsulCall call, CatalogView catalog, ConsulEntry[] entries, int prefixLength)
+    private static Task WriteListAsync(ConsulCall call, ConsulEntry[] entries, int prefixLength)
     {
         var isKeysOnly = call.Has("keys");
         var allowsEmpty = isKeysOnly && prefixLength == 0;
@@ -137,7 +147,7 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
 
         if (!isKeysOnly)
         {
-            return call.WriteJsonAsync(Array.ConvertAll(entries, entry => new KvPair(catalog.Load(entry))));
+            return WriteEntriesAsync(call, entries);
         }
 
         // Consul accepts the misspelled parameter too.

@@ -89,7 +89,7 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
 
         var result = command.NeedsLog(state.View, state.Caller)
             ? (CatalogTxnResult)await store.ExecuteAsync(call, command)
-            : command.Evaluate(state.View, state.Caller);
+            : await EvaluateAsync(call, command, state);
         foreach (var denied in result.Failures.Where(failure => failure.Error == ConsulError.PermissionDenied).Take(1))
         {
             var caller = store.ForCaller(call);
@@ -107,6 +107,18 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
             ? new TxnReply(Results: null, errors)
             : new TxnReply([.. result.Entries.Select(Describe)], Errors: null);
     }
+
+    private static ValueTask<CatalogTxnResult> EvaluateAsync(
+        ConsulCall call,
+        CatalogTxnCommand command,
+        CallerView state
+    ) =>
+        call.Account.FetchAsync(
+            command.Evaluate(state.View, state.Caller),
+            static (result, budget) => (CatalogTxnResult)result.Load(budget),
+            call.Aborted,
+            ValueUse.PassesOn
+        );
 
     private TxnItem Describe(TxnEntry entry)
     {

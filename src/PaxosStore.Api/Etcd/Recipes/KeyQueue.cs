@@ -52,7 +52,8 @@ internal sealed class KeyQueue(CallerStore store)
         var result = await store.Account.ReadAsync(
             view,
             (view, budget) => view.WithBudget(budget).Range(op),
-            cancellation
+            cancellation,
+            ValueUse.PassesOn
         );
         return result.Kvs.FirstOrDefault();
     }
@@ -135,7 +136,7 @@ internal sealed class KeyQueue(CallerStore store)
         // The entry's lease may have expired during the wait. In that case the client must not acquire the lock
         // (etcd #11408).
         var view = await store.ReadAsync(Oldest(entry.Name), cancellation);
-        var own = view.Range(new RangeOp(KeyRange.SingleKey(entry.Key))).Kvs;
+        var own = view.Range(new RangeOp(KeyRange.SingleKey(entry.Key)) { KeysOnly = true }).Kvs;
         if (own is not [var current] || current.CreateRevision != entry.Created)
         {
             return default;
@@ -147,6 +148,7 @@ internal sealed class KeyQueue(CallerStore store)
             Target = SortTarget.Create,
             Limit = 1,
             MaxCreateRevision = entry.Created - 1,
+            KeysOnly = true,
         };
         return await FindAsync(view, before, cancellation) is { } last
             ? (null, last.Key.ToArray(), view.Revision)

@@ -71,10 +71,10 @@ internal sealed class ElectionService(
     public override async Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context)
     {
         var caller = context.Store();
-        var view = await caller.ReadAsync(KeyQueue.Oldest(request.Name.Memory), context.CancellationToken);
-        return Oldest(view, request) is { } oldest
-            ? CreateReply(oldest, view.Revision)
-            : throw EtcdErrors.ElectionNoLeader;
+        var oldest = KeyQueue.Oldest(request.Name.Memory);
+        var view = await caller.ReadAsync(oldest, context.CancellationToken);
+        var result = await caller.Account.RangeAsync(view, oldest, context.CancellationToken);
+        return result.Kvs is [var leader] ? CreateReply(leader, view.Revision) : throw EtcdErrors.ElectionNoLeader;
     }
 
     /// <inheritdoc/>
@@ -132,9 +132,9 @@ internal sealed class ElectionService(
         var oldest = KeyQueue.Oldest(request.Name.Memory);
         var view = await caller.ReadAsync(oldest, cancellation);
         var revision = view.Revision;
-        var kv = await new KeyQueue(caller).FindAsync(view, oldest, cancellation);
         try
         {
+            var kv = await new KeyQueue(caller).FindAsync(view, oldest, cancellation);
             if (kv is null)
             {
                 using var first = new EventCursor(
@@ -148,7 +148,7 @@ internal sealed class ElectionService(
                 revision = kv.ModRevision;
             }
 
-            await writer.WriteAsync(CreateReply(kv, revision), cancellation);
+            await SendAsync(kv, revision);
             using var changes = new EventCursor(caller, new WatchSpec(KeyRange.SingleKey(kv.Key), revision + 1));
             while (true)
             {
@@ -159,7 +159,7 @@ internal sealed class ElectionService(
                         return;
                     }
 
-                    await writer.WriteAsync(CreateReply(change.Kv, change.Kv.ModRevision), cancellation);
+                    await SendAsync(change.Kv, change.Kv.ModRevision);
                 }
             }
         }
@@ -168,10 +168,20 @@ internal sealed class ElectionService(
             // The observer fell behind a compaction. It continues with the current leader.
             return;
         }
-    }
 
-    private static KeyValue? Oldest(KvView view, LeaderRequest request) =>
-        view.Range(KeyQueue.Oldest(request.Name.Memory)).Kvs is [var oldest] ? oldest : null;
+        async Task SendAsync(KeyValue leader, long at)
+        {
+            var loaded = leader.Stored.Large is null
+                ? leader
+                : await caller.Account.ReadAsync(
+                    leader,
+                    static (kv, budget) => kv.Load(budget),
+                    cancellation,
+                    ValueUse.PassesOn
+                );
+            await writer.WriteAsync(CreateReply(loaded, at), cancellation);
+        }
+    }
 
     private LeaderResponse CreateReply(KeyValue kv, long revision) =>
         new() { Header = headers.At(revision, store.View.Term), Kv = Translation.FromKv.ToWire(kv) };

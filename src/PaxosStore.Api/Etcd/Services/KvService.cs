@@ -22,7 +22,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         RequestChecks.Check(request);
         var op = ToKv.ConvertOp(request);
         var view = await ReadAsync(op, request.Serializable, context);
-        var reply = FromKv.ToReply(view.Range(op));
+        var reply = FromKv.ToReply(await context.Store().Account.RangeAsync(view, op, context.CancellationToken));
         reply.Header = headers.At(view);
         return reply;
     }
@@ -46,10 +46,16 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         var store = context.Store();
 
         // Each chunk reads the latest view at the same revision, so a slow client keeps no old view in memory.
-        RangeResult? ReadChunk(CallerStore caller, IReadBudget budget) => chunks.Next(caller.View.WithBudget(budget));
-        while (await store.Account.ReadAsync(store, ReadChunk, context.CancellationToken) is { } chunk)
+        RangeResult ReadChunk(CallerStore caller, IReadBudget budget) => chunks.Read(caller.View.WithBudget(budget));
+        while (!chunks.IsAtEnd)
         {
-            var reply = FromKv.ToReply(chunk);
+            var chunk = await store.Account.ReadAsync(
+                store,
+                ReadChunk,
+                context.CancellationToken,
+                ValueReads.GetUse(op)
+            );
+            var reply = FromKv.ToReply(chunks.Advance(chunk));
             reply.Header = chunks.IsAtEnd ? header : null;
             await responseStream.WriteAsync(
                 new RangeStreamResponse { RangeResponse = reply },
@@ -88,13 +94,13 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         if (op.IsReadOnly)
         {
             var view = await ReadAsync(op, AreAllSerializable(request), context);
-            outcome = view.Evaluate(op);
+            outcome = await context.Store().Account.EvaluateAsync(view, op, context.CancellationToken);
             header = headers.At(view);
         }
         else
         {
-            var result = await WriteAsync(request, op, context);
-            outcome = (TxnResult)result.Op;
+            var result = await WriteAsync(request, op.RemoveValueSorts(), context);
+            outcome = (TxnResult)op.FinishValueSorts(result.Op);
             header = headers.At(result);
         }
 

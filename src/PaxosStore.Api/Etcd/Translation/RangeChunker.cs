@@ -27,26 +27,19 @@ internal sealed class RangeChunker(KvView first, RangeOp op, int chunkBytes)
     /// <summary>Gets whether the last chunk has been returned.</summary>
     internal bool IsAtEnd { get; private set; }
 
-    /// <summary>
-    /// Reads the next chunk, or null at the end. Only the last chunk sets <c>Count</c> and <c>More</c>.
-    /// </summary>
+    /// <summary>Reads the next chunk. It returns the same one until <see cref="Advance"/>.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.Compacted"/> or <see cref="KvErrorCode.FutureRevision"/>.
     /// </exception>
-    internal RangeResult? Next(KvView view)
+    internal RangeResult Read(KvView view)
     {
-        if (IsAtEnd)
-        {
-            return null;
-        }
-
         if (_remainingKeys == 0)
         {
-            return End([], more: false);
+            return new RangeResult([], More: false, _total);
         }
 
         var range = op.Range.IsSingle ? op.Range : op.Range with { Start = _from };
-        var chunk = view.Range(
+        return view.Range(
             op with
             {
                 Range = range,
@@ -56,6 +49,11 @@ internal sealed class RangeChunker(KvView first, RangeOp op, int chunkBytes)
                 Limit = op.Target == SortTarget.Key ? Math.Min(_keysPerChunk, _remainingKeys) : op.Limit,
             }
         );
+    }
+
+    /// <summary>Moves past a chunk, and returns it for the client. Only the last one has the totals.</summary>
+    internal RangeResult Advance(RangeResult chunk)
+    {
         _remainingKeys -= chunk.Kvs.Length;
         if (!chunk.More)
         {

@@ -1,4 +1,3 @@
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Watching;
@@ -9,11 +8,14 @@ namespace PaxosStore.Api.Etcd.Watching;
 /// <param name="yields">
 /// Whether a large read fails in a nearly full member, instead of cancelling other clients.
 /// </param>
-internal sealed class EventBudget(RequestAccount account, FrameSink sink, bool yields) : IReadBudget
+internal sealed class EventBudget(RequestAccount account, FrameSink sink, bool yields) : IValueLoader
 {
     private const long SmallReadBytes = 256 << 10;
 
     private long _bytes;
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Load(LargeValue value) => account.Load(value);
 
     /// <inheritdoc/>
     public void Charge(long allocatedBytes, long scannedBytes)

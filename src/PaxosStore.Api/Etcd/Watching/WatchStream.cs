@@ -318,8 +318,13 @@ internal sealed class WatchStream(
                 return await account.ReadAsync(
                     (watcher, account, sink, Yields: attempt < YieldingAttempts),
                     static (read, _) => read.watcher.Read(new EventBudget(read.account, read.sink, read.Yields)),
-                    cancellation
+                    cancellation,
+                    ValueUse.PassesOn
                 );
+            }
+            catch (KvException e) when (e.IsValueFreed)
+            {
+                throw new KvException(KvErrorCode.Compacted, compactRevision: store.View.CompactRevision);
             }
             catch (KvException e) when (e.Code == KvErrorCode.Overloaded)
             {

@@ -1,0 +1,128 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv;
+
+/// <summary>
+/// A command that compares large values, with the outcomes that the client's member has found before it proposed the
+/// command. The result is that of the command alone.
+/// </summary>
+/// <remarks>
+/// Suppose that a transaction compares 60,000 values that nobody has read for a day:
+/// <list type="number">
+/// <item>The values are in the page cache of no member.</item>
+/// <item>Each member would read them one by one, on the thread that applies the log.</item>
+/// <item>For a minute no other write would be applied, and leases would expire.</item>
+/// </list>
+/// So the log carries the outcome for each value that the keys had at one revision. A member reads only the values that
+/// were written after that revision, and those it has just had in memory.
+/// </remarks>
+/// <param name="Command">The command.</param>
+/// <param name="HistoryId">The <see cref="ClusterMetadata.HistoryId"/> to which the revision belongs.</param>
+/// <param name="Revision">The revision whose values were compared.</param>
+/// <param name="Ranges">The comparisons that needed large values.</param>
+public sealed record ComparedCommand(
+    KvCommand Command,
+    ulong HistoryId,
+    long Revision,
+    ImmutableArray<ComparedRange> Ranges
+) : KvCommand
+{
+    internal const byte Tag = 64;
+
+    /// <summary>The inner command passes the quota.</summary>
+    internal override QuotaRule QuotaRule => QuotaRule.Exempt;
+
+    /// <inheritdoc/>
+    public override bool WritesRawRecords() => Command.WritesRawRecords();
+
+    /// <inheritdoc/>
+    public override int RequiredLevel() => Command.RequiredLevel();
+
+    /// <inheritdoc/>
+    public override bool AddsData() => Command.AddsData();
+
+    internal static ComparedCommand Read(ref ByteReader reader)
+    {
+        reader.Enter();
+        var command = CommandTable.ReadCommand(ref reader);
+        reader.Leave();
+        return new ComparedCommand(command, reader.Fixed64(), reader.Signed(), reader.List(ComparedRange.Read));
+    }
+
+    internal override void Write(ByteWriter writer)
+    {
+        Command.Write(writer.Enter().Byte(Tag));
+        writer.Leave();
+        writer.Fixed64(HistoryId).Signed(Revision).List(Ranges, static (w, range) => range.Write(w));
+    }
+
+    internal override KvErrorCode Check(in Authorizer caller) => Command.Check(caller);
+
+    /// <summary>The inner command is validated when it runs.</summary>
+    internal override KvErrorCode Validate(KvState state) => KvErrorCode.None;
+
+    internal override KvResult Apply(KvState state)
+    {
+        var store = state.Store;
+        store.KnownOrders = FindKnownOrders(state);
+        var result = state.Run(Command with { Caller = Caller });
+        store.KnownOrders = null;
+        return result;
+    }
+
+    /// <summary>Returns null if a compaction or a restore has taken the revision away since.</summary>
+    private KnownOrders? FindKnownOrders(KvState state)
+    {
+        var reader = state.Store.Reader;
+        if (HistoryId != state.Cluster.HistoryId || Revision <= 0 || reader.Check(Revision) != KvErrorCode.None)
+        {
+            return null;
+        }
+
+        var known = new KnownOrders();
+        var comparisons = Command.FindValueComparisons(state.Auth.Apis).ToList();
+        foreach (var (index, range, orders) in Ranges.Where(range => (uint)range.Index < comparisons.Count))
+        {
+            var comparison = comparisons[index] with { Range = range };
+            state.Budget.Record(KeyTree.Count(reader.Root, range.ToInternal(), Revision));
+            state.Budget.RecordBytes(comparison.Operand.Length);
+            ComparedRange.AddOrders(known, comparison, comparison.FindVersions(reader, Revision), orders.Span);
+        }
+
+        return known;
+    }
+}
+
+/// <summary>The outcomes of one comparison of a <see cref="ComparedCommand"/>.</summary>
+/// <param name="Index">The position among the command's comparisons of values.</param>
+/// <param name="Range">The keys. The command alone does not tell them, because Consul's root can move.</param>
+/// <param name="Orders">
+/// One signed byte for each large value that the comparison needed, in the order of the keys: -1 if the value is less
+/// than the operand, 0 if it is equal, and 1 if it is greater.
+/// </param>
+public sealed record ComparedRange(int Index, KeyRange Range, ReadOnlyMemory<byte> Orders)
+{
+    internal static ComparedRange Read(ref ByteReader reader) => new(reader.Int(), reader.Range(), reader.Bytes());
+
+    internal static void AddOrders(
+        KnownOrders known,
+        ValueComparison comparison,
+        List<KeyVersion> versions,
+        ReadOnlySpan<byte> orders
+    )
+    {
+        for (var i = 0; i < Math.Min(versions.Count, orders.Length); i++)
+        {
+            if (versions[i].Value.Large is { } large)
+            {
+                known.Add(large, comparison.Operand, (sbyte)orders[i]);
+            }
+        }
+    }
+
+    internal void Write(ByteWriter writer) => writer.Signed(Index).Range(Range).Bytes(Orders.Span);
+}

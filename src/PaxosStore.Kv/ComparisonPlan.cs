@@ -1,0 +1,138 @@
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv;
+
+/// <summary>
+/// Compares the large values of a view with the operands of one request, before the request runs. Its caller loads the
+/// values, some at a time, so the request itself needs no disk. See <see cref="ComparedCommand"/>.
+/// </summary>
+public sealed class ComparisonPlan
+{
+    /// <summary>The memory of the plan for one value, and of its outcome.</summary>
+    private const int StepBytes = 192;
+
+    private readonly ulong _historyId;
+    private readonly long _revision;
+    private readonly List<Part> _parts;
+
+    // In the order of their locations, so that one read of the disk serves many.
+    private readonly (Part Part, int Index)[] _steps;
+    private int _done;
+
+    private ComparisonPlan(KvView view, List<Part> parts)
+    {
+        _historyId = view.Cluster.HistoryId;
+        _revision = view.Revision;
+        _parts = parts;
+        _steps =
+        [
+            .. parts
+                .SelectMany(part => Enumerable.Range(0, part.Versions.Count).Select(index => (part, index)))
+                .OrderBy(step => GetValue(step).Large?.Location ?? 0),
+        ];
+    }
+
+    /// <summary>Gets whether all values have been compared.</summary>
+    public bool IsDone => _done == _steps.Length;
+
+    /// <summary>Gets the memory of the plan.</summary>
+    public long Bytes => (long)_steps.Length * StepBytes;
+
+    /// <summary>Gets whether the request only tests for equality, which a damaged value answers by its hash.</summary>
+    public bool OnlyTestsEquality => _parts.TrueForAll(part => part.Comparison.IsEquality);
+
+    /// <summary>Returns false if a command compares no large value in any state. It is cheap.</summary>
+    public static bool MayBeNeeded(KvView view, KvCommand command) =>
+        command.FindValueComparisons(view.Auth.Apis).Any(static comparison => comparison.MayNeedDisk);
+
+    /// <summary>
+    /// Plans the comparisons of all branches of a command. Returns null if none of them needs a large value.
+    /// </summary>
+    /// <param name="view">The state, with the budget that pays for the plan.</param>
+    /// <param name="command">The command.</param>
+    /// <param name="isLogged">Whether the command will go through the log, which limits what it may compare.</param>
+    /// <exception cref="KvException"><see cref="KvErrorCode.TooCostly"/>.</exception>
+    public static ComparisonPlan? Create(KvView view, KvCommand command, bool isLogged)
+    {
+        var parts = new List<Part>();
+        var (visits, bytes) = (0L, 0L);
+        foreach (var (index, comparison) in command.FindValueComparisons(view.Auth.Apis).Index())
+        {
+            if (!comparison.MayNeedDisk)
+            {
+                continue;
+            }
+
+            // Every member walks these ranges too, before the command's own budget applies.
+            if (visits > WorkBudget.MaxUnits)
+            {
+                throw new KvException(KvErrorCode.TooCostly);
+            }
+
+            visits += view.Reader.CostOf(new RangeOp(comparison.Range));
+            var versions = comparison.FindVersions(view.Reader, MvccReader.LatestRevision);
+            view.Reader.Budget?.Charge((long)versions.Count * StepBytes, 0);
+            bytes += versions.Sum(version => (long)version.Value.Length);
+            if (isLogged && bytes > Transaction.MaxComparedBytes)
+            {
+                throw new KvException(KvErrorCode.TooCostly);
+            }
+
+            if (versions.Count > 0)
+            {
+                parts.Add(new Part(index, comparison, versions, new byte[versions.Count]));
+            }
+        }
+
+        return parts.Count == 0 ? null : new ComparisonPlan(view, parts);
+    }
+
+    /// <summary>Loads the next values, until they have <paramref name="maxBytes"/>. It changes nothing.</summary>
+    public List<ReadOnlyMemory<byte>> LoadNext(int maxBytes, IReadBudget budget)
+    {
+        var values = new List<ReadOnlyMemory<byte>>();
+        for (var (next, bytes) = (_done, 0L); next < _steps.Length && bytes < maxBytes; next++)
+        {
+            budget.Charge(IReadBudget.RecordBytes, 0);
+            values.Add(GetValue(_steps[next]).Read(budget));
+            bytes += IReadBudget.RecordBytes + values[^1].Length;
+        }
+
+        return values;
+    }
+
+    /// <summary>Compares the values that <see cref="LoadNext"/> has returned, once they are complete.</summary>
+    public void Compare(List<ReadOnlyMemory<byte>> values)
+    {
+        foreach (var value in values)
+        {
+            var (part, index) = _steps[_done++];
+            part.Orders[index] = (byte)Math.Sign(value.Span.SequenceCompareTo(part.Comparison.Operand.Read().Span));
+        }
+    }
+
+    /// <summary>Returns the planned command with the outcomes, for the log.</summary>
+    public ComparedCommand AttachTo(KvCommand command) =>
+        new(
+            command,
+            _historyId,
+            _revision,
+            [.. _parts.Select(part => new ComparedRange(part.Index, part.Comparison.Range, part.Orders))]
+        );
+
+    /// <summary>Returns the planned view with the outcomes, for a transaction that only reads.</summary>
+    public KvView AttachTo(KvView view)
+    {
+        var known = new KnownOrders();
+        _parts.ForEach(part => ComparedRange.AddOrders(known, part.Comparison, part.Versions, part.Orders));
+        return view.WithKnownOrders(known);
+    }
+
+    private static StoredValue GetValue((Part Part, int Index) step) => step.Part.Versions[step.Index].Value;
+
+    private sealed record Part(int Index, ValueComparison Comparison, List<KeyVersion> Versions, byte[] Orders);
+}

@@ -1,0 +1,69 @@
+using System.Collections.Immutable;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>
+/// Takes the sorts by value out of a transaction that writes. A sort changes no state, but every member would read all
+/// its values while it applies the log. So the log gets a plain range, and the client's member sorts the result.
+/// </summary>
+public static class ValueSorts
+{
+    private static readonly Comparer<ReadOnlyMemory<byte>> ByBytes = Comparer<ReadOnlyMemory<byte>>.Create(
+        static (x, y) => x.Span.SequenceCompareTo(y.Span)
+    );
+
+    /// <summary>Returns whether an operation sorts by value, in any branch.</summary>
+    public static bool SortsByValue(this KvOp op) =>
+        op is TxnOp txn
+            ? txn.Success.Any(SortsByValue) || txn.Failure.Any(SortsByValue)
+            : op is RangeOp { Target: SortTarget.Value, CountOnly: false };
+
+    /// <summary>Replaces each sort by value with a range that returns all its candidates, with their values.</summary>
+    public static KvOp RemoveValueSorts(this KvOp op) =>
+        op switch
+        {
+            _ when !op.SortsByValue() => op,
+            TxnOp txn => txn with
+            {
+                Success = [.. txn.Success.Select(RemoveValueSorts)],
+                Failure = [.. txn.Failure.Select(RemoveValueSorts)],
+            },
+            _ => (RangeOp)op with { Target = SortTarget.Key, Order = SortOrder.None, Limit = 0, KeysOnly = false },
+        };
+
+    /// <summary>Turns the loaded result of <see cref="RemoveValueSorts"/> into that of the original.</summary>
+    public static KvOpResult FinishValueSorts(this KvOp op, KvOpResult result) =>
+        (op, result) switch
+        {
+            _ when !op.SortsByValue() => result,
+            (TxnOp txn, TxnResult outcome) => outcome with
+            {
+                Responses =
+                [
+                    .. (outcome.Succeeded ? txn.Success : txn.Failure).Zip(outcome.Responses, FinishValueSorts),
+                ],
+            },
+            (RangeOp range, RangeResult candidates) => Sort(range, candidates),
+
+            // A client has repeated the number of a request for another one, and gets the first result.
+            _ => result,
+        };
+
+    /// <summary>The sort is stable, so equal values stay in the order of their keys.</summary>
+    private static RangeResult Sort(RangeOp op, RangeResult candidates)
+    {
+        var sorted =
+            op.Order == SortOrder.Descend
+                ? candidates.Kvs.OrderByDescending(kv => kv.Value, ByBytes)
+                : candidates.Kvs.OrderBy(kv => kv.Value, ByBytes);
+        var more = op.Limit > 0 && candidates.Kvs.Length > op.Limit;
+        ImmutableArray<KeyValue> kvs =
+        [
+            .. sorted
+                .Take(more ? (int)op.Limit : candidates.Kvs.Length)
+                .Select(kv => op.KeysOnly ? kv with { Stored = default } : kv),
+        ];
+        return new RangeResult(kvs, more, candidates.Count);
+    }
+}
