@@ -89,7 +89,7 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     {
         var starts =
             from file in All
-            where file is { IsRetired: false, IsMissing: false }
+            where file is { IsClosed: true, IsRetired: false, IsMissing: false }
             let isNext = file.Number == ValueFile.NumberOf(next)
             let offset = isNext ? ValueFile.OffsetOf(next) : 0
             where (isNext || !needed.Contains(file.Number)) && offset < file.WrittenBytes

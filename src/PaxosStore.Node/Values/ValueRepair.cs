@@ -315,7 +315,11 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
         value.EndAttempt(isReadable: false);
     }
 
-    [LoggerMessage(195, LogLevel.Warning, "{Damage}; the member repairs it from a good copy. Check the disk")]
+    [LoggerMessage(
+        195,
+        LogLevel.Warning,
+        "{Damage}, and is never served; the member repairs it from a good copy. Check the disk"
+    )]
     private static partial void LogDamaged(ILogger log, string damage);
 
     [LoggerMessage(

@@ -42,6 +42,32 @@ public sealed class RepairScenarios
     }
 
     [Fact]
+    public async Task A_replay_gets_a_damaged_value_from_a_peer()
+    {
+        await using var cluster = await FormAsync(Names);
+        await cluster.StopAsync("a");
+        cluster.Start("a", Names, options: "snapshot-count = 100000");
+        await cluster.ReadyAsync("a");
+        var isGreater = new Comparison(
+            Commands.Prefix("secret"),
+            CompareTarget.Value,
+            CompareResult.Greater,
+            0,
+            default
+        );
+        await cluster.ExecuteAsync("a", new WriteCommand(new TxnOp([isGreater], [Commands.Put("seen", "yes").Op], [])));
+        await cluster.PutAsync("a", "later", "");
+        await cluster.StopAsync("a");
+        Flip(cluster, "a");
+
+        cluster.Start("a", Names);
+        await cluster.ReadyAsync("a");
+
+        Assert.Equal("yes", await cluster.GetAsync("a", "seen"));
+        AssertRepaired(cluster, "a");
+    }
+
+    [Fact]
     public async Task A_member_starts_without_its_value_files_and_the_repair_outlives_a_restart()
     {
         await using var cluster = await FormAsync(Names);
