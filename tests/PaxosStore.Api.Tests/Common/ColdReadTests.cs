@@ -7,6 +7,7 @@ using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Tests.Consul;
 using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using Paxosstorepb;
 using V3Electionpb;
@@ -233,6 +234,24 @@ public sealed class ColdReadTests : IAsyncLifetime, IDisposable
         Assert.Equal(put.Header.Revision, (await read).Header.Revision);
     }
 
+    [Fact]
+    public async Task Values_that_lie_close_together_take_one_request_to_the_disk()
+    {
+        using var request = new TestRequest();
+        var file = new FileOfZeros();
+        long[] locations = [9_000, 1_000_000, 0, 1_000];
+        var values = Array.ConvertAll(locations, location => LargeValue.Of(new byte[300], file, location));
+
+        await request.Account.FetchAsync(
+            values,
+            (values, budget) => Array.ConvertAll(values, value => new StoredValue(value).Read(budget)),
+            CancellationToken.None,
+            ValueUse.PassesOn
+        );
+
+        Assert.Equal([(0, 9_300)], file.ReadsAhead);
+    }
+
     private static ByteString Key(int number) => Bytes($"{Prefix}{number:D2}");
 
     /// <summary>A later key has a smaller value.</summary>
@@ -335,5 +354,20 @@ public sealed class ColdReadTests : IAsyncLifetime, IDisposable
         {
             return await call.ResponseStream.ReadAllAsync().FirstAsync();
         }
+    }
+
+    private sealed class FileOfZeros : IValueSource
+    {
+        public ConcurrentQueue<(long Location, int Length)> ReadsAhead { get; } = new();
+
+        public bool TryRead(long location, Span<byte> into)
+        {
+            into.Clear();
+            return true;
+        }
+
+        public void ReadAhead(long location, int length) => ReadsAhead.Enqueue((location, length));
+
+        public void OnDamaged(LargeValue value, long location) => Assert.Fail("Zeros match their hash.");
     }
 }

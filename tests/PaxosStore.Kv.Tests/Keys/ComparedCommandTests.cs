@@ -83,6 +83,19 @@ public sealed class ComparedCommandTests
     }
 
     [Fact]
+    public void The_limit_for_compared_values_covers_all_branches_of_a_write_but_no_read()
+    {
+        _machine.Put("a", new string('a', 1 << 20));
+        var branch = If(KeyA, CompareResult.Less, 'b');
+        var command = new WriteCommand(new TxnOp([], [], [.. Enumerable.Repeat(branch, 33)]));
+
+        var error = Assert.Throws<KvException>(() => ComparisonPlan.Create(_machine.View, command, isLogged: true));
+
+        Assert.Equal(KvErrorCode.TooCostly, error.Code);
+        Assert.NotNull(ComparisonPlan.Create(_machine.View, command, isLogged: false));
+    }
+
+    [Fact]
     public void The_outcomes_of_another_history_are_ignored()
     {
         var compared = (ComparedCommand)Compare(Commands["range"]);
