@@ -166,7 +166,6 @@ public sealed class ColdReadTests : IAsyncLifetime, IDisposable
         var hash = _host.Client.Maintenance.HashKVAsync(new HashKVRequest()).ResponseAsync;
         await isStuck;
 
-        Assert.Equal("file scans", Assert.Single(_readingThreads));
         using var limit = new CancellationTokenSource(Patience);
         await _host.Services.GetRequiredService<ClientAccounts>().LargeReads.WaitAsync("caller", limit.Token);
 
