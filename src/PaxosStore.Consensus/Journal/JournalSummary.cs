@@ -38,6 +38,9 @@ public sealed class JournalSummary(int memoryBytes)
     /// <summary>Gets the last slot that the journal records as chosen.</summary>
     public Slot Chosen => Index.Chosen;
 
+    /// <summary>Gets the lowest slot with a value in any write, also before the base; or null.</summary>
+    public Slot? Oldest { get; private set; }
+
     /// <summary>Gets the highest slot with a value, or the base if that is higher.</summary>
     public Slot Last => _votes.Last;
 
@@ -218,6 +221,7 @@ public sealed class JournalSummary(int memoryBytes)
 
     private void Hold(AcceptedEntry vote)
     {
+        Oldest = Slot.Min(Oldest ?? vote.Slot, vote.Slot);
         _changes.Remove(vote.Slot);
         if (vote.Value.Next is not null)
         {

@@ -108,13 +108,7 @@ public sealed record ValueName(
         switch (Owner)
         {
             case ValueOwner.Version:
-                var version = KeyTree.Find(view.Root, KeyRange.InternalKey(KeySpace.User, Key.Span));
-                while (version?.ModRevision >= Number && !(version.ModRevision == Number && Is(version.Value)))
-                {
-                    version = version.Previous;
-                }
-
-                return version?.ModRevision == Number ? version.Value.Read(NoRepair.Instance) : default;
+                return FindVersion(view)?.Value.Read(NoRepair.Instance) ?? default;
             case ValueOwner.Result when view.Sessions.GetValueOrDefault(Id)?.Find(Number) is { } result:
                 return FindIn(result);
             case ValueOwner.RetryResult when view.RetryClients.GetValueOrDefault((long)Id) is { } client:
@@ -162,6 +156,27 @@ public sealed record ValueName(
     /// <summary>A result from a snapshot holds its values in memory, so members agree only on its encoding.</summary>
     private ReadOnlyMemory<byte> FindIn(KvResult result) =>
         FindIn([ByteCodec.Encode(result.Load(NoRepair.Instance).Write)]);
+
+    private KeyVersion? FindVersion(KvView view)
+    {
+        var key = KeyRange.InternalKey(KeySpace.User, Key.Span);
+        for (var version = KeyTree.Find(view.Root, key); version?.ModRevision >= Number; version = version.Previous)
+        {
+            if (version.ModRevision == Number && Is(version.Value))
+            {
+                return version;
+            }
+        }
+
+        // A transaction can write a key and delete it again. After a compaction at that revision, the tree has lost
+        // the written version, but watchers and snapshots still need it.
+        return Number != view.CompactRevision
+            ? null
+            : SnapshotVersions
+                .Events(view)
+                .TakeWhile(version => version.ModRevision == Number)
+                .FirstOrDefault(version => Is(version.Value) && version.Key.AsSpan().SequenceEqual(key));
+    }
 
     private bool Is(StoredValue value) => value.Length == Length && value.Hash == Hash;
 

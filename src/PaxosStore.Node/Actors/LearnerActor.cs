@@ -57,7 +57,10 @@ internal sealed partial class LearnerActor : UntypedActor, IDisposable
         _stopping = services.Stopping;
         _appliedConfiguration = Learner.ActiveConfigurations[^1].Configuration;
         var headStart = StoragePolicy.GetHeadStart(_appliedConfiguration, context.Self);
-        var policy = new StoragePolicy(context.Settings.SnapshotCount, startup.JournalBase.Number, headStart);
+        var policy = new StoragePolicy(context.Settings.SnapshotCount, startup.JournalBase.Number, headStart)
+        {
+            OldestSlot = startup.OldestSlot?.Number,
+        };
         policy.OnApplied(startup.ReplayedBytes);
         _snapshots = new SnapshotKeeper(
             this,

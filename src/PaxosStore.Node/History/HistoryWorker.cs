@@ -368,25 +368,36 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         var id = view.Cluster.HistoryId;
         var unseen = _newest.Through > view.CompactRevision ? _newest.HistoryId : id;
         var expiredAt = view.LogTime - _host.Retention;
-        _files.Erase(IsCurrent, expiredAt, Math.Max(0, _host.MaxBytes), run =>
+
+        // A file that can't be deleted must not keep the others on a disk that is short of space.
+        var error = Cleanup.ForEach<Action>([ApplyLimits, FreeSpace], step => step());
+        RecordSize();
+        if (error is not null)
         {
-            if (run.HistoryId == id)
-            {
-                _erased = (id, Math.Max(run.Revisions.Through, _erased.HistoryId == id ? _erased.Through : 0));
-            }
-        });
-        if (_files.Bytes > 0 && MeasureExcess() is > 0 and var excess)
-        {
-            _files.Erase(IsCurrent, expiredAt, _files.Bytes - excess, run =>
-            {
-                if (_logThrottle.ShouldLog(nameof(LogGaveWay)))
-                {
-                    LogGaveWay(_log, run.Revisions.Through);
-                }
-            });
+            throw new IOException(error.Message, error);
         }
 
-        RecordSize();
+        void ApplyLimits() => _files.Erase(IsCurrent, expiredAt, Math.Max(0, _host.MaxBytes), run =>
+            {
+                if (run.HistoryId == id)
+                {
+                    _erased = (id, Math.Max(run.Revisions.Through, _erased.HistoryId == id ? _erased.Through : 0));
+                }
+            });
+
+        void FreeSpace()
+        {
+            if (_files.Bytes > 0 && MeasureExcess() is > 0 and var excess)
+            {
+                _files.Erase(IsCurrent, expiredAt, _files.Bytes - excess, run =>
+                {
+                    if (_logThrottle.ShouldLog(nameof(LogGaveWay)))
+                    {
+                        LogGaveWay(_log, run.Revisions.Through);
+                    }
+                });
+            }
+        }
 
         // A replay shows older histories first.
         bool IsCurrent(ulong other) => other == id || other == unseen || !_host.HasCaughtUp;

@@ -75,6 +75,13 @@ internal sealed class SegmentLog : IDisposable
                 log.WriteMark();
             }
 
+            // These files may hold erased values, and an idle member truncates no more. Truncate reports a failure.
+            Cleanup.ForEach(log._truncated, first =>
+            {
+                disk.Delete(GetFileName(first));
+                log._truncated.Remove(first);
+            });
+
             return log;
         }
         catch

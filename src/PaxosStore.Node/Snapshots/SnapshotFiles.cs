@@ -20,9 +20,6 @@ namespace PaxosStore.Node.Snapshots;
 /// </summary>
 internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger log)
 {
-    /// <summary>The size of one piece, small enough not to delay heartbeats on the same connection.</summary>
-    public const int PieceBytes = 512 << 10;
-
     private const int FooterBytes = 8;
     private const string Suffix = ".snapshot";
     private const string Part = ".part";
@@ -32,6 +29,11 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
 
     /// <summary>The <see cref="SnapshotManifest.DirectoryId"/> of new snapshots.</summary>
     public ulong DirectoryId { get; init; }
+
+    /// <summary>The size of one piece, small enough not to delay heartbeats on the same connection.</summary>
+    public int PieceBytes { get; init; } = 512 << 10;
+
+    public ISnapshotDisk Disk { get; init; } = new SnapshotDisk();
 
     /// <summary>The files that hold the large values of the snapshots.</summary>
     public ValueFiles Values => values;
@@ -81,10 +83,7 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
             throw new IOException($"it needs {expectedBytes} bytes of free disk space, and a reserve");
         }
 
-        var writer = new SnapshotWriter(GetFileName(slot) + Part, GetFileName(slot), expectedBytes)
-        {
-            DirectoryId = DirectoryId,
-        };
+        var writer = new SnapshotWriter(this, GetFileName(slot) + Part, GetFileName(slot), expectedBytes);
         disk?.Record(usage => usage with { NewSnapshotBytes = expectedBytes });
         return writer;
     }
@@ -220,7 +219,7 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
     /// </summary>
     public IEnumerable<(int Bytes, string? Damage)> Scrub(SnapshotManifest manifest)
     {
-        const int TableBytes = PieceBytes / LocationTable.EntryBytes * LocationTable.EntryBytes;
+        var tableBytes = PieceBytes / LocationTable.EntryBytes * LocationTable.EntryBytes;
         var file = GetFileName(manifest.Slot);
         var encoded = manifest.Encode();
         byte[] end = [.. encoded, .. Footer(encoded)];
@@ -233,9 +232,9 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
             );
         }
 
-        for (var offset = manifest.Bytes; offset < manifest.FileBytes; offset += TableBytes)
+        for (var offset = manifest.Bytes; offset < manifest.FileBytes; offset += tableBytes)
         {
-            yield return Check(offset, Math.Min(TableBytes, manifest.FileBytes - offset), LocationTable.IsIntact);
+            yield return Check(offset, Math.Min(tableBytes, manifest.FileBytes - offset), LocationTable.IsIntact);
         }
 
         yield return Check(manifest.FileBytes, end.Length, bytes => bytes.SequenceEqual(end));
@@ -255,13 +254,14 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         }
     }
 
-    internal static ReadOnlyMemory<byte> ReadPiece(string file, SnapshotManifest manifest, int index, byte[] into)
+    internal ReadOnlyMemory<byte> ReadPiece(string file, SnapshotManifest manifest, int index, byte[] into)
     {
         var offset = (long)index * PieceBytes;
         var piece = into.AsSpan(0, (int)Math.Min(PieceBytes, manifest.Bytes - offset));
         try
         {
-            using var stream = OpenAt(file, offset);
+            using var stream = Disk.Open(file);
+            stream.Position = offset;
             stream.ReadExactly(piece);
         }
         catch (IOException e)
@@ -277,11 +277,12 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         return into.AsMemory(0, piece.Length);
     }
 
-    internal static void ReadLocations(string file, SnapshotManifest manifest, Action<Stream> read)
+    internal void ReadLocations(string file, SnapshotManifest manifest, Action<Stream> read)
     {
         try
         {
-            using var stream = OpenAt(file, manifest.Bytes);
+            using var stream = Disk.Open(file);
+            stream.Position = manifest.Bytes;
             read(stream);
         }
         catch (IOException e)
@@ -298,16 +299,9 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         return footer;
     }
 
-    private static string? Delete(IEnumerable<string> paths) => Cleanup.ForEach(paths, File.Delete)?.Message;
+    private string? Delete(IEnumerable<string> paths) => Cleanup.ForEach(paths, Disk.Delete)?.Message;
 
-    private static FileStream OpenAt(string file, long offset) =>
-        new(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0)
-        {
-            Position = offset,
-        };
-
-    private string[] GetPaths(string suffix) =>
-        Directory.Exists(directory) ? Directory.GetFiles(directory, "*" + suffix) : [];
+    private string[] GetPaths(string suffix) => Disk.List(directory, suffix);
 
     private string GetFileName(long slot) =>
         Path.Combine(directory, slot.ToString(CultureInfo.InvariantCulture) + Suffix);
@@ -332,9 +326,9 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         }
     }
 
-    private static SnapshotManifest ReadManifest(string file)
+    private SnapshotManifest ReadManifest(string file)
     {
-        using var stream = File.OpenRead(file);
+        using var stream = Disk.Open(file);
         var footer = new byte[FooterBytes];
         if (stream.Length < FooterBytes)
         {
@@ -367,9 +361,10 @@ internal sealed class SnapshotWriter : IDisposable
     // The disk writes while the content is still being produced, so the final flush has little left to do.
     private const int FlushBytes = 32 << 20;
 
+    private readonly SnapshotFiles _files;
     private readonly string _part;
     private readonly string _name;
-    private readonly FileStream _file;
+    private readonly Stream _file;
     private readonly List<uint> _checksums = [];
     private uint _checksum;
     private int _inPiece;
@@ -377,17 +372,13 @@ internal sealed class SnapshotWriter : IDisposable
     private Task _flush = Task.CompletedTask;
     private long _flushedBytes;
 
-    internal SnapshotWriter(string part, string name, long expectedBytes)
+    internal SnapshotWriter(SnapshotFiles files, string part, string name, long expectedBytes)
     {
-        Durable.CreateDirectory(Path.GetDirectoryName(part)!);
+        _files = files;
         _part = part;
         _name = name;
-        _file = Durable.OpenPrivate(part, FileMode.Create, FileShare.Read, expectedBytes);
-        _file.SetLength(expectedBytes);
+        _file = files.Disk.Create(part, expectedBytes);
     }
-
-    /// <inheritdoc cref="SnapshotManifest.DirectoryId"/>
-    public ulong DirectoryId { get; init; }
 
     /// <inheritdoc cref="SnapshotManifest.NextLocation"/>
     public long NextLocation { get; set; }
@@ -405,11 +396,11 @@ internal sealed class SnapshotWriter : IDisposable
         Bytes += bytes.Length;
         while (bytes.Length > 0)
         {
-            var taken = Math.Min(bytes.Length, SnapshotFiles.PieceBytes - _inPiece);
+            var taken = Math.Min(bytes.Length, _files.PieceBytes - _inPiece);
             _checksum = Crc32C.Compute(bytes[..taken], _checksum);
             _inPiece += taken;
             bytes = bytes[taken..];
-            if (_inPiece == SnapshotFiles.PieceBytes)
+            if (_inPiece == _files.PieceBytes)
             {
                 EndPiece();
             }
@@ -417,9 +408,8 @@ internal sealed class SnapshotWriter : IDisposable
 
         if (Bytes - _flushedBytes >= FlushBytes && _flush.IsCompletedSuccessfully)
         {
-            var handle = _file.SafeFileHandle;
             _flushedBytes = Bytes;
-            _flush = OwnThread.RunAsync(() => Durable.FlushContent(handle, _part), CancellationToken.None);
+            _flush = OwnThread.RunAsync(() => _files.Disk.Flush(_file), CancellationToken.None);
         }
     }
 
@@ -453,9 +443,9 @@ internal sealed class SnapshotWriter : IDisposable
 
         var manifest = new SnapshotManifest(covers, Bytes, sha256, [.. _checksums])
         {
-            DirectoryId = DirectoryId,
+            DirectoryId = _files.DirectoryId,
             NextLocation = NextLocation,
-            Locations = LocationTable.Write(_file, values, SnapshotFiles.PieceBytes),
+            Locations = LocationTable.Write(_file, values, _files.PieceBytes),
         };
         var encoded = manifest.Encode();
         _file.Write(encoded);
@@ -464,8 +454,8 @@ internal sealed class SnapshotWriter : IDisposable
 
         // The system reports a failed write only to one flush.
         _flush.GetAwaiter().GetResult();
-        Durable.Flush(_file);
-        var buffer = new byte[SnapshotFiles.PieceBytes];
+        _files.Disk.Flush(_file);
+        var buffer = new byte[_files.PieceBytes];
         if (source is null)
         {
             for (var index = 0; index < manifest.Pieces; index++)
@@ -478,15 +468,15 @@ internal sealed class SnapshotWriter : IDisposable
             KvSnapshotReader.Verify(source, Enumerable.Range(0, manifest.Pieces).Select(ReadBack));
         }
 
-        SnapshotFiles.ReadLocations(_part, manifest, table =>
+        _files.ReadLocations(_part, manifest, table =>
             manifest.Locations.Attach(table, values, static (value, location) => value.Location == location)
         );
         Renaming = manifest;
-        Durable.Rename(_part, _name);
+        _files.Disk.Rename(_part, _name);
         _isComplete = true;
         return manifest;
 
-        ReadOnlyMemory<byte> ReadBack(int index) => SnapshotFiles.ReadPiece(_part, manifest, index, buffer);
+        ReadOnlyMemory<byte> ReadBack(int index) => _files.ReadPiece(_part, manifest, index, buffer);
     }
 
     public void Dispose()
@@ -494,7 +484,7 @@ internal sealed class SnapshotWriter : IDisposable
         _file.Dispose();
         if (!_isComplete)
         {
-            File.Delete(_part);
+            _files.Disk.Delete(_part);
         }
     }
 

@@ -75,7 +75,7 @@ internal sealed partial class SnapshotKeeper
         if (piece.Index == 0)
         {
             DropReceiver();
-            var bytes = (long)piece.Count * SnapshotFiles.PieceBytes;
+            var bytes = (long)piece.Count * _files.PieceBytes;
             _receiver = new SnapshotReceiver(piece, Values, () =>
                 _files.Create(piece.Base.Through.Number, bytes, _disk)
             );

@@ -30,6 +30,9 @@ internal sealed record StartupState(Roles Roles, KvStateMachine? State, Snapshot
 
     /// <summary>The slot at which the journal began at the start.</summary>
     public Slot JournalBase { get; } = Roles.Acceptor.Base;
+
+    /// <inheritdoc cref="JournalSummary.Oldest"/>
+    public Slot? OldestSlot { get; init; }
 }
 
 /// <summary>
@@ -255,7 +258,10 @@ internal sealed class MemberStart
             context.Routes.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log, source);
         }
 
-        var startup = new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.LatestSnapshot);
+        var startup = new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.LatestSnapshot)
+        {
+            OldestSlot = plan.Journal?.Oldest,
+        };
         history?.Start(cancellation);
 
         // A command of the replay may need a value from a peer.

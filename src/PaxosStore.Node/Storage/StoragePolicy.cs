@@ -62,6 +62,20 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     private long _erasedSlot;
     private TimeSpan _erasureDueAt;
 
+    /// <summary>Sets the lowest slot whose value the files of the journal hold at the start, or null.</summary>
+    /// <remarks>
+    /// The beginning of the journal does not show that an erasure is complete:
+    /// <list type="number">
+    /// <item>A snapshot for another reason truncates the journal right after the erasure.</item>
+    /// <item>The journal has not begun a new file yet, so the file with the erased values stays.</item>
+    /// <item>The member restarts, and the journal begins after the erasure.</item>
+    /// </list>
+    /// </remarks>
+    public long? OldestSlot
+    {
+        init => _cleanSlot = Math.Min(_cleanSlot, value - 1 ?? _cleanSlot);
+    }
+
     /// <summary>Gets whether a snapshot has begun and not ended.</summary>
     public bool IsRunning => _running is not null;
 

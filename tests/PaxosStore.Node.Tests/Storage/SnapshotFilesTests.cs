@@ -13,6 +13,8 @@ namespace PaxosStore.Node.Tests.Storage;
 /// <summary>Snapshot files are written atomically, and corruption is detected.</summary>
 public sealed class SnapshotFilesTests : IDisposable
 {
+    private const int PieceBytes = 512 << 10;
+
     private readonly string _path = Path.Combine(
         Directory.CreateTempSubdirectory("paxosstore-snapshots-").FullName,
         "snapshots"
@@ -24,8 +26,8 @@ public sealed class SnapshotFilesTests : IDisposable
     [Fact]
     public void Complete_snapshots_are_listed_newest_first_and_read_back()
     {
-        Write(7, 2 * SnapshotFiles.PieceBytes);
-        Write(12, SnapshotFiles.PieceBytes + 1);
+        Write(7, 2 * PieceBytes);
+        Write(12, PieceBytes + 1);
         Write(110, 5);
         var found = Files().List();
         Assert.Equal([110, 12, 7], found.Select(m => m.Slot));
@@ -86,8 +88,8 @@ public sealed class SnapshotFilesTests : IDisposable
     [Fact]
     public void A_flipped_bit_fails_only_the_affected_chunk()
     {
-        var manifest = Write(7, (3 * SnapshotFiles.PieceBytes) - 9);
-        Flip(7, SnapshotFiles.PieceBytes + 77);
+        var manifest = Write(7, (3 * PieceBytes) - 9);
+        Flip(7, PieceBytes + 77);
         Files().ReadPiece(manifest, 0);
         Assert.Contains(
             "fails its checksum",

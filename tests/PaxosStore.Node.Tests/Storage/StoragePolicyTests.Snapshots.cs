@@ -164,6 +164,21 @@ public sealed partial class StoragePolicyTests
         Assert.Equal((SnapshotKind.None, false), (Decide(Ample), _policy.AwaitsSlot(_slot, _now)));
     }
 
+    [Theory]
+    [InlineData(3L, true)]
+    [InlineData(6L, false)]
+    [InlineData(null, false)]
+    public void A_start_repeats_an_erasure_if_a_journal_file_holds_an_older_slot(long? oldest, bool repeats)
+    {
+        _policy = new StoragePolicy(maxSlots: 1_000_000, journalBase: 5) { OldestSlot = oldest };
+        _slot = 6;
+
+        _policy.TryBeginErasure(erasedSlot: 5, _now);
+        _now += TimeSpan.FromSeconds(1);
+
+        Assert.Equal(repeats ? SnapshotKind.Thorough : SnapshotKind.None, Decide(Ample));
+    }
+
     private SnapshotKind Decide(DiskUsage disk) => _policy.Decide(disk, _slot, _now);
 
     private SnapshotKind Take(DiskUsage disk, long freedBytes = 0)

@@ -43,6 +43,21 @@ public sealed class ValueRepairTests : IDisposable
         Directory.Delete(_path, recursive: true);
     }
 
+    [Fact]
+    public void A_peer_finds_a_value_that_the_compacted_revision_has_written_and_deleted()
+    {
+        var put = new PutOp("key"u8.ToArray(), new byte[ValueBytes]);
+        var deleteFrom = new DeleteRangeOp(new KeyRange("k"u8.ToArray(), ReadOnlyMemory<byte>.Empty));
+        Run(new WriteCommand(new TxnOp([], [put, deleteFrom], [])));
+        Run(new CompactCommand(_state.View.Revision));
+        Run(new LeaseKeepAliveCommand([]));
+        _peer.TrimHistory();
+
+        var (_, name) = ValueName.FindAll(_state.View, _ => true).Single();
+
+        Assert.Equal(ValueBytes, name.Read(_peer.View).Length);
+    }
+
     [Theory]
     [InlineData("live")]
     [InlineData("history")]
