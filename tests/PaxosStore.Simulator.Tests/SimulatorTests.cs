@@ -63,22 +63,6 @@ public class SimulatorTests
     }
 
     [Fact]
-    public void Value_files_survive_crashes_and_serve_no_damaged_value()
-    {
-        var batch = new Batch(ValuePlans.First, 100, 2);
-        batch.Run();
-
-        Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));
-        var totals = batch.Totals();
-        Assert.True(
-            totals.TornWrites > totals.Seeds
-                && totals.Installed > totals.Seeds
-                && totals is { Wiped: > 0, WritesWithoutRoom: > 0 },
-            $"too tame a run:\n{totals}"
-        );
-    }
-
-    [Fact]
     public void Disks_that_fill_slowly_keep_their_bounds_and_recover()
     {
         var batch = new Batch(DiskPlans.First, 150, 2);

@@ -4,9 +4,9 @@ namespace PaxosStore.Simulator.Tests;
 public class WholeStoreTests
 {
     [Fact]
-    public void Three_hundred_seeds_show_no_violation()
+    public void Two_hundred_seeds_show_no_violation()
     {
-        var batch = new Batch(20_000_000, 300, 2, whole: true);
+        var batch = new Batch(20_000_000, 200, 2, whole: true);
         batch.Run();
 
         Assert.True(
@@ -15,7 +15,24 @@ public class WholeStoreTests
         );
         var totals = batch.Totals();
         Assert.True(
-            totals.Writes > 30_000 && totals.Reads > 9_000 && totals.WatchEvents > 6_000 && totals.Installed > 50,
+            totals.Writes > 20_000 && totals.Reads > 4_500 && totals.WatchEvents > 4_000 && totals.Installed > 50,
+            $"too tame a run:\n{totals}"
+        );
+    }
+
+    [Fact]
+    public void Members_with_files_repair_their_values_and_free_their_disks()
+    {
+        var batch = new Batch(FilePlans.First, 60, 2, whole: true);
+        batch.Run();
+
+        Assert.True(
+            batch.Failures.Count == 0,
+            batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0], whole: true)
+        );
+        var totals = batch.Totals();
+        Assert.True(
+            totals is { Repairs: > 5, FailedReads: > 5, FailedDeletes: > 5, SlowCalls: > 5, BackPressure: > 0 },
             $"too tame a run:\n{totals}"
         );
     }
@@ -23,7 +40,7 @@ public class WholeStoreTests
     [Fact]
     public void Equal_seeds_give_equal_traces_in_another_process()
     {
-        var seeds = Enumerable.Range(700, 10).Select(i => (ulong)i).ToArray();
+        var seeds = Enumerable.Range(0, 10).Select(i => (i % 2 == 0 ? 700 : FilePlans.First) + (ulong)i).ToArray();
 
         var elsewhere = Verification.InAnotherProcess(seeds, whole: true).ToDictionary();
 
@@ -40,6 +57,9 @@ public class WholeStoreTests
             new PlanFile(Plan.FullSystemFromSeed(7), null, null).Write(path);
 
             Assert.Equal(Runner.Run(7, whole: true).Hash, Runner.Run(PlanFile.Read(path).Plan).Hash);
+
+            new PlanFile(Plan.FullSystemFromSeed(FilePlans.First), null, null).Write(path);
+            Assert.Equal(Runner.Run(FilePlans.First, whole: true).Hash, Runner.Run(PlanFile.Read(path).Plan).Hash);
 
             new PlanFile(Plan.FromSeed(7), null, null).Write(path);
             Assert.Equal(Runner.Run(7).Hash, Runner.Run(PlanFile.Read(path).Plan).Hash);

@@ -66,6 +66,7 @@ internal sealed class EndChecks(
         {
             node.DiesAfter = -1;
             node.Journal.IsBroken = false;
+            node.Disk?.EndFaults();
             if (InCore(node.Index))
             {
                 Repair(node);
@@ -224,6 +225,7 @@ internal sealed class EndChecks(
         }
 
         KeepOnlyMajorityOfHosts();
+        sim.Files?.RelieveSmallDisks();
         var began = sim.Now;
         sim.Workload.BeginProbe(ProbeHome());
         RunWhileApplying((plan.Rest == Frozen.Slow ? 60 : 20) * Plan.ElectionTimeout, () => sim.Workload.ProbeDone);
@@ -243,6 +245,7 @@ internal sealed class EndChecks(
 
         CheckCoreCatchesUp();
         sim.Workload.Settle();
+        sim.Files?.CheckEnd();
     }
 
     /// <summary>

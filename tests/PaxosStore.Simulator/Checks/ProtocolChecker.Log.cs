@@ -182,15 +182,15 @@ internal sealed partial class ProtocolChecker
     /// Checks a snapshot that is durable or replaces a node's state. The snapshot must equal the replayed log up to its
     /// slot.
     /// </summary>
-    public void CheckSnapshot(int node, Snapshot snapshot, IMemberState state)
+    public void CheckSnapshot(int node, LogBase snapshot, IMemberState state)
     {
         Check(
-            (snapshot.Slot == _origin || GetSlotFacts(snapshot.Slot).State == state.Digest)
-                && state.Applied == snapshot.Slot.Number,
+            (snapshot.Through == _origin || GetSlotFacts(snapshot.Through).State == state.Digest)
+                && state.Applied == snapshot.Through.Number,
             "snapshot differs from the log",
-            $"n{node + 1} at {snapshot.Slot}"
+            $"n{node + 1} at {snapshot.Through}"
         );
-        CheckBase(node, snapshot.Base);
+        CheckBase(node, snapshot);
     }
 
     /// <summary>

@@ -81,7 +81,7 @@ internal sealed class DirectoryFaults(
             snapshot.Damage();
         }
 
-        // An older snapshot and the log after it may still hold everything.
+        // The log may still hold everything, alone or with a snapshot that a crash has left.
         sim.Storage.RecordSnapshots(node);
         if (checker[node.Index].Snapshot < checker[node.Index].Base)
         {

@@ -21,6 +21,7 @@ internal enum EventKind : byte
     Join,
     HostTick,
     HostMessage,
+    FileWork,
 }
 
 /// <summary>An event at a moment of virtual time.</summary>
@@ -81,6 +82,11 @@ internal sealed class Counters
     public long OldImages { get; set; }
     public long OldImagesUsed { get; set; }
     public long WatchEvents { get; set; }
+    public long FailedReads { get; set; }
+    public long FailedDeletes { get; set; }
+    public long SlowCalls { get; set; }
+    public long BackPressure { get; set; }
+    public long Repairs { get; set; }
 
     public void Add(Counters o)
     {
@@ -120,6 +126,11 @@ internal sealed class Counters
         OldImagesUsed = OldImagesUsed + o.OldImagesUsed;
         QuorumsLost = QuorumsLost + o.QuorumsLost;
         WatchEvents = WatchEvents + o.WatchEvents;
+        FailedReads = FailedReads + o.FailedReads;
+        FailedDeletes = FailedDeletes + o.FailedDeletes;
+        SlowCalls = SlowCalls + o.SlowCalls;
+        BackPressure = BackPressure + o.BackPressure;
+        Repairs = Repairs + o.Repairs;
         DroppedByBacklog = DroppedByBacklog + o.DroppedByBacklog;
     }
 
@@ -132,6 +143,8 @@ internal sealed class Counters
             faults: crashes {Crashes:N0} (records lost {RecordsLost:N0}), pauses {Pauses:N0}, partitions {Partitions:N0}, disk {DiskFaults:N0}, clock {ClockFaults:N0}
             snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}, journal reads {JournalReads:N0}; storage: damaged {Damaged:N0}, torn {TornWrites:N0}, old images {OldImages:N0} (noticed {Outdated:N0}, voted unnoticed {OldImagesUsed:N0}), wiped {Wiped:N0}, quorums lost {QuorumsLost:N0}
             sized disks: snapshots failed {SnapshotsFailed:N0}, writes without room {WritesWithoutRoom:N0}
+            files: failed reads {FailedReads:N0}, failed deletes {FailedDeletes:N0}, slow calls {SlowCalls:N0}
+            values: back pressure {BackPressure:N0}, repairs {Repairs:N0}
             members: changes {Changes:N0}, joined {Joined:N0}, removed {Removed:N0}
             messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {DroppedByBacklog:N0}
             """;

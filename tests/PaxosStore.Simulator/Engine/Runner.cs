@@ -30,9 +30,9 @@ internal static class Runner
         var trace = new Trace(line);
         defects ??= Defects.None;
         IRun simulation =
-            plan.StoresValues ? new Values.ValueRun(plan, defects, trace)
-            : plan.Story == Story.None ? new Simulation(plan, defects, trace)
-            : new OldImages.OldImageRun(plan, defects, trace);
+            plan.Story == Story.None
+                ? new Simulation(plan, defects, trace)
+                : new OldImages.OldImageRun(plan, defects, trace);
         try
         {
             simulation.Run();

@@ -64,8 +64,7 @@ internal sealed partial class Simulation
 
         foreach (var chosen in ready.ValuesToApply)
         {
-            Apply(node, chosen);
-            if (CrashIfScheduled(node))
+            if (!TryApply(node, chosen) || CrashIfScheduled(node))
             {
                 return;
             }
@@ -84,16 +83,12 @@ internal sealed partial class Simulation
 
         if (ready.PieceToServe is var (to, request))
         {
-            node.State.Serving(request);
-            Send(node, Role.Learner, new Outgoing(to, Role.Learner, Storage.ReadSnapshotChunk(node, request)));
+            Serve(node, to, request);
         }
 
         if (ready.PieceToStore is { } piece)
         {
-            After(
-                Storage.DrawStorageDelay(node, 1) + (Defects.Flow == FlowDefect.PiecesWaitForTick ? TickInterval : 0),
-                new Event(EventKind.PieceStored, Node: node.Index, Incarnation: node.Incarnation, Message: piece)
-            );
+            Receive(node, piece);
         }
 
         if (ready.Stop != StopReason.None)
@@ -104,6 +99,32 @@ internal sealed partial class Simulation
         {
             Storage.TakeSnapshotIfDue(node);
         }
+    }
+
+    private void Serve(SimMember node, MemberId to, SnapshotRequest request)
+    {
+        if (node.Files is { } files)
+        {
+            files.Serve(to, request);
+            return;
+        }
+
+        node.State.Serving(request);
+        Send(node, Role.Learner, new Outgoing(to, Role.Learner, Storage.ReadSnapshotChunk(node, request)));
+    }
+
+    private void Receive(SimMember node, SnapshotPiece piece)
+    {
+        if (node.Files is { } files)
+        {
+            files.Receive(piece);
+            return;
+        }
+
+        After(
+            Storage.DrawStorageDelay(node, 1) + (Defects.Flow == FlowDefect.PiecesWaitForTick ? TickInterval : 0),
+            new Event(EventKind.PieceStored, Node: node.Index, Incarnation: node.Incarnation, Message: piece)
+        );
     }
 
     private void RecordLeadership(SimMember node)
@@ -125,9 +146,18 @@ internal sealed partial class Simulation
         node.WasLeading = leading;
     }
 
-    private void Apply(SimMember node, ChosenValue chosen)
+    /// <summary>Returns false if the process has ended instead.</summary>
+    private bool TryApply(SimMember node, ChosenValue chosen)
     {
-        node.State.Apply(chosen, _checker);
+        if (node.Files is null)
+        {
+            node.State.Apply(chosen, _checker);
+        }
+        else if (!node.Files.TryApply(chosen, _checker))
+        {
+            return false;
+        }
+
         node.SinceSnapshot++;
         Disks?.OnApplied(node, chosen);
         _checker.OnApplied(node.Index, chosen, node.State, node.ExternalConfigurationVersion, _now);
@@ -137,6 +167,8 @@ internal sealed partial class Simulation
         {
             ExpectJoiners(next);
         }
+
+        return true;
     }
 
     // Journal.
@@ -148,7 +180,11 @@ internal sealed partial class Simulation
             _checker.CheckSubmittedRecord(node.Index, record);
         }
 
-        if (Disks is null)
+        if (node.Files is { } files)
+        {
+            files.Submit(records);
+        }
+        else if (Disks is null)
         {
             BeginFlush(node, records);
         }
@@ -388,32 +424,29 @@ internal sealed partial class Simulation
         return true;
     }
 
-    public void Crash(SimMember node, long downFor, bool tears = false)
+    public void Crash(SimMember node, long downFor, Ending? ending = null)
     {
         Counters.Crashes++;
-        Die(node, tears);
+        Die(node, ending);
         After(downFor, new Event(EventKind.Restart, Node: node.Index, Incarnation: node.Incarnation));
     }
 
-    private Ending DrawEnding(bool tears)
+    public void Die(SimMember node, Ending? ending = null)
     {
-        if (tears)
+        ending ??= _faultRandom.Below(3) == 0 ? Ending.PowerFailure : Ending.Kill;
+        var inProgress = node.WriteInProgress;
+        var kept = node.Journal.Die(node.WriteInProgress, _faultRandom, ending.Value);
+        if (node.Disk is { } disk && ending != Ending.Kill)
         {
-            return Ending.TornWrite;
+            Counters.TornWrites += disk.LosePower();
+            Files!.OnNamesFlushed(node);
         }
 
-        return _faultRandom.Below(3) == 0 ? Ending.PowerFailure : Ending.Kill;
-    }
-
-    public void Die(SimMember node, bool tears = false)
-    {
-        var inProgress = node.WriteInProgress;
-        var kept = node.Journal.Die(node.WriteInProgress, _faultRandom, DrawEnding(tears));
         Counters.RecordsLost += inProgress.Length - kept.Length;
         Trace.Note(
             _now,
             node.Index,
-            $"dies, {kept.Length} of {inProgress.Length} records that were not durable survive"
+            $"dies ({ending}), {kept.Length} of {inProgress.Length} records that were not durable survive"
         );
         node.Stop();
         _checker.OnLeadershipEnded(node.Index);

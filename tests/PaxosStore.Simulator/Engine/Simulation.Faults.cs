@@ -52,7 +52,11 @@ internal sealed partial class Simulation
                 foreach (var n in _nodes.Where(n => n.Up))
                 {
                     var tears = fault.Kind == FaultKind.TornWrites && ((fault.Arg >> n.Index) & 1) != 0;
-                    Crash(n, 1 + (fault.For / 2) + _faultRandom.Below(1 + (int)fault.For), tears);
+                    Crash(
+                        n,
+                        1 + (fault.For / 2) + _faultRandom.Below(1 + (int)fault.For),
+                        tears ? Ending.TornWrite : null
+                    );
                 }
 
                 break;
@@ -105,6 +109,9 @@ internal sealed partial class Simulation
             case FaultKind.DiskCopy when node.Up && _checker[node.Index].DurablePromise > Ballot.None:
                 node.Journal.TakeImage();
                 break;
+            default:
+                _fileFaults?.Inject(node, fault);
+                break;
         }
     }
 
@@ -140,7 +147,7 @@ internal sealed partial class Simulation
 
     public void Resume(SimMember node, int incarnation)
     {
-        if (!node.Up || !node.Paused || node.Incarnation != incarnation)
+        if (!node.Up || !node.Paused || node.IsBlocked || node.Incarnation != incarnation)
         {
             return;
         }

@@ -1,5 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Node.Storage;
+using PaxosStore.Simulator.Files;
 
 namespace PaxosStore.Simulator;
 
@@ -29,6 +30,7 @@ internal sealed partial class Simulation
     {
         try
         {
+            node.Files = node.Disk is { } disk ? new MemberFiles(this, node, _plan, disk) : null;
             node.Start(_now);
         }
         catch (InvariantViolationException x)
@@ -67,11 +69,13 @@ internal sealed partial class Simulation
 
     private IEnumerable<(Role Role, RoleOutput Output)> GetFirstSteps(SimMember node)
     {
+        node.Files?.BeginReplay();
         foreach (var ready in node.Roles.Replay(node.Journal.Salvage))
         {
             yield return (Role.Learner, ready);
         }
 
+        node.Files?.EndReplay();
         yield return (Role.Acceptor, node.Roles.Begin());
         foreach (var ready in node.Roles.BeginLearner(node.Instant(_now)))
         {

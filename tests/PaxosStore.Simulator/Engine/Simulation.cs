@@ -1,6 +1,8 @@
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Wire;
+using PaxosStore.Simulator.Files;
 
 namespace PaxosStore.Simulator;
 
@@ -21,6 +23,7 @@ internal sealed partial class Simulation : IRun
     private readonly ProtocolChecker _checker;
     private readonly Guarantees _guarantees;
     private readonly LoadChecker? _loadChecker;
+    private readonly FileFaults? _fileFaults;
     private readonly SplitMix _diskRandom;
     private readonly SplitMix _localRandom;
     private readonly SplitMix _faultRandom;
@@ -56,6 +59,8 @@ internal sealed partial class Simulation : IRun
         _loadChecker = plan.Load == Load.None ? null : new LoadChecker(plan);
         Storage = new Storage(this, plan, _checker, _loadChecker, _storageRandom);
         Disks = plan.Disks is null ? null : new SizedDisks(this, plan);
+        Files = plan.FileDisks is null ? null : new FileChecks(this, plan, _nodes, _checker);
+        _fileFaults = Files is null ? null : new FileFaults(this, plan, Files);
         Hosts = new Hosts(this, plan, _nodes, _founders, _checker, _guarantees, _storageRandom);
         Directories = new DirectoryFaults(this, _nodes, _checker, _guarantees, _storageRandom);
         End = new EndChecks(this, plan, _nodes, _checker, _guarantees, _faultRandom);
@@ -83,6 +88,12 @@ internal sealed partial class Simulation : IRun
 
     /// <summary>Gets the disks if they have a size.</summary>
     public SizedDisks? Disks { get; }
+
+    /// <summary>Gets the checks of the members' files, if they have any.</summary>
+    public FileChecks? Files { get; }
+
+    /// <summary>Gets the number of threads that are in <see cref="Wait"/>.</summary>
+    public int Waits { get; private set; }
 
     public Hosts Hosts { get; }
 
@@ -151,8 +162,9 @@ internal sealed partial class Simulation : IRun
 
     public void RunUntil(long end, Func<bool>? done = null)
     {
-        while (_queue.TryTake(end, out _now, out var e))
+        while (_queue.TryTake(end, out var time, out var e))
         {
+            _now = time;
             Counters.Events++;
             Handle(e);
             if (done is not null && done())
@@ -160,6 +172,32 @@ internal sealed partial class Simulation : IRun
                 return;
             }
         }
+
+        // An event that has waited may have passed the end.
+        _now = Math.Max(_now, end);
+    }
+
+    /// <summary>
+    /// Blocks a thread of a member in the middle of an event. All other events run meanwhile, on top of it on the
+    /// stack. So a wait lasts at least as long as those that begin during it.
+    /// </summary>
+    public void Wait(long time, Func<bool> done)
+    {
+        // A batch that waits must not be charged for what the other events allocate.
+        using var others = Metering.Meter?.Invoke(MeteredWork.Batch);
+        Waits++;
+        RunFor(time, done);
+        Waits--;
+    }
+
+    /// <summary>Pauses the actors of a node while its learner waits, and until that step has ended.</summary>
+    public bool Block(SimMember node, Func<bool> wait)
+    {
+        node.Paused = node.IsBlocked = true;
+        var result = wait();
+        node.IsBlocked = false;
+        After(0, new Event(EventKind.Resume, Node: node.Index, Incarnation: node.Incarnation));
+        return result;
     }
 
     private void Handle(in Event e)
@@ -205,6 +243,11 @@ internal sealed partial class Simulation : IRun
 
         var node = Hosts.FindReceiver(e);
         if (!node.Up || (e.Incarnation != 0 && e.Incarnation != node.Incarnation))
+        {
+            return;
+        }
+
+        if (node.Files?.TryHandle(e) == true)
         {
             return;
         }
@@ -257,6 +300,9 @@ internal sealed partial class Simulation : IRun
                     break;
                 case EventKind.IncomingSnapshotDone:
                     Storage.OnIncomingSnapshotDone(node);
+                    break;
+                case EventKind.FileWork:
+                    ((FileWork)e.Message!).Run();
                     break;
                 default:
                     Tick(node, e);
@@ -369,7 +415,13 @@ internal sealed partial class Simulation : IRun
             Perform(node, Role.Learner, node.Roles.Tick(Role.Learner, node.Instant(_now)));
         }
 
-        if (Disks is not null && IsStill(node, e) && HasStarted(node, Role.Acceptor) && HasStarted(node, Role.Learner))
+        var isRunning = IsStill(node, e) && HasStarted(node, Role.Acceptor) && HasStarted(node, Role.Learner);
+        if (isRunning)
+        {
+            node.Files?.Tick();
+        }
+
+        if (Disks is not null && isRunning)
         {
             Disks.Write(node);
             Disks.FreeSpace(node);

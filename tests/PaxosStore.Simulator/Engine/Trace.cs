@@ -42,6 +42,9 @@ internal sealed class Trace(Action<string>? line = null)
         line?.Invoke($"{now, 9} {(node < 0 ? "all" : $"n{node + 1}")} {text}");
     }
 
+    /// <summary>Prints a line that the hash does not cover, because only a printed run has it.</summary>
+    public void Print(long now, int node, string text) => line?.Invoke($"{now, 9} n{node + 1} {text}");
+
     internal bool Wanted => line is not null;
 
     private void Mix(ulong a, ulong b, ulong c)

@@ -17,7 +17,7 @@ internal sealed class HistoryChecker
     // The checker compares all keys only every few slots, because a wrong state stays wrong.
     private const int FullCheckInterval = 4;
 
-    private static readonly RangeOp AllKeys = new(new KeyRange(new byte[] { 0 }, ReadOnlyMemory<byte>.Empty));
+    private static readonly RangeOp AllKeys = new(Requests.AllKeys);
 
     private readonly Dictionary<ReadOnlyMemory<byte>, Asked> _asked = new(new ContentComparer());
 

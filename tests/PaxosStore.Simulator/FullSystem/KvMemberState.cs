@@ -169,6 +169,20 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
         _snapshotBytes = saved.Length;
     }
 
+    /// <summary>Continues a state that the product has loaded from its files.</summary>
+    public void Adopt(KvStateMachine loaded)
+    {
+        Machine = loaded;
+        _digest = null;
+    }
+
+    /// <summary>Installs a state that the product has received into its files.</summary>
+    public void Install(KvStateMachine received)
+    {
+        Machine.Install(received);
+        _digest = null;
+    }
+
     public IMemberState Read(byte[] saved)
     {
         var other = new KvMemberState(node, plan, defects);

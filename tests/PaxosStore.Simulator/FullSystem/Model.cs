@@ -53,6 +53,9 @@ internal sealed class Model
     private readonly List<ModelSlot> _slots = [];
     private readonly Dictionary<ulong, (long Below, Dictionary<long, string> Replies)> _sessions = [];
     private readonly HashSet<(ulong Client, string Name, bool IsRenewal)> _deferred = [];
+
+    // The requests whose results an erasure may have taken, because they can hold values.
+    private readonly HashSet<(ulong Client, long Number)> _erased = [];
     private ImmutableSortedDictionary<long, ModelLease> _leases = ImmutableSortedDictionary<long, ModelLease>.Empty;
     private ModelAuth _auth = ModelAuth.Initial;
     private TimeSpan _logTime;
@@ -174,8 +177,11 @@ internal sealed class Model
         {
             var cachedReply = session.Replies.GetValueOrDefault(asked.Number)
                 ?? Text(ReplyText.Refused(KvErrorCode.ClientSessionExpired));
+            var isForgotten =
+                applied.Result is RefusedResult { Code: KvErrorCode.RequestForgotten }
+                && _erased.Contains((asked.Client, asked.Number));
             _sessions[asked.Client] = Acknowledge(session, asked.AcknowledgedBelow);
-            return new ModelOutcome(asked, cachedReply, true);
+            return new ModelOutcome(asked, isForgotten ? ReplyText.Of(applied.Result) : cachedReply, true);
         }
 
         // Each batch runs a command, and no command but a renewal overtakes a deferred one of its caller.
@@ -245,6 +251,10 @@ internal sealed class Model
                 return reply ?? ReplyText.Refused(refusal);
             case CompactCommand c:
                 return DoneUnless(Keys.Compact(c.Revision));
+            case EraseHistoryCommand:
+                Keys.Compact(Keys.Revision);
+                _erased.UnionWith(_sessions.SelectMany(s => s.Value.Replies.Keys.Select(number => (s.Key, number))));
+                return ReplyText.Done;
             case LeaseGrantCommand c:
                 return Grant(c, chosenId);
             case LeaseRevokeCommand c:

@@ -15,6 +15,11 @@ internal static class Requests
 {
     public const int MaxLeases = 6;
 
+    /// <summary>Fills large values, and occurs nowhere else.</summary>
+    public const char Padding = '~';
+
+    public static readonly KeyRange AllKeys = new(new byte[] { 0 }, ReadOnlyMemory<byte>.Empty);
+
     private static readonly string[] Names = ["root", "ann", "bob"];
     private static readonly string[] RoleNames = ["reader", "writer"];
 
@@ -43,6 +48,9 @@ internal static class Requests
             StepKind.Compact => new CompactCommand(
                 Math.Max(0, view.Revision - (step.Arg % 8) + (step.Arg % 11 == 0 ? 3 : 0))
             ),
+            StepKind.DeleteAll => new WriteCommand(new DeleteRangeOp(AllKeys)),
+            StepKind.CompactAll => new CompactCommand(view.Revision),
+            StepKind.EraseHistory => new EraseHistoryCommand(),
             StepKind.Grant => new LeaseGrantCommand(step.Key % 5 == 0 ? 0 : Lease(step.Key), PickTtl(step.Arg)),
             StepKind.KeepAlive => new LeaseKeepAliveCommand([
                 .. Enumerable.Range(0, 1 + (step.Arg % 3)).Select(i => Lease(step.Key + i)).Distinct(),
@@ -186,10 +194,11 @@ internal static class Requests
     private static PutOp Put(Step step, int key, SplitMix r, bool leased)
     {
         var keeps = r.Below(12);
-        return new PutOp(
-            Key(key),
-            keeps == 0 ? default(ReadOnlyMemory<byte>) : ReplyText.Bytes($"v{step.Id}.{r.Below(100)}")
-        )
+        var value = keeps == 0 ? "" : $"v{step.Id}.{r.Below(100)}".PadRight(step.ValueBytes, Padding);
+
+        // Some large values are rarely overwritten, so that garbage collection has to copy them.
+        var isCold = step.ValueBytes > 0 && key % 5 == 0;
+        return new PutOp(isCold ? ReplyText.Bytes($"d{key / 5 % 20}") : Key(key), ReplyText.Bytes(value))
         {
             Lease = leased && keeps != 1 ? Lease(step.Arg) : 0,
             PreviousKv = r.Below(2) == 0,

@@ -48,6 +48,9 @@ internal enum StepKind
     ZnodeResume,
     ZnodeRenew,
     ZnodeClose,
+    EraseHistory,
+    DeleteAll,
+    CompactAll,
 }
 
 /// <summary>
@@ -60,7 +63,11 @@ internal enum StepKind
 /// <param name="Home">Index of the node to ask; if it is down, the client asks the next one.</param>
 /// <param name="Key">Selects a key or range.</param>
 /// <param name="Arg">Depends on the kind.</param>
-internal readonly record struct Step(int Id, int Client, long Think, StepKind Kind, int Home, int Key, int Arg);
+internal readonly record struct Step(int Id, int Client, long Think, StepKind Kind, int Home, int Key, int Arg)
+{
+    /// <summary>Gets the length to which its values are padded.</summary>
+    public int ValueBytes { get; init; }
+}
 
 /// <summary>Generates the steps of a plan.</summary>
 internal static class Steps

@@ -64,6 +64,8 @@ internal sealed partial class StoreWorkload : IWorkload
 
     public bool ProbeDone { get; private set; }
 
+    public Model Model => _checker.Model;
+
     private Client Probe => _clients[^1];
 
     public bool Asked(ReadOnlyMemory<byte> command) => _checker.WasAsked(command);
@@ -78,8 +80,23 @@ internal sealed partial class StoreWorkload : IWorkload
 
     public void BeginProbe(int home)
     {
+        _probeWrote = false;
+        BeginProbe(StepKind.Put, home);
+    }
+
+    /// <summary>Stops the clients, and repeats one command until it is answered or the time has passed.</summary>
+    public bool TryExecute(StepKind kind, long time)
+    {
+        _probeWrote = true;
+        BeginProbe(kind, home: 0);
+        return _simulation.RunFor(time, () => ProbeDone);
+    }
+
+    private void BeginProbe(StepKind kind, int home)
+    {
         _probing = true;
-        Probe.Steps.Enqueue(new Step(0, Probe.Index, 0, StepKind.Put, home, 0, 0));
+        ProbeDone = false;
+        Probe.Steps.Enqueue(new Step(0, Probe.Index, 0, kind, home, 0, 0));
         Begin(Probe, Probe.Steps.Peek());
     }
 
@@ -181,6 +198,23 @@ internal sealed partial class StoreWorkload : IWorkload
             FloorSlot = _checker.KnownSlot,
             FloorRevision = _checker.KnownRevision,
         };
+        var isRefused = _simulation.Files?.RefusesData == true && client.Call.Command?.AddsData() == true;
+        if (isRefused && client == Probe)
+        {
+            GiveUp(client, client.Call);
+            return;
+        }
+
+        if (isRefused)
+        {
+            // An operator, or the member's housekeeper, answers a full disk with a compaction.
+            _simulation.Counters.Refused++;
+            client.Call = new Call(step, client.Index)
+            {
+                Command = new CompactCommand(view.Revision) { Caller = Caller.Member },
+            };
+        }
+
         if (client.Session != 0 && question is null)
         {
             AssignNumber(client, client.Call);
@@ -505,7 +539,6 @@ internal sealed partial class StoreWorkload : IWorkload
         );
         if (call.Failure is { } failure)
         {
-            _simulation.Counters.Refused++;
             if (
                 call.Command is not null
                 && (failure.Outcome == KvOutcome.DidNotHappen || _defect == FullSystemDefect.UnknownReportedAsDenied)
@@ -514,14 +547,7 @@ internal sealed partial class StoreWorkload : IWorkload
                 HistoryChecker.OnDenied(call);
             }
 
-            if (client == Probe)
-            {
-                Retry(client, call);
-            }
-            else if (client.Call == call)
-            {
-                BecomeIdle(client);
-            }
+            GiveUp(client, call);
         }
         else if (call.Read is { } read)
         {
@@ -541,8 +567,27 @@ internal sealed partial class StoreWorkload : IWorkload
         }
     }
 
+    private void GiveUp(Client client, Call call)
+    {
+        _simulation.Counters.Refused++;
+        if (client == Probe)
+        {
+            Retry(client, call);
+        }
+        else if (client.Call == call)
+        {
+            BecomeIdle(client);
+        }
+    }
+
     private void Acknowledge(Call call, KvResult result)
     {
+        // The model has checked that an erasure has taken this result.
+        if (result is RefusedResult { Code: KvErrorCode.RequestForgotten })
+        {
+            return;
+        }
+
         _simulation.Counters.Writes++;
         _checker.OnAnswered(call, ReplyText.Of(result), result.Revision);
     }
@@ -557,13 +602,13 @@ internal sealed partial class StoreWorkload : IWorkload
         try
         {
             replyText =
-                verdict != KvErrorCode.None
-                    ? ReplyText.Refused(verdict)
-                    : ReplyText.Of(
-                        call.ReadOperation is RangeOp range
-                            ? view.Range(range)
-                            : view.Evaluate((TxnOp)call.ReadOperation!)
-                    );
+                verdict != KvErrorCode.None ? ReplyText.Refused(verdict) : facade.Node.Files?.Read(Read) ?? Read();
+        }
+        catch (KvException x) when (x.Code == KvErrorCode.ValueDamaged)
+        {
+            // The end of the run checks that the value is served again.
+            GiveUp(_clients[call.Client], call);
+            return;
         }
         catch (KvException x)
         {
@@ -586,6 +631,11 @@ internal sealed partial class StoreWorkload : IWorkload
         {
             BecomeIdle(client);
         }
+
+        string Read() =>
+            ReplyText.Of(
+                call.ReadOperation is RangeOp range ? view.Range(range) : view.Evaluate((TxnOp)call.ReadOperation!)
+            );
     }
 
     // Liveness phase.

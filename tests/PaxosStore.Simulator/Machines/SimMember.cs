@@ -5,6 +5,7 @@ using PaxosStore.Node.Journal;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Startup;
 using PaxosStore.Node.Storage;
+using PaxosStore.Simulator.Files;
 
 namespace PaxosStore.Simulator;
 
@@ -42,8 +43,14 @@ internal sealed class SimMember
         State = plan.Steps is null
             ? new StateMachine(plan.Clients + 1, plan.Extras, defects)
             : new FullSystem.KvMemberState(this, plan, defects);
-        Journal = new SimulatedJournal(defects.Journal);
+        Journal = plan.FileDisks is null
+            ? new SimulatedJournal(defects.Journal)
+            : new SimulatedJournal(defects.Journal, FilePlans.FileBytes);
         Snapshots = new SnapshotStore(defects.OldSnapshotWins);
+        if (plan.FileDisks is { } disks)
+        {
+            Disk = new MemberDisk(this, disks[index], new SplitMix(Plan.Mix(plan.Seed, 140 + (ulong)index)));
+        }
     }
 
     public int Index { get; }
@@ -94,6 +101,15 @@ internal sealed class SimMember
     public ImmutableArray<JournalRecord> WriteInProgress { get; set; } = [];
 
     public SnapshotStore Snapshots { get; }
+
+    /// <summary>Gets the disk in a run of <see cref="FilePlans"/>, and null in any other.</summary>
+    public MemberDisk? Disk { get; }
+
+    /// <summary>Gets or sets what the last process has made of its <see cref="Disk"/>.</summary>
+    public MemberFiles? Files { get; set; }
+
+    /// <summary>Gets or sets whether the learner is in the middle of a step, so that the pause must not end.</summary>
+    public bool IsBlocked { get; set; }
 
     public Roles Roles { get; private set; } = null!;
 
@@ -168,13 +184,14 @@ internal sealed class SimMember
         Array.Clear(LocalArrival);
         State.Reset();
         var snapshot = Snapshots.Load(_defects.TakesDamagedSnapshot);
-        var plan = Decide(ReadJournal(), snapshot?.Base) switch
+        var covered = Files is null ? snapshot?.Base : Files.Load();
+        var plan = Decide(ReadJournal(), covered) switch
         {
             StartPlan { Damage: null } sound => sound,
             StartPlan damaged => throw new ViolationException("start finds damage", $"n{Index + 1}: {damaged.Damage}"),
             var refusal => throw new ViolationException("start refused", $"n{Index + 1}: {refusal}"),
         };
-        var start = plan.ToRolesStart(snapshot?.Base) with { Run = Run, Seed = _seeds.Next() };
+        var start = plan.ToRolesStart(covered) with { Run = Run, Seed = _seeds.Next() };
         var options = _plan.Options;
         if (_defects.Flow == FlowDefect.NoWindow)
         {
@@ -219,7 +236,7 @@ internal sealed class SimMember
             Joining = joining,
             WasUsed = true,
             Journal = journal.Exists ? journal with { Owners = [owner] } : journal,
-            HasSnapshotFiles = Snapshots.Newest is not null,
+            HasSnapshotFiles = Snapshots.Newest is not null || snapshot is not null,
             Snapshot = snapshot,
         };
         var address = identity.Start.Configurations[^1].Configuration.Find(Id)!.Address;
@@ -230,6 +247,8 @@ internal sealed class SimMember
     {
         Up = false;
         Paused = false;
+        IsBlocked = false;
+        Files?.Dispose();
         DiesAfter = -1;
         Writing = null;
         IncomingSnapshot = null;

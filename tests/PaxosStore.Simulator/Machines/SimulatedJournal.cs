@@ -12,10 +12,8 @@ namespace PaxosStore.Simulator;
 /// </summary>
 internal sealed class SimulatedJournal
 {
-    // Small, so that the log often deletes and reuses files.
-    private const int FileBytes = 1024;
-
     private readonly JournalDefect _defect;
+    private readonly int _fileBytes;
     private readonly List<ImmutableArray<JournalRecord>> _written = [];
     private SimulatedDisk _disk = null!;
     private SegmentLog _log = null!;
@@ -23,8 +21,11 @@ internal sealed class SimulatedJournal
     private (SimulatedDisk Disk, JournalExtent Extent, long Position)? _image;
     private int _flippedBits;
 
-    public SimulatedJournal(JournalDefect defect)
+    /// <param name="defect">The injected bug.</param>
+    /// <param name="fileBytes">The size of a file. It is small, so that the log often deletes and reuses files.</param>
+    public SimulatedJournal(JournalDefect defect, int fileBytes = 1024)
     {
+        _fileBytes = fileBytes;
         _defect = defect;
         Replace([]);
     }
@@ -77,6 +78,9 @@ internal sealed class SimulatedJournal
         );
         return read.Complete();
     }
+
+    /// <inheritdoc cref="SegmentLog.Renew"/>
+    public void Renew() => _log.Renew();
 
     /// <summary>Deletes the files that hold only writes up to a number; returns their records.</summary>
     public IEnumerable<JournalRecord> Delete(long through)
@@ -263,7 +267,7 @@ internal sealed class SimulatedJournal
         _disk.IgnoresFlush |= _defect == JournalDefect.TrustsMemory;
         _log?.Dispose();
         SegmentLog.Read(_disk, (number, bytes) => found.Add(new JournalWrite(number, Records(bytes))));
-        _log = SegmentLog.Open(_disk, FileBytes);
+        _log = SegmentLog.Open(_disk, _fileBytes);
         _disk.IgnoresFlush = _defect == JournalDefect.NeverFlushes;
         if (_defect == JournalDefect.LeavesOutLast && found.Count > 1)
         {

@@ -80,7 +80,7 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
             return;
         }
 
-        node.Snapshots.KeepNewest();
+        node.Snapshots.KeepOne();
         if (Defect != DiskDefect.KeepsOlderLog && StoragePolicy.IsUnderPressure(Measure(node)))
         {
             sim.SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(newest.Base));
@@ -143,15 +143,15 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
         }
     }
 
-    private static long GetSize(ImmutableArray<JournalRecord> records) => records.Sum(record => record.Size);
-
     /// <summary>The journal takes whole files, and one more: its oldest file begins with deleted writes.</summary>
-    private static long GetJournalFileBytes(SimMember node)
+    public static long GetJournalFileBytes(SimMember node, int fileBytes = SegmentBytes)
     {
         var kept = node.Journal.Writes.Where(write => write.Number > node.Journal.Extent.DeletedThrough);
         var bytes = kept.Sum(write => GetSize(write.Records)) + GetSize(node.WriteInProgress);
-        return (((bytes + SegmentBytes - 1) / SegmentBytes) + 1) * SegmentBytes;
+        return (((bytes + fileBytes - 1) / fileBytes) + 1) * fileBytes;
     }
+
+    private static long GetSize(ImmutableArray<JournalRecord> records) => records.Sum(record => record.Size);
 
     private long GetSnapshotFileBytes(SimMember node) =>
         StateBytes

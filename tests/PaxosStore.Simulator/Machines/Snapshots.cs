@@ -40,13 +40,10 @@ internal sealed class Snapshot(LogBase logBase, byte[] data, ulong digest)
 }
 
 /// <summary>
-/// The snapshots on a node's disk: two generations, newest first. The node truncates the log only below the older one,
-/// so that the node can recover if the newer snapshot is damaged.
+/// The snapshots on a node's disk. It keeps one, and has more only between writing a new one and deleting the others.
 /// </summary>
 internal sealed class SnapshotStore(bool keepsOldest)
 {
-    private const int Generations = 2;
-
     private readonly List<Snapshot> _snapshots = [];
     private readonly List<Snapshot> _written = [];
 
@@ -56,15 +53,12 @@ internal sealed class SnapshotStore(bool keepsOldest)
     public Snapshot? Newest => _snapshots.Count > 0 ? _snapshots[0] : null;
 
     /// <summary>
-    /// Gets the snapshot below which the node may truncate the log, or null while there is only one. A mutant takes the
-    /// second newest that it wrote, kept or not.
+    /// Gets the snapshot before the newest, up to which the node truncates the log; or null. A mutant takes the second
+    /// newest that it wrote, kept or not.
     /// </summary>
-    public Snapshot? Older =>
-        keepsOldest && _written.Count >= Generations
-            ? _written[^Generations]
-            : _snapshots.ElementAtOrDefault(Generations - 1);
+    public Snapshot? Older => keepsOldest && _written.Count > 1 ? _written[^2] : _snapshots.ElementAtOrDefault(1);
 
-    /// <summary>Adds a durable snapshot and deletes the oldest of three.</summary>
+    /// <summary>Adds a durable snapshot.</summary>
     public void Add(Snapshot snapshot)
     {
         if (keepsOldest)
@@ -75,10 +69,6 @@ internal sealed class SnapshotStore(bool keepsOldest)
         _snapshots.RemoveAll(s => s.Slot == snapshot.Slot);
         _snapshots.Add(snapshot);
         _snapshots.Sort((a, b) => b.Slot.CompareTo(a.Slot));
-        if (_snapshots.Count > Generations)
-        {
-            _snapshots.RemoveAt(keepsOldest ? 0 : Generations);
-        }
     }
 
     /// <summary>
@@ -94,7 +84,7 @@ internal sealed class SnapshotStore(bool keepsOldest)
         return Newest;
     }
 
-    public void KeepNewest() => _snapshots.RemoveRange(1, _snapshots.Count - 1);
+    public void KeepOne() => _snapshots.RemoveRange(keepsOldest ? 0 : 1, _snapshots.Count - 1);
 
     public void Clear()
     {

@@ -2,7 +2,9 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Takes, sends and installs snapshots, and truncates journals, as the actors of a member do.</summary>
+/// <summary>
+/// Truncates journals. For members without <see cref="SimMember.Files"/>, it also takes, sends and installs snapshots.
+/// </summary>
 internal sealed class Storage(
     Simulation sim,
     Plan plan,
@@ -13,6 +15,12 @@ internal sealed class Storage(
 {
     public void TakeSnapshotIfDue(SimMember node)
     {
+        if (node.Files is { } files)
+        {
+            files.TakeSnapshotIfDue();
+            return;
+        }
+
         if (plan.Extras.SnapshotEvery == 0 || node.Writing is not null)
         {
             return;
@@ -68,6 +76,7 @@ internal sealed class Storage(
             sim.SendLocally(node, Role.Learner, Role.Acceptor, new Truncate(older.Base));
         }
 
+        DeleteOldSnapshots(node);
         sim.Disks?.FreeSpace(node);
 
         // The acceptor must refuse to truncate slots that are not chosen.
@@ -87,16 +96,22 @@ internal sealed class Storage(
         node.Snapshots.Add(snapshot);
         RecordSnapshots(node);
         sim.Trace.Note(sim.Now, node.Index, $"has a snapshot of {snapshot.Slot} on disk");
-        checker.CheckSnapshot(node.Index, snapshot, node.State.Read(snapshot.Data));
+        checker.CheckSnapshot(node.Index, snapshot.Base, node.State.Read(snapshot.Data));
     }
 
     public void RecordSnapshots(SimMember node) =>
         checker[node.Index].Snapshot = node.Snapshots.All.FirstOrDefault(s => s.Intact)?.Slot ?? Slot.Zero;
 
+    private void DeleteOldSnapshots(SimMember node)
+    {
+        node.Snapshots.KeepOne();
+        RecordSnapshots(node);
+    }
+
     /// <summary>Deletes old writes. A disk without a size randomly leaves them to the next deletion.</summary>
     public void DeleteWrites(SimMember node, long through)
     {
-        if (sim.Disks is null && random.Below(2) == 0)
+        if (sim.Disks is null && sim.Files is null && random.Below(2) == 0)
         {
             return;
         }
@@ -117,8 +132,7 @@ internal sealed class Storage(
 
     public Message ReadSnapshotChunk(SimMember node, SnapshotRequest m)
     {
-        var snapshot =
-            m.Slot == Slot.Zero ? node.Snapshots.Newest : node.Snapshots.All.FirstOrDefault(s => s.Slot == m.Slot);
+        var snapshot = m.Slot == Slot.Zero || m.Slot == node.Snapshots.Newest?.Slot ? node.Snapshots.Newest : null;
         var size = plan.Extras.PieceBytes;
         var count = snapshot is null ? 0 : (snapshot.Data.Length + size - 1) / size;
         if (snapshot is null || snapshot.Slot <= m.Above || m.Index >= count)
@@ -185,6 +199,7 @@ internal sealed class Storage(
             return;
         }
 
+        DeleteOldSnapshots(node);
         if (whole.Slot > node.Learner.LastDeliveredSlot)
         {
             sim.Counters.Installed++;
@@ -193,7 +208,7 @@ internal sealed class Storage(
             node.ExternalConfigurationVersion = whole.Base.Configurations[^1].Configuration.Version;
             node.State.Install(whole.Data);
             sim.Trace.Note(sim.Now, node.Index, $"installs the snapshot of {whole.Slot}");
-            checker.CheckSnapshot(node.Index, whole, node.State);
+            checker.CheckSnapshot(node.Index, whole.Base, node.State);
             sim.Workload.OnInstalled(node, whole.Base);
         }
 

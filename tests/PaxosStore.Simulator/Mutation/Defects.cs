@@ -27,8 +27,8 @@ internal sealed record Defects
     /// <summary>Gets the bug injected into the use of a disk's space.</summary>
     public DiskDefect Disk { get; init; }
 
-    /// <summary>Gets the bug injected into the value files.</summary>
-    public ValueDefect Values { get; init; }
+    /// <summary>Gets the bug injected into the use of a member's files.</summary>
+    public FileDefect Files { get; init; }
 
     /// <summary>Gets the bug injected into the journal.</summary>
     public JournalDefect Journal { get; init; }
@@ -58,7 +58,7 @@ internal sealed record Defects
     /// <summary>A node loads a snapshot without checking its digest.</summary>
     public bool TakesDamagedSnapshot { get; init; }
 
-    /// <summary>A node with three snapshots deletes the newest.</summary>
+    /// <summary>A node deletes its new snapshot instead of the old one.</summary>
     public bool OldSnapshotWins { get; init; }
 
     /// <summary>Snapshots lack the client sessions.</summary>

@@ -140,7 +140,7 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
         new(
             "old-snapshot-wins",
             26,
-            "of three snapshots the newest is deleted",
+            "the new snapshot is deleted instead of the old one",
             new Defects { OldSnapshotWins = true, SafetyOnly = true }
         ),
         new(
@@ -256,7 +256,7 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
         .. OfDriver,
         .. OfFlowControl,
         .. OfDisks,
-        .. OfValues,
+        .. OfFiles,
         .. OfMembers,
         .. OfOldImages,
         .. OfWholeStore,

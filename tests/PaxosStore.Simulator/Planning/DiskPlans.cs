@@ -13,7 +13,7 @@ internal sealed record DiskPlan(long Bytes, long FillsFrom, long FillsFor, long 
 /// <summary>Generates runs in which disks have a size and fill slowly; see <see cref="SizedDisks"/>.</summary>
 internal static class DiskPlans
 {
-    /// <summary>All seeds from here to <see cref="ValuePlans.First"/> give such runs.</summary>
+    /// <summary>All seeds from here on give such runs.</summary>
     public const ulong First = 1UL << 45;
 
     /// <summary>The scale of <see cref="DiskUsage"/>: a few records.</summary>

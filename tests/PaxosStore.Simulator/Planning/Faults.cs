@@ -82,6 +82,36 @@ internal enum FaultKind
 
     /// <summary>The node that comes <see cref="Fault.Arg"/> places after the leader crashes.</summary>
     CrashFollower,
+
+    /// <summary>The node loses power.</summary>
+    PowerCut,
+
+    /// <summary>The process ends at the change of its files that has the number <see cref="Fault.Arg"/>.</summary>
+    CrashAtChange,
+
+    /// <summary>The next fsync of a value file or a snapshot fails.</summary>
+    FlushError,
+
+    /// <summary>Other work falls between reads and between flushes, and new values wait for the disk.</summary>
+    SlowReads,
+
+    /// <summary>All reads of values fail for a while.</summary>
+    ReadErrors,
+
+    /// <summary>A bit flips in each of <see cref="Fault.Arg"/> values.</summary>
+    FlippedBit,
+
+    /// <summary>A sector in each of <see cref="Fault.Arg"/> values can never be read again.</summary>
+    BrokenSector,
+
+    /// <summary>The oldest value file, history file or snapshot can never be deleted.</summary>
+    UndeletableFile,
+
+    /// <summary>The node scrubs its values.</summary>
+    Scrub,
+
+    /// <summary>A backup pins the node's state for a while.</summary>
+    Backup,
 }
 
 /// <summary>One fault of a plan. Times are microseconds of virtual time.</summary>

@@ -44,8 +44,8 @@ internal sealed record Plan
 
     public Story Story { get; init; }
 
-    /// <summary>Gets whether this is a run of <see cref="ValuePlans"/>.</summary>
-    public bool StoresValues { get; init; }
+    /// <summary>Gets the disk of each node in a run of <see cref="FilePlans"/>, and null in any other.</summary>
+    public DiskPlan[]? FileDisks { get; init; }
 
     /// <summary>Gets what is slow in a run of <see cref="SlowPlans"/>, and null in any other.</summary>
     public Slowness? Slowness { get; init; }
@@ -66,11 +66,6 @@ internal sealed record Plan
 
     public static Plan FromSeed(ulong seed)
     {
-        if (ValuePlans.Includes(seed))
-        {
-            return ValuePlans.From(DrawUsual(seed));
-        }
-
         if (DiskPlans.Includes(seed))
         {
             return DiskPlans.From(DrawUsual(seed));
@@ -205,6 +200,11 @@ internal sealed record Plan
     /// </summary>
     public static Plan FullSystemFromSeed(ulong seed)
     {
+        if (FilePlans.Includes(seed))
+        {
+            return FilePlans.From(DrawUsual(seed));
+        }
+
         var plan = DrawWithFaults(seed);
         var r = new SplitMix(Mix(seed, 40));
         var usualEnd = plan.FaultsEnd;
@@ -275,11 +275,6 @@ internal sealed record Plan
 
     public override string ToString()
     {
-        if (StoresValues)
-        {
-            return $"seed {Seed}: value files";
-        }
-
         if (Story != Story.None)
         {
             return $"seed {Seed}: {Story}, delay {DelayMean} us, disk {DiskMean} us";
@@ -307,7 +302,7 @@ internal sealed record Plan
             text.AppendLine($"  {Slowness}");
         }
 
-        foreach (var disk in Disks ?? [])
+        foreach (var disk in Disks ?? FileDisks ?? [])
         {
             text.AppendLine($"  {disk}");
         }

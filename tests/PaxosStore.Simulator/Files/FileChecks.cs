@@ -1,0 +1,129 @@
+using System.Globalization;
+using PaxosStore.Consensus;
+using PaxosStore.Diagnostics;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Simulator.FullSystem;
+using static PaxosStore.Simulator.FullSystem.HistoryChecker;
+
+namespace PaxosStore.Simulator.Files;
+
+/// <summary>
+/// Checks the files of the members against what <c>docs/design/storage.md</c> promises. It looks at the disks and at
+/// the values that a state refers to, and never asks the policy.
+/// </summary>
+internal sealed partial class FileChecks(Simulation sim, Plan plan, SimMember[] nodes, ProtocolChecker checker)
+{
+    private const int FileBytes = FilePlans.FileBytes;
+
+    // The history's thread looks at the free space twice a second.
+    private const long MaxHistoryDelay = 3 * FilePlans.Second;
+
+    private readonly (int Incarnation, long Since)?[] _keepsHistory = new (int, long)?[nodes.Length];
+    private long _maxStateBytes;
+    private long _lastSlotWithValue;
+
+    /// <summary>Gets or sets whether a fault excuses a gap in the history of all members.</summary>
+    public bool MayLackHistory { get; set; } = plan.FileDisks!.Any(disk => FilePlans.MayFill(disk, plan.FaultsEnd));
+
+    /// <summary>Gets whether no quorum of the running voters has space for new data.</summary>
+    public bool RefusesData =>
+        sim.Defects.Files != FileDefect.NeverRefusesData
+        && nodes
+            .Where(node => node.Up && checker.Newest.IsVoter(node.Id))
+            .Select(node => node.Files!.Level)
+            .Order()
+            .ElementAtOrDefault(checker.Newest.QuorumSize - 1) >= DiskLevel.RefusesData;
+
+    public void OnApplied(ChosenValue chosen)
+    {
+        if (chosen.Slot.Number > _lastSlotWithValue && HasLargeValue(chosen.Value))
+        {
+            _lastSlotWithValue = chosen.Slot.Number;
+        }
+    }
+
+    /// <summary>Tells the protocol's checker which snapshot would survive a power failure.</summary>
+    public void OnNamesFlushed(SimMember node)
+    {
+        var slots = node.Disk!.Snapshots.DurableNames.Where(name => Path.GetExtension(name) == ".snapshot")
+            .Select(name => long.Parse(Path.GetFileNameWithoutExtension(name), CultureInfo.InvariantCulture));
+        checker[node.Index].Snapshot = new Slot(slots.DefaultIfEmpty().Max());
+    }
+
+    /// <summary>Checks a state that a member has loaded or installed.</summary>
+    public void CheckState(SimMember node, LogBase covers)
+    {
+        CheckValues(node, StoredValues.Of(node.Files!.Machine.View), $"the snapshot of {covers.Through}");
+        checker.CheckSnapshot(node.Index, covers, node.State);
+    }
+
+    /// <summary>Checks a member that has just taken space for a write of its journal.</summary>
+    public void CheckSizes(SimMember node)
+    {
+        var (disk, view) = (node.Disk!, node.Files!.Machine.View);
+        Check(disk.FreeBytes >= 0, "disk overflows", $"n{node.Index + 1} lacks {-disk.FreeBytes} B");
+        _maxStateBytes = Math.Max(_maxStateBytes, view.SnapshotBytes + view.LargeBytes);
+        var bytes = disk.JournalBytes + disk.Snapshots.Bytes + disk.Values.Bytes;
+        var bound = (6 * Math.Max(_maxStateBytes, 8 * FileBytes)) + (8 * FileBytes);
+        Check(bytes <= bound, "files exceed their bound", $"n{node.Index + 1} has {bytes} B of {bound}");
+    }
+
+    /// <summary>Checks that a disk gives up its history files before it refuses data for want of free space.</summary>
+    public void OnHistoryStep(SimMember node)
+    {
+        var disk = node.Disk!;
+        ref var keeps = ref _keepsHistory[node.Index];
+        if (disk.History.DeletableBytes == 0 || disk.FreeBytes >= 5 * FileBytes)
+        {
+            keeps = null;
+            return;
+        }
+
+        keeps = keeps?.Incarnation == node.Incarnation ? keeps : (node.Incarnation, sim.Now);
+        Check(
+            sim.Now - keeps.Value.Since <= MaxHistoryDelay,
+            "history stays on a full disk",
+            $"n{node.Index + 1} has {disk.History.Bytes} B of it, and {disk.FreeBytes} B free"
+        );
+    }
+
+    /// <summary>Pins a member's state, and reads its values after some time.</summary>
+    public void BeginBackup(SimMember node, long time)
+    {
+        var pin = node.Files!.Machine.PinView();
+        var values = StoredValues.Of(pin.View).ToList();
+        if (sim.Defects.Files == FileDefect.DeletesUnderPin)
+        {
+            pin.Dispose();
+        }
+
+        var end = new FileWork(() =>
+        {
+            CheckValues(node, values, "a backup");
+            pin.Dispose();
+        });
+        sim.After(time, new Event(EventKind.FileWork, node.Index, node.Index, Role.Facade, node.Incarnation, 0, end));
+    }
+
+    private static void CheckValues(SimMember node, IEnumerable<LargeValue> values, string owner)
+    {
+        foreach (var value in values)
+        {
+            Check(IsReadable(value), "value lost", $"n{node.Index + 1} lacks a value of {owner}");
+        }
+    }
+
+    private static bool IsReadable(LargeValue value)
+    {
+        try
+        {
+            return value.TryCopyTo(new byte[value.Length]);
+        }
+        catch (KvException)
+        {
+            // Its file has been deleted.
+            return false;
+        }
+    }
+}

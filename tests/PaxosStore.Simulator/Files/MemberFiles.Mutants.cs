@@ -1,0 +1,53 @@
+using PaxosStore.Node.Values;
+
+namespace PaxosStore.Simulator.Files;
+
+/// <summary>The mutants that need to know more than the disk does.</summary>
+internal sealed partial class MemberFiles
+{
+    // The log since the last snapshot began.
+    private long _logBytes;
+
+    private bool IgnoresGarbage =>
+        Defect == FileDefect.GarbageStartsNothing
+        && _sim.End.HasBegun
+        && _disk.Plan.Bytes == FilePlans.AmpleBytes
+        && _logBytes < 2 * FilePlans.FileBytes
+        && (Machine.View.Cluster.ErasedAtSlot, Values.Repairs) == (0, 0);
+
+    private bool SkipsFlush(string name)
+    {
+        if (Defect == FileDefect.None)
+        {
+            return false;
+        }
+
+        var appender = Values.All.FirstOrDefault(file => file.Name == name)?.Appender;
+        return Defect switch
+        {
+            FileDefect.SnapshotBeforeValues => appender == Values.Appender,
+            FileDefect.MoveBeforeCopy => IsProvisional(appender) && _policy.IsRunning,
+            FileDefect.InstallBeforeValues => IsProvisional(appender) && !_policy.IsRunning,
+            _ => false,
+        };
+    }
+
+    private bool IsProvisional(ValueAppender? appender) => appender is not null && appender != Values.Appender;
+
+    private void RunMutants()
+    {
+        if (Defect == FileDefect.DeletesUnderSnapshot)
+        {
+            Values.DeleteUnused(new HashSet<int>());
+        }
+
+        if (Defect == FileDefect.DeletesIncoming && !_policy.IsRunning)
+        {
+            // A collection would find no value of the state in these files.
+            foreach (var file in Values.All.Where(file => !file.IsClosed && IsProvisional(file.Appender)))
+            {
+                file.IsRetired = true;
+            }
+        }
+    }
+}

@@ -1,0 +1,282 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Diagnostics;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.History;
+using PaxosStore.Node.Snapshots;
+using PaxosStore.Node.Storage;
+using PaxosStore.Node.Values;
+using PaxosStore.Simulator.FullSystem;
+
+namespace PaxosStore.Simulator.Files;
+
+/// <summary>
+/// The files of one process. It hosts the product's <see cref="SnapshotKeeper"/>, <see cref="HistoryWorker"/> and
+/// <see cref="ValueRepair"/> in the place of a member's actors and threads, and decides nothing itself.
+/// </summary>
+internal sealed partial class MemberFiles : IDisposable
+{
+    private const int MaxBacklogBytes = 2 * FilePlans.FileBytes;
+
+    private readonly Simulation _sim;
+    private readonly SimMember _node;
+    private readonly Plan _plan;
+    private readonly MemberDisk _disk;
+    private readonly ProcessDisk _process;
+    private readonly ILogger _log;
+    private readonly Clock _clock;
+    private readonly DiskSpace _space;
+    private readonly SnapshotFiles _snapshots;
+    private readonly HistoryWorker _history;
+    private readonly ValueRepair _repair;
+    private SnapshotManifest? _loaded;
+    private StoragePolicy _policy = null!;
+    private SnapshotKeeper? _keeper;
+    private ImmutableArray<JournalRecord> _unwritten = [];
+
+    public MemberFiles(Simulation sim, SimMember node, Plan plan, MemberDisk disk)
+    {
+        _sim = sim;
+        _node = node;
+        _plan = plan;
+        _disk = disk;
+        _process = new ProcessDisk(sim, node, disk) { SkipsFlush = SkipsFlush };
+        _log = new TraceLogger(sim, node.Index);
+        _clock = new Clock(sim);
+        _space = CreateSpace(() => disk.FreeBytes);
+        Values = new ValueFiles(_process.OpenValues(_space))
+        {
+            FileBytes = FilePlans.FileBytes,
+            BufferBytes = FilePlans.FileBytes / 4,
+            BlockBytes = Defect == FileDefect.SharesBlock ? 1 : SimulatedFile.BlockBytes,
+            AwaitRepair = AwaitRepair,
+        };
+        Values.Damaged.Changed = WakeRepair;
+        Values.Appender.OnBufferFull = () => _process.Run(DiskUser.Learner, WriteValues);
+        _snapshots = new SnapshotFiles(directory: "", Values, _log)
+        {
+            Disk = _process.OpenSnapshots(),
+            PieceBytes = FilePlans.FileBytes / 2,
+        };
+        var historySpace = Defect == FileDefect.HistoryStays ? CreateSpace(() => 1L << 40) : _space;
+        _history = new HistoryWorker(this, _process.OpenHistory(), historySpace, maxQueuedBytes: 1 << 20, _log);
+        _repair = new ValueRepair(Values, _log) { ReadJournal = () => node.Journal.Writes };
+    }
+
+    public ValueFiles Values { get; }
+
+    /// <summary>Gets the step that the disk has reached.</summary>
+    public DiskLevel Level { get; private set; }
+
+    /// <inheritdoc cref="StoragePolicy.AwaitsSlot"/>
+    public bool AwaitsSlot => _keeper?.Status.AwaitsSlot == true;
+
+    public KvStateMachine Machine => State.Machine;
+
+    private KvMemberState State => (KvMemberState)_node.State;
+
+    private FileDefect Defect => _sim.Defects.Files;
+
+    // The start.
+
+    /// <summary>Loads the newest snapshot, and returns the part of the log that it replaces.</summary>
+    public LogBase? Load()
+    {
+        _process.Run(DiskUser.Learner, () =>
+        {
+            Values.Open();
+            var manifests = _snapshots.List();
+            var survey = SnapshotSurvey.Read(_snapshots, manifests, owner: 0, _log);
+            _loaded = survey.LatestSnapshot;
+            if (manifests is [var newest, ..] && _loaded != newest)
+            {
+                throw new ViolationException("snapshot can't be read", $"n{_node.Index + 1} at #{newest.Slot}");
+            }
+
+            if (Defect != FileDefect.StartTrustsNames)
+            {
+                _process.FlushAllNames();
+            }
+
+            _snapshots.DeleteUnfinished();
+            State.Adopt(survey.State ?? Machine);
+            Values.Appender.SetErasure(Machine.View.Cluster.ErasedAtSlot);
+            _snapshots.BeginReplay(_loaded);
+            Machine.Files = Values.Appender;
+            Machine.HistoryStore = _history;
+            _history.Load();
+        });
+        return _loaded?.Base;
+    }
+
+    /// <summary>Begins the replay of the journal, once the roles exist.</summary>
+    public void BeginReplay()
+    {
+        var headStart = StoragePolicy.GetHeadStart(_node.Learner.ActiveConfigurations[^1].Configuration, _node.Id);
+        _policy = new StoragePolicy(_plan.Extras.SnapshotEvery, _node.Acceptor.Base.Number, headStart)
+        {
+            OldestSlot = _node.ReadJournal().Summary.Oldest?.Number,
+        };
+        if (_loaded is { } loaded)
+        {
+            _sim.Files!.CheckState(_node, loaded.Base);
+        }
+    }
+
+    public void EndReplay()
+    {
+        Values.Appender.OnBufferFull = WakeWriter;
+        _keeper = new SnapshotKeeper(this, _policy, _node.Roles, Machine, _snapshots, _loaded, _space, _log, default);
+    }
+
+    /// <summary>Ends the process. Its files stay as they are, also those in the page cache.</summary>
+    public void Dispose()
+    {
+        _process.HasEnded = true;
+        _sim.Counters.Repairs += Values.Repairs;
+    }
+
+    // The learner.
+
+    /// <summary>Applies a slot. Returns false if the process has ended instead.</summary>
+    public bool TryApply(ChosenValue chosen, ProtocolChecker checker)
+    {
+        var workBefore = Machine.View.Work;
+        try
+        {
+            if (!_process.Run(DiskUser.Learner, () => State.Apply(chosen, checker)))
+            {
+                return false;
+            }
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged)
+        {
+            Stop($"{chosen.Slot} needs a value that can't be repaired");
+            return false;
+        }
+
+        _sim.Files!.OnApplied(chosen);
+        _policy.OnApplied(chosen.Value.Size, Machine.View.Work - workBefore);
+        _logBytes += chosen.Value.Size;
+        UpdateBackPressure();
+        return true;
+    }
+
+    public void TakeSnapshotIfDue()
+    {
+        if (!IgnoresGarbage)
+        {
+            _keeper?.TakeSnapshotIfDue();
+        }
+    }
+
+    public void Serve(MemberId to, SnapshotRequest request) => _keeper!.Serve(to, request);
+
+    public void Receive(SnapshotPiece piece) => _keeper!.Receive(piece);
+
+    public void Tick()
+    {
+        if (_sim.Now < _plan.FaultsEnd && _disk.Fill(_sim.Now))
+        {
+            _space.Measure();
+        }
+
+        WriteJournal();
+        TickThreads();
+        RunMutants();
+        if (!IgnoresGarbage)
+        {
+            _keeper!.Tick();
+        }
+    }
+
+    /// <summary>Runs a client's read, which meets the faults of the disk.</summary>
+    /// <exception cref="KvException">A value is damaged.</exception>
+    public T Read<T>(Func<T> read)
+    {
+        T result = default!;
+        _process.Run(DiskUser.Client, () => result = read());
+        return result;
+    }
+
+    // The acceptor.
+
+    /// <summary>Takes the acceptor's next write, which begins when it has space.</summary>
+    public void Submit(ImmutableArray<JournalRecord> records)
+    {
+        _unwritten = records;
+        WriteJournal();
+    }
+
+    private void WriteJournal()
+    {
+        var roles = _node.Roles;
+        var usage = _space.RecordJournal(roles.JournalBytes, roles.PinnedBytes);
+        roles.MaxBacklogBytes = StoragePolicy.GetMaxBacklog(usage);
+        Level = StoragePolicy.GetLevel(usage);
+        var mayWrite = StoragePolicy.MayWrite(usage, _unwritten.Sum(record => record.Size), roles.IsTruncating);
+        if (!mayWrite && Defect != FileDefect.VotesOnFullDisk)
+        {
+            _sim.Counters.WritesWithoutRoom += _unwritten.IsEmpty ? 0 : 1;
+            if (roles.TakeReplacedWrites() is > 0 and var through)
+            {
+                _sim.Storage.DeleteWrites(_node, through);
+            }
+        }
+        else if (!_unwritten.IsEmpty)
+        {
+            _sim.BeginFlush(_node, _unwritten);
+            _unwritten = [];
+            _sim.Files!.CheckSizes(_node);
+        }
+    }
+
+    private DiskSpace CreateSpace(Func<long> getFreeBytes) =>
+        new(_clock, () => (_disk.Plan.Bytes, getFreeBytes()), () => _disk.JournalBytes, FilePlans.FileBytes);
+
+    private void UpdateBackPressure()
+    {
+        var isBehind = Values.Appender.BacklogBytes >= MaxBacklogBytes;
+        _sim.Counters.BackPressure += isBehind && !_node.Roles.IsApplyBehind ? 1 : 0;
+        _node.Roles.IsApplyBehind = isBehind;
+    }
+
+    private void Stop(string reason)
+    {
+        _sim.Trace.Note(_sim.Now, _node.Index, $"stops: {reason}");
+        _sim.Crash(_node, Plan.ElectionTimeout, Ending.Kill);
+    }
+
+    /// <summary>
+    /// The time of the process. The simulator's election timeout is an eighth of the product's, so the pauses and
+    /// timeouts of the storage shrink likewise.
+    /// </summary>
+    private sealed class Clock(Simulation sim) : TimeProvider
+    {
+        private readonly long _startedAt = sim.Now;
+
+        public TimeSpan Elapsed => GetElapsedTime(0);
+
+        public override long TimestampFrequency => FilePlans.Second;
+
+        public override long GetTimestamp() => sim.Now - _startedAt;
+    }
+
+    private sealed class TraceLogger(Simulation sim, int node) : ILogger
+    {
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => sim.Trace.Wanted;
+
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) => sim.Trace.Print(sim.Now, node, $"logs: {formatter(state, exception)}");
+    }
+}
