@@ -228,7 +228,7 @@ internal sealed class EndChecks(
         sim.Files?.RelieveSmallDisks();
         var began = sim.Now;
         sim.Workload.BeginProbe(ProbeHome());
-        RunWhileApplying((plan.Rest == Frozen.Slow ? 60 : 20) * Plan.ElectionTimeout, () => sim.Workload.ProbeDone);
+        RunWhileApplying(GetDeadline(plan.Rest == Frozen.Slow ? 60 : 20), () => sim.Workload.ProbeDone);
         if (!sim.Workload.ProbeDone)
         {
             throw new ViolationException(
@@ -282,7 +282,7 @@ internal sealed class EndChecks(
             }
 
             before = missing;
-            sim.RunUntil(sim.Now + (40 * Plan.ElectionTimeout), () => !FindLagging().Any());
+            sim.RunUntil(sim.Now + GetDeadline(40), () => !FindLagging().Any());
         }
 
         IEnumerable<SimMember> FindLagging() =>
@@ -290,6 +290,9 @@ internal sealed class EndChecks(
                 InCore(n.Index) && checker.Newest.Find(n.Id) is not null && (!n.Up || n.State.Applied < goal)
             );
     }
+
+    private long GetDeadline(int electionTimeouts) =>
+        sim.Files is null ? electionTimeouts * Plan.ElectionTimeout : Files.FileChecks.Patience;
 
     private long SumAppliedSlots(long max = long.MaxValue) =>
         nodes.Where(n => n.Up).Sum(n => Math.Min(n.State.Applied, max));

@@ -12,7 +12,11 @@ namespace PaxosStore.Simulator.Files;
 /// <summary>The checks after the faults. Damaged bytes and undeletable files are still there.</summary>
 internal sealed partial class FileChecks
 {
-    private const long Patience = 120 * FilePlans.Second;
+    /// <summary>
+    /// The time in which a member must recover. A snapshot may wait 30 s for a repair and then fail, and the next one
+    /// follows after four times as long. A journal at its limit takes no vote meanwhile.
+    /// </summary>
+    public const long Patience = 180 * FilePlans.Second;
 
     private static readonly byte[] Padding = ReplyText.Bytes(new string(Requests.Padding, 32));
 
