@@ -96,7 +96,7 @@ public readonly record struct StorageStatus
     /// <summary>Gets why the last snapshot has failed, or null.</summary>
     public string? SnapshotError { get; init; }
 
-    /// <summary>Gets why a snapshot or a value file that is no longer needed can't be deleted, or null.</summary>
+    /// <summary>Gets why a file that is no longer needed can't be deleted, or null.</summary>
     public string? DeleteError { get; init; }
 
     /// <summary>Gets why the last write of a history file has failed, or null.</summary>

@@ -95,6 +95,10 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             case DeleteMessagesFailure m:
                 _log.JournalTruncationFailed(m.Cause.GetBaseException().Message);
                 _failedDeletion = (m.ToSequenceNr, _context.Elapsed + DeletionRetryDelay);
+                _context.Facts.Update(facts => facts with { JournalDeleteError = m.Cause.GetBaseException().Message });
+                break;
+            case DeleteMessagesSuccess:
+                _context.Facts.Update(facts => facts with { JournalDeleteError = null });
                 break;
         }
     }

@@ -120,6 +120,14 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         if (message is RenewJournal)
         {
             _log?.Renew();
+
+            // An idle member truncates no more, so it must learn here that a file with erased values may have stayed.
+            if (_log is { HasTruncatedFiles: true })
+            {
+                var error = new IOException("an old file of the journal can't be deleted");
+                Sender.Tell(new DeleteMessagesFailure(error, _directory.Identity.Extent.DeletedThrough), Self);
+            }
+
             return true;
         }
 

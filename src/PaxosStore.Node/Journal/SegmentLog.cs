@@ -49,6 +49,9 @@ internal sealed class SegmentLog : IDisposable
     /// </summary>
     public bool HasUnreadableTail { get; private set; }
 
+    /// <summary>Whether a file that holds only truncated records could not be deleted.</summary>
+    public bool HasTruncatedFiles => _truncated.Count > 0;
+
     /// <summary>Length of the file that holds the last record.</summary>
     public long TailBytes => _tail?.Length ?? 0;
 

@@ -80,6 +80,9 @@ internal sealed record MemberFacts
     /// <inheritdoc cref="SnapshotStatus"/>
     public SnapshotStatus Snapshots { get; init; }
 
+    /// <summary>Why the last truncation of the journal has failed, or null.</summary>
+    public string? JournalDeleteError { get; init; }
+
     /// <inheritdoc cref="StorageStatus.IsDatabaseDown"/>
     public bool IsDatabaseDown { get; init; }
 

@@ -53,8 +53,16 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
     /// Deletes all other snapshots, and those that are partly written. A file that can't be deleted stops no other.
     /// </summary>
     /// <returns>The last error, or null.</returns>
-    public string? DeleteAllExcept(SnapshotManifest? kept) =>
-        Delete(PathsExcept(kept is null ? [] : [kept]).Concat(GetPaths(Suffix + Part)));
+    public string? DeleteAllExcept(SnapshotManifest? kept) => Delete(GetOthers(kept));
+
+    /// <summary>Returns the size of the files that <see cref="DeleteAllExcept"/> has left.</summary>
+    public long MeasureAllExcept(SnapshotManifest? kept) =>
+        GetOthers(kept)
+            .Sum(path =>
+            {
+                using var file = Disk.Open(path);
+                return file.Length;
+            });
 
     /// <summary>Deletes partly written snapshots, as far as it can. The log still contains their entries.</summary>
     public void DeleteUnfinished() => Delete(GetPaths(Suffix + Part));
@@ -299,6 +307,9 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         return footer;
     }
 
+    private IEnumerable<string> GetOthers(SnapshotManifest? kept) =>
+        PathsExcept(kept is null ? [] : [kept]).Concat(GetPaths(Suffix + Part));
+
     private string? Delete(IEnumerable<string> paths) => Cleanup.ForEach(paths, Disk.Delete)?.Message;
 
     private string[] GetPaths(string suffix) => Disk.List(directory, suffix);
@@ -484,7 +495,8 @@ internal sealed class SnapshotWriter : IDisposable
         _file.Dispose();
         if (!_isComplete)
         {
-            _files.Disk.Delete(_part);
+            // The keeper deletes and reports a file that stays.
+            Cleanup.ForEach([_part], _files.Disk.Delete);
         }
     }
 

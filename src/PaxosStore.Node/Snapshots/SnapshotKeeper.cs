@@ -91,8 +91,10 @@ internal sealed partial class SnapshotKeeper : IDisposable
     /// <summary>Starts the work that time or other users of the disk have made due.</summary>
     public void Tick()
     {
+        // The replay has ended before the first tick.
+        Values.Appender.EndReuse();
         var view = _state.View;
-        if (_policy.TryBeginErasure(view.Cluster.ErasedAtSlot, _host.Now))
+        if (_policy.TryBeginErasure(view.Cluster.ErasedAtSlot, _roles.Learner.HighestChosenSlot.Number, _host.Now))
         {
             _host.RenewJournal();
         }
@@ -108,6 +110,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
         {
             _hasSparedGarbage = false;
             _policy.OnReadersEnded();
+            RequestIfErased();
         }
 
         // The log before the snapshot serves only peers that lag, and the next snapshot may need its space.
@@ -118,7 +121,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
 
         TakeSnapshotIfDue();
         DeleteIfDue();
-        Status = Status with { AwaitsSlot = _policy.AwaitsSlot(view.AppliedSlot, _host.Now) };
+        Status = Status with { AwaitsSlot = _policy.AwaitsSlot(view.AppliedSlot) };
     }
 
     /// <summary>Starts a snapshot if one is due. Call it after the learner has applied values.</summary>
@@ -238,7 +241,11 @@ internal sealed partial class SnapshotKeeper : IDisposable
             Status = Status with { DefragmentedAt = job.StartedAt };
         }
 
-        RequestIfErased();
+        // Another collection would spare the same files, as long as the backup runs.
+        if (!_hasSparedGarbage)
+        {
+            RequestIfErased();
+        }
     }
 
     /// <summary>
@@ -290,6 +297,8 @@ internal sealed partial class SnapshotKeeper : IDisposable
         {
             result = Values.DeleteUnused(_files.GetValueFiles(kept));
             result.Error = _files.DeleteAllExcept(kept) ?? result.Error;
+            var undeleted = _files.MeasureAllExcept(kept);
+            _disk.Record(usage => usage with { UndeletedBytes = undeleted });
         }
 
         void OnDeleted(Exception? failure)

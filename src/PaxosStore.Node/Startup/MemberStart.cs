@@ -299,8 +299,8 @@ internal sealed class MemberStart
         var state = startup.State;
         Files.Values.Appender.SetErasure(state?.View.Cluster.ErasedAtSlot ?? 0);
         state?.Files = Files.Values.Appender;
-        state?.ResumeRestore();
         Files.BeginReplay(startup.Snapshot);
+        state?.ResumeRestore();
         var bytes = 0L;
         var loggedAt = Stopwatch.GetTimestamp();
         foreach (var chosen in startup.Roles.Replay(source).SelectMany(output => output.ValuesToApply))

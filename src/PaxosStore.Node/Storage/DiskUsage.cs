@@ -21,6 +21,9 @@ internal readonly record struct DiskUsage(long TotalBytes, long FreeBytes)
     /// </summary>
     public long NewSnapshotBytes { get; init; }
 
+    /// <summary>The size of the old snapshots that can't be deleted.</summary>
+    public long UndeletedBytes { get; init; }
+
     /// <summary>The size of the value files, with their garbage and the values that wait for the disk.</summary>
     public long ValueBytes { get; init; }
 

@@ -40,7 +40,7 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxTimeBetweenPieces = TimeSpan.FromMinutes(1);
 
-    // The journal's old file can go only if the snapshot covers all votes in it, so those must be applied first.
+    // The journal's old file can go only if the snapshot covers all votes in it. They are chosen within this time.
     private static readonly TimeSpan ErasureDelay = TimeSpan.FromSeconds(1);
 
     // Since the last snapshot began.
@@ -61,6 +61,7 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     private long _cleanSlot = journalBase;
     private long _erasedSlot;
     private TimeSpan _erasureDueAt;
+    private long? _erasureDueSlot;
 
     /// <summary>Sets the lowest slot whose value the files of the journal hold at the start, or null.</summary>
     /// <remarks>
@@ -192,13 +193,12 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
         }
 
         var isRequested = _requested != SnapshotKind.None && (_isUrgent || now >= _pauseEnd);
-        var mustErase = MustErase(appliedSlot, now);
+        var mustErase = MustErase(appliedSlot);
         var isUnderPressure = IsUnderPressure(disk);
         var isDue =
             isRequested
             || mustErase
-            || (isUnderPressure && RelievesPressure(disk))
-            || (IsWorthItsCost(disk) && !IsBeingFetched(disk, now));
+            || ((IsWorthItsCost(disk) || (isUnderPressure && RelievesPressure(disk))) && !IsBeingFetched(disk, now));
         if (!isDue)
         {
             return SnapshotKind.None;
@@ -211,7 +211,7 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// <summary>Records that the snapshot has begun which <see cref="Decide"/> returned.</summary>
     public void OnSnapshotStarted(SnapshotKind kind, DiskUsage disk, long appliedSlot, TimeSpan now)
     {
-        _running = (kind, now, MustErase(appliedSlot, now) ? _erasedSlot : 0, GetGarbage(disk));
+        _running = (kind, now, MustErase(appliedSlot) ? _erasedSlot : 0, GetGarbage(disk));
         _slots = 0;
         _logBytes = 0;
         _maxWeight = 0;
@@ -249,13 +249,21 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// Returns whether the journal must begin a new file, so that a later snapshot can delete all files that hold
     /// erased values. That is true once for each erasure and each start, because a crash may have left such files.
     /// </summary>
-    public bool TryBeginErasure(long erasedSlot, TimeSpan now)
+    /// <param name="erasedSlot">The slot of the last erasure.</param>
+    /// <param name="chosenSlot">
+    /// The last slot that is known to be chosen. A member that catches up has votes far beyond the slots that it has
+    /// applied, so its erasure must wait until it has reached them.
+    /// </param>
+    /// <param name="now">The time.</param>
+    public bool TryBeginErasure(long erasedSlot, long chosenSlot, TimeSpan now)
     {
         if (erasedSlot <= _erasedSlot)
         {
+            _erasureDueSlot ??= now >= _erasureDueAt ? chosenSlot : null;
             return false;
         }
 
+        _erasureDueSlot = null;
         _erasedSlot = erasedSlot;
         _erasureDueAt = now + ErasureDelay;
         return true;
@@ -265,8 +273,8 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// Returns whether an erasure needs another slot, which an idle cluster would not choose. The journal deletes files
     /// only when its beginning moves, and it begins at the applied slot already.
     /// </summary>
-    public bool AwaitsSlot(long appliedSlot, TimeSpan now) =>
-        !IsRunning && IsErasureDue(now) && appliedSlot <= _truncatedSlot;
+    public bool AwaitsSlot(long appliedSlot) =>
+        !IsRunning && IsErasureDue(appliedSlot) && appliedSlot <= _truncatedSlot;
 
     /// <summary>Step 2.</summary>
     /// <remarks>
@@ -308,7 +316,7 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     private static long GetJournalShare(DiskUsage disk)
     {
         var margin = (long)((PartlyUsedFiles + FloorFiles) * disk.FileBytes);
-        var others = disk.SnapshotBytes + disk.ValueBytes + disk.StateBytes + margin;
+        var others = disk.SnapshotBytes + disk.UndeletedBytes + disk.ValueBytes + disk.StateBytes + margin;
         return disk.QuotaBytes > 0 ? GetBound(disk) - others : long.MaxValue;
     }
 
@@ -325,16 +333,20 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     private static long GetGarbage(DiskUsage disk) =>
         Math.Max(0, disk.ValueBytes - disk.LargeBytes) + Math.Max(0, disk.SnapshotBytes - disk.StateBytes);
 
-    private bool IsErasureDue(TimeSpan now) => _erasedSlot > _cleanSlot && now >= _erasureDueAt;
+    private bool IsErasureDue(long appliedSlot) => _erasedSlot > _cleanSlot && appliedSlot >= _erasureDueSlot;
 
-    private bool MustErase(long appliedSlot, TimeSpan now) => IsErasureDue(now) && appliedSlot > _truncatedSlot;
+    private bool MustErase(long appliedSlot) => IsErasureDue(appliedSlot) && appliedSlot > _truncatedSlot;
 
     /// <summary>
     /// A new snapshot deletes the one that a peer is fetching, and the peer begins again. So it waits until the log is
-    /// as large as the whole transfer. Any peer that fetches faster than the log grows then catches up.
+    /// as large as the whole transfer. Any peer that fetches faster than the log grows then catches up. Only a member
+    /// that would have to refuse data or stop voting does not wait.
     /// </summary>
     private bool IsBeingFetched(DiskUsage disk, TimeSpan now) =>
-        now - _pieceServedAt < MaxTimeBetweenPieces && _logBytes < disk.SnapshotBytes + disk.LargeBytes;
+        now - _pieceServedAt < MaxTimeBetweenPieces
+        && _logBytes < disk.SnapshotBytes + disk.LargeBytes
+        && !RefusesData(disk)
+        && !IsJournalLong(disk);
 
     /// <summary>
     /// A snapshot costs about the size of the state, so it must free half as much log or garbage. Large values are not

@@ -116,6 +116,20 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
         return LargeValue.Of(bytes, files, location);
     }
 
+    /// <summary>
+    /// Ends the <see cref="Reuse"/>, and retires the files that it has not used, for example those of a snapshot
+    /// transfer that a crash has ended. It does not use the disk.
+    /// </summary>
+    public void EndReuse()
+    {
+        foreach (var file in Reuse?.Unused ?? [])
+        {
+            file.IsRetired = true;
+        }
+
+        Reuse = null;
+    }
+
     /// <summary>Copies a value from the buffers. Returns false if it has been written meanwhile.</summary>
     public bool TryRead(ValueFile file, long offset, Span<byte> into)
     {
@@ -200,10 +214,11 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
         }
 
         var location = reuse.Find(bytes);
-        if (location is null || reuse.IsAtEnd)
+        if (location is null)
         {
+            // The rest of the replay needs their space.
             Reuse = null;
-            files.Discard(reuse.Skipped);
+            files.Discard(reuse.Unused);
         }
 
         return location;

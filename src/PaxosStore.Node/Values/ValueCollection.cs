@@ -35,7 +35,7 @@ internal sealed class ValueCollection
         files.Appender.SetErasure(_view.Cluster.ErasedAtSlot);
 
         // A later state must not refer to a closed file that this collection finds unused.
-        files.Appender.Reuse = null;
+        files.Appender.EndReuse();
         _candidates = [.. files.All.Where(file => file is { IsClosed: true, IsRetired: false })];
         _otherPins = [.. state.Pins.Where(other => other != pin)];
         _awaitingHistory = awaitingHistory;

@@ -87,9 +87,10 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     /// </param>
     public void BeginReuse(IReadOnlySet<int> needed, long next)
     {
+        // Only files of earlier processes count. The state refers to those of this one, so they must not be deleted.
         var starts =
             from file in All
-            where file is { IsClosed: true, IsRetired: false, IsMissing: false }
+            where file is { Appender: null, IsClosed: true, IsRetired: false, IsMissing: false }
             let isNext = file.Number == ValueFile.NumberOf(next)
             let offset = isNext ? ValueFile.OffsetOf(next) : 0
             where (isNext || !needed.Contains(file.Number)) && offset < file.WrittenBytes

@@ -3,7 +3,7 @@ namespace PaxosStore.Node.Values;
 /// <summary>
 /// Lets the replay of the journal reuse the bytes that the last process has written after its snapshot, so that a
 /// restart writes almost nothing. The replay adds the same values in the same order, so each is expected right behind
-/// the one before. The reuse ends with the first value that is not there.
+/// the one before. The reuse ends with the first value that is not there, or with the replay.
 /// </summary>
 /// <remarks>
 /// What a start can read is not durable yet:
@@ -26,11 +26,9 @@ internal sealed class ValueReuse(IValueDisk disk, IEnumerable<(ValueFile File, l
     private int _length;
     private int _offset;
 
-    /// <summary>The files that it has looked at, and that hold no value of the replay.</summary>
-    public IReadOnlyList<ValueFile> Skipped => _skipped;
-
-    /// <summary>Whether no bytes are left to reuse.</summary>
-    public bool IsAtEnd => _offset >= _length && _starts.Count == 0;
+    /// <summary>The files that hold no value of the snapshot, and none of the replay so far.</summary>
+    public IEnumerable<ValueFile> Unused =>
+        _skipped.Concat(_starts.Where(start => start.Offset == 0).Select(start => start.File));
 
     /// <summary>Returns the location at which the next value of the replay is durable, or null.</summary>
     public long? Find(ReadOnlySpan<byte> value)

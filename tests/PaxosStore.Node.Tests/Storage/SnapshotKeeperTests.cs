@@ -117,6 +117,26 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
     }
 
     [Fact]
+    public void An_erasure_waits_for_a_backup_without_repeating_its_snapshot()
+    {
+        Put(1);
+        var backup = _state.PinView();
+        DeleteAll();
+        Apply(new EraseHistoryCommand());
+        Run();
+        Run();
+        var kept = _keeper.Kept;
+        Run();
+        Assert.Same(kept, _keeper.Kept);
+        Assert.NotEqual(0, _values.Bytes);
+
+        backup.Dispose();
+        Run();
+
+        Assert.Equal(0, _values.Bytes);
+    }
+
+    [Fact]
     public void A_file_that_can_not_be_deleted_stops_no_other_and_is_reported_until_it_is_gone()
     {
         Put(40);

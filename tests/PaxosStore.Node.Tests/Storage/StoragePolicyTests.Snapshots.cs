@@ -150,18 +150,19 @@ public sealed partial class StoragePolicyTests
     [Fact]
     public void An_erasure_needs_a_new_journal_file_and_then_a_snapshot_that_moves_the_beginning_of_the_journal()
     {
-        Assert.True(_policy.TryBeginErasure(erasedSlot: 1, _now));
-        Assert.False(_policy.TryBeginErasure(erasedSlot: 1, _now));
+        Assert.True(_policy.TryBeginErasure(erasedSlot: 1, _slot, _now));
+        Assert.False(_policy.TryBeginErasure(erasedSlot: 1, _slot, _now));
         Assert.Equal(SnapshotKind.None, Decide(Ample));
 
         _policy.OnTruncated(_slot);
         _now += TimeSpan.FromSeconds(1);
-        Assert.Equal((SnapshotKind.None, true), (Decide(Ample), _policy.AwaitsSlot(_slot, _now)));
+        _policy.TryBeginErasure(erasedSlot: 1, _slot, _now);
+        Assert.Equal((SnapshotKind.None, true), (Decide(Ample), _policy.AwaitsSlot(_slot)));
 
         _slot++;
         Assert.Equal(SnapshotKind.Thorough, Take(Ample));
         _policy.OnTruncated(_slot);
-        Assert.Equal((SnapshotKind.None, false), (Decide(Ample), _policy.AwaitsSlot(_slot, _now)));
+        Assert.Equal((SnapshotKind.None, false), (Decide(Ample), _policy.AwaitsSlot(_slot)));
     }
 
     [Theory]
@@ -173,10 +174,34 @@ public sealed partial class StoragePolicyTests
         _policy = new StoragePolicy(maxSlots: 1_000_000, journalBase: 5) { OldestSlot = oldest };
         _slot = 6;
 
-        _policy.TryBeginErasure(erasedSlot: 5, _now);
+        _policy.TryBeginErasure(erasedSlot: 5, _slot, _now);
         _now += TimeSpan.FromSeconds(1);
+        _policy.TryBeginErasure(erasedSlot: 5, _slot, _now);
 
         Assert.Equal(repeats ? SnapshotKind.Thorough : SnapshotKind.None, Decide(Ample));
+    }
+
+    [Fact]
+    public void The_erasure_of_a_member_that_catches_up_waits_for_the_slots_that_it_has_voted_for()
+    {
+        _policy.TryBeginErasure(erasedSlot: 1, chosenSlot: 90, _now);
+        _now += TimeSpan.FromSeconds(1);
+        _policy.TryBeginErasure(erasedSlot: 1, chosenSlot: 100, _now);
+        _slot = 99;
+        Assert.Equal(SnapshotKind.None, Decide(Ample));
+        _slot = 100;
+        Assert.Equal(SnapshotKind.Thorough, Decide(Ample));
+    }
+
+    [Theory]
+    [InlineData(79, false)]
+    [InlineData(39, true)]
+    public void A_short_disk_ends_a_transfer_only_if_it_must_refuse_data(long freeMB, bool isDue)
+    {
+        _policy.OnPieceServed(_now);
+        _policy.OnApplied(4 * MB);
+
+        Assert.Equal(isDue, Decide(new DiskUsage(0, freeMB * MB) { LargeBytes = 100 * MB }) != SnapshotKind.None);
     }
 
     private SnapshotKind Decide(DiskUsage disk) => _policy.Decide(disk, _slot, _now);

@@ -24,6 +24,8 @@ public sealed class ValueReuseTests : IDisposable
             }
         }
 
+        // A replay ends at the slot that the journal records as chosen. Later votes write that record.
+        await cluster.FillAsync("a", "small", 20);
         var folder = new DirectoryInfo(Path.Combine(cluster.DirectoryOf("a"), "values"));
         await cluster.EventuallyAsync("the values are written", () => List().Sum(file => file.Length) >= 12 << 20);
         await cluster.StopAsync("a");
@@ -41,7 +43,7 @@ public sealed class ValueReuseTests : IDisposable
     }
 
     [Fact]
-    public void It_passes_over_padding_and_copies_and_deletes_the_copies()
+    public void It_passes_over_padding_and_copies_and_retires_the_copies()
     {
         List<long> written = [];
         using (var files = Open())
@@ -58,7 +60,8 @@ public sealed class ValueReuseTests : IDisposable
         using var restarted = Open();
 
         Assert.Equal(written, Add(restarted.Appender, 0, 14));
-        Assert.DoesNotContain(2, restarted.All.Select(file => file.Number));
+        restarted.Appender.EndReuse();
+        Assert.Equal([2], restarted.All.Where(file => file.IsRetired).Select(file => file.Number));
     }
 
     [Fact]
@@ -81,6 +84,35 @@ public sealed class ValueReuseTests : IDisposable
 
         Assert.Equal([1, 1, 1, 4, 4], numbers);
         Assert.Equal([1, 4], restarted.All.Select(file => file.Number));
+    }
+
+    [Fact]
+    public void The_files_of_this_process_are_never_taken_for_leftovers()
+    {
+        using var files = new ValueFiles(new ValueDirectory(_folder.FullName)) { FileBytes = 8_192 };
+        var written = Add(files.Appender, 0, 20);
+        files.Appender.Flush();
+
+        files.BeginReuse(new HashSet<int>(), next: 0);
+        Add(files.Appender, 100, 1);
+
+        Assert.All(written, location => Assert.True(files.TryRead(location, new byte[ValueBytes])));
+    }
+
+    [Fact]
+    public void Files_that_no_replay_reaches_are_retired_at_its_end()
+    {
+        using (var files = Open())
+        {
+            Add(files.Appender, 0, 20);
+            files.Appender.Flush();
+        }
+
+        using var restarted = Open();
+        Add(restarted.Appender, 0, 1);
+        restarted.Appender.EndReuse();
+
+        Assert.Equal([false, true, true], restarted.All.Select(file => file.IsRetired));
     }
 
     public void Dispose() => _folder.Delete(recursive: true);

@@ -102,8 +102,16 @@ internal static class ValueReads
         CancellationToken cancellation
     )
     {
-        while (!plan.IsDone)
+        var steps = 0;
+        for (; !plan.IsDone; steps++)
         {
+            // Each step alone is a small read. Without turns, one transaction could compare gigabytes of cached values
+            // on a thread of the pool, also after its client has left.
+            if (steps > 0)
+            {
+                await account.Scheduler.WaitForTurnAsync(cancellation);
+            }
+
             var values = await account.ReadAsync(
                 plan,
                 static (plan, budget) => plan.LoadNext(ComparedBytesPerRead, budget),
@@ -114,5 +122,10 @@ internal static class ValueReads
         }
 
         account.EndRead();
+        if (steps > 1)
+        {
+            // The rest of the request must not occupy the queue's thread.
+            await Task.Yield();
+        }
     }
 }
