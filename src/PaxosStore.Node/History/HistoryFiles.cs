@@ -60,6 +60,13 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
             var isSuspect = _suspects.TryRemove(name, out _);
             if (_lengths.ContainsKey(name) && !Scan(name, checksContent: isSuspect))
             {
+                // A power failure that has torn one block may have spared the header of another, but not its content.
+                // The replay must write those revisions again, because no later one can.
+                if (!isSuspect)
+                {
+                    Scan(name, checksContent: true);
+                }
+
                 onDamaged(name);
             }
         });
