@@ -44,10 +44,7 @@ internal sealed partial class MemberFiles
         if (Defect == FileDefect.DeletesIncoming && !_policy.IsRunning)
         {
             // A collection would find no value of the state in these files.
-            foreach (var file in Values.All.Where(file => !file.IsClosed && IsProvisional(file.Appender)))
-            {
-                file.IsRetired = true;
-            }
+            Values.Discard(Values.All.Where(file => !file.IsClosed && IsProvisional(file.Appender)));
         }
     }
 }
