@@ -96,8 +96,8 @@ public readonly record struct StorageStatus
     /// <summary>Gets why the last snapshot has failed, or null.</summary>
     public string? SnapshotError { get; init; }
 
-    /// <summary>Gets why a file that is no longer needed can't be deleted, or null.</summary>
-    public string? DeleteError { get; init; }
+    /// <summary>Gets why the member can't collect its garbage or delete an old file, or null.</summary>
+    public string? CleanupError { get; init; }
 
     /// <summary>Gets why the last write of a history file has failed, or null.</summary>
     public string? HistoryError { get; init; }

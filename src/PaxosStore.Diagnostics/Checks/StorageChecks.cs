@@ -148,11 +148,11 @@ internal static class StorageChecks
             );
         }
 
-        if (storage.DeleteError is not null)
+        if (storage.CleanupError is not null)
         {
             yield return Problem(
-                $"member {member.Name} can't delete a file that it no longer needs: {storage.DeleteError}",
-                "The file keeps its space, and any erased values in it. Mend the cause, and the member deletes it.",
+                $"member {member.Name} can't free the space of its old files: {storage.CleanupError}",
+                "Any erased values stay in them too. Mend the cause, and the member tries again by itself.",
                 member
             );
         }

@@ -234,7 +234,7 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
         var requestedAt = context.Elapsed;
         context.Routes.Forward(new DefragmentRequested(), Role.Learner);
         await context.Facts.WaitAsync(facts => HasEnded(facts.Snapshots), cancellationToken).ConfigureAwait(false);
-        if (context.Facts.Value.Snapshots is not { Error: null, DeleteError: null })
+        if (context.Facts.Value.Snapshots is not { Error: null, DeleteError: null, CopyError: null })
         {
             throw new KvException(KvErrorCode.DefragmentFailed);
         }

@@ -145,7 +145,7 @@ internal sealed class StatusBuilder(
             DamagedValues = repair.Unrepaired,
             ValueDamage = repair.Damage,
             SnapshotError = facts.Snapshots.Error,
-            DeleteError = facts.Snapshots.DeleteError ?? facts.JournalDeleteError,
+            CleanupError = facts.Snapshots.DeleteError ?? facts.Snapshots.CopyError ?? facts.JournalDeleteError,
             HistoryError = history.Error,
             ValueError = values.Error,
             Flushes = sample.Flushes,

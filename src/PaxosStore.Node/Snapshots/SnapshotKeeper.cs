@@ -19,6 +19,9 @@ namespace PaxosStore.Node.Snapshots;
 /// </remarks>
 internal sealed partial class SnapshotKeeper : IDisposable
 {
+    private const string NoSpaceForCopy =
+        "the disk has too little free space to empty a file with erased or repaired values";
+
     private static readonly TimeSpan DeleteRetryDelay = TimeSpan.FromSeconds(5);
 
     private readonly ISnapshotHost _host;
@@ -33,6 +36,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
     private volatile SnapshotManifest? _kept;
     private long _coveredRepairs;
     private bool _hasSparedGarbage;
+    private long? _blockedCopyBytes;
     private bool _mayHaveUnusedFiles = true;
     private bool _isDeleting;
     private TimeSpan _nextDeleteAt;
@@ -113,8 +117,15 @@ internal sealed partial class SnapshotKeeper : IDisposable
             RequestIfErased();
         }
 
+        var usage = RecordState();
+        if (StoragePolicy.GetMaxCopy(usage) >= _blockedCopyBytes && !_policy.IsRunning)
+        {
+            _blockedCopyBytes = null;
+            _policy.Request(SnapshotKind.Thorough);
+        }
+
         // The log before the snapshot serves only peers that lag, and the next snapshot may need its space.
-        if (_kept is { } kept && StoragePolicy.IsUnderPressure(RecordState()))
+        if (_kept is { } kept && StoragePolicy.IsUnderPressure(usage))
         {
             Truncate(kept.Base);
         }
@@ -188,6 +199,12 @@ internal sealed partial class SnapshotKeeper : IDisposable
             {
                 _log.CollectionFailed(e.Message);
             }
+
+            // The failed copies are no garbage that this run has freed. Otherwise the next run would be due at once,
+            // and an idle member would write and delete the same copies without end.
+            job.CopyError = e.Message;
+            Values.DeleteUnused(needed);
+            return;
         }
 
         job.FreedBytes += Values.DeleteUnused(needed).Bytes - job.Collection.CopiedBytes;
@@ -227,6 +244,8 @@ internal sealed partial class SnapshotKeeper : IDisposable
     {
         _policy.OnSnapshotEnded(job.Written is not null, freedBytes, _host.Now);
         _hasSparedGarbage = job.Collection.HasSparedFiles;
+        _blockedCopyBytes = job.Collection.HasMoreToCopy ? null : job.Collection.BlockedBytes;
+        Status = Status with { CopyError = job.CopyError ?? (_blockedCopyBytes is null ? null : NoSpaceForCopy) };
         if (job.Written is null)
         {
             return;
@@ -241,8 +260,8 @@ internal sealed partial class SnapshotKeeper : IDisposable
             Status = Status with { DefragmentedAt = job.StartedAt };
         }
 
-        // Another collection would spare the same files, as long as the backup runs.
-        if (!_hasSparedGarbage)
+        // Another collection would fare no better until the backup has ended, or the copy fits.
+        if (!_hasSparedGarbage && _blockedCopyBytes is null)
         {
             RequestIfErased();
         }
@@ -346,6 +365,8 @@ internal sealed partial class SnapshotKeeper : IDisposable
         public long NextLocation { get; init; }
 
         public SnapshotManifest? Written { get; set; }
+
+        public string? CopyError { get; set; }
 
         public long FreedBytes { get; set; }
     }

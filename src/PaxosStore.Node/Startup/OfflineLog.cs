@@ -136,7 +136,7 @@ public sealed class OfflineLog : IDisposable
         try
         {
             var journal = database is null
-                ? OpenFiles(path)
+                ? OpenFiles(path, identity?.Extent.DeletedThrough ?? 0)
                 : OpenRows(database, identity?.Owner ?? FindOwner(directory, settings!.Sql!, database));
             return Read(directory, identity, journal, through, Math.Min(through, maxSnapshot), skipsMissing, database);
         }
@@ -156,10 +156,10 @@ public sealed class OfflineLog : IDisposable
                     + "PAXOSSTORE_STORAGE_CONNECTION and PAXOSSTORE_STORAGE_PROVIDER as for the member"
             );
 
-    private static (JournalContents, JournalSource) OpenFiles(string path)
+    private static (JournalContents, JournalSource) OpenFiles(string path, long deletedThrough)
     {
         var files = DataDirectory.GetJournalPath(path);
-        return (JournalContents.ReadFiles(files), JournalContents.OpenFiles(files));
+        return (JournalContents.ReadFiles(files, deletedThrough), JournalContents.OpenFiles(files));
     }
 
     private static (JournalContents, JournalSource) OpenRows(ActorSystem database, MemberIdentity owner) =>

@@ -47,13 +47,13 @@ internal sealed class DamagedValues
         Changed?.Invoke();
     }
 
-    /// <summary>Forgets a value, and lets its readers try again.</summary>
-    public void Remove(DamagedValue value)
+    /// <summary>Forgets a value, and tells its readers whether it is worth reading again.</summary>
+    public void Remove(DamagedValue value, bool isReadable = true)
     {
         lock (_gate)
         {
             _count -= _values.TryRemove(value.Location, out _) ? 1 : 0;
-            value.EndAttempt(isReadable: true);
+            value.EndAttempt(isReadable);
         }
     }
 

@@ -47,6 +47,11 @@ internal sealed class ValueCollection
     /// <summary>The size of the copies.</summary>
     public long CopiedBytes { get; private set; }
 
+    /// <summary>
+    /// The smallest copy that did not fit, although its file has erased or repaired values and must go; or null.
+    /// </summary>
+    public long? BlockedBytes { get; private set; }
+
     /// <summary>Whether a backup or the queued history has kept a file that the state no longer needs.</summary>
     public bool HasSparedFiles { get; private set; }
 
@@ -86,6 +91,10 @@ internal sealed class ValueCollection
             {
                 maxBytes -= bytes;
                 sparse.Add(file.Number);
+            }
+            else if (IsErased(file) || file.Damage is not null)
+            {
+                BlockedBytes = Math.Min(BlockedBytes ?? bytes, bytes);
             }
         }
 

@@ -182,6 +182,9 @@ internal sealed class ValueFiles : IValueSource, IDisposable
             value.IsUnrepaired && Find(value.Location) is { } owner && (owner == file || owner.Patch?.File == file)
         );
 
+    /// <summary>Returns whether the file of a location is retired, but not deleted yet.</summary>
+    public bool IsRetired(long location) => Find(location)?.IsRetired == true;
+
     public bool IsRepaired(long location) => Redirect(location) != location;
 
     public string Describe(long location) =>

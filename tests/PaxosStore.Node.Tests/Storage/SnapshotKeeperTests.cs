@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
@@ -29,11 +30,14 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
     private readonly ValueFiles _values;
     private readonly KvStateMachine _state;
     private readonly SnapshotKeeper _keeper;
+    private readonly FakeTimeProvider _time = new();
     private long _truncatedSlot;
+    private long _freeBytes = 1L << 40;
+    private bool _canWrite = true;
 
     public SnapshotKeeperTests()
     {
-        _values = new ValueFiles(new ValueDirectory(PathOf("values")));
+        _values = new ValueFiles(new ValueDirectory(PathOf("values"), hasRoom: _ => _canWrite));
         _state = new KvStateMachine { Files = _values.Appender };
         _keeper = new SnapshotKeeper(
             this,
@@ -42,7 +46,7 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
             _state,
             new SnapshotFiles(PathOf("snapshots"), _values, NullLogger.Instance),
             kept: null,
-            new DiskSpace(TimeProvider.System, () => (0, 1L << 40)),
+            new DiskSpace(_time, () => (0, _freeBytes)),
             NullLogger.Instance,
             CancellationToken.None
         );
@@ -134,6 +138,48 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
         Run();
 
         Assert.Equal(0, _values.Bytes);
+    }
+
+    [Fact]
+    public void An_erasure_that_has_no_space_for_its_copies_is_reported_and_waits_for_the_space()
+    {
+        Put(8);
+        Apply(new EraseHistoryCommand());
+        _freeBytes = 23 * MB;
+        Run();
+        Run();
+        var kept = _keeper.Kept;
+        Run();
+        Assert.Same(kept, _keeper.Kept);
+        Assert.NotNull(_keeper.Status.CopyError);
+
+        _freeBytes = 1L << 40;
+        Run();
+
+        Assert.Null(_keeper.Status.CopyError);
+        Assert.All(_values.All, file => Assert.Equal(Slot, file.ErasedAtSlot));
+    }
+
+    [Fact]
+    public void Copies_that_fail_are_reported_and_not_repeated_at_once()
+    {
+        Put(64);
+        for (var key = 0; key < 64; key++)
+        {
+            if (key % 4 != 0)
+            {
+                Apply(new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey(Commands.Bytes($"k{key}")))));
+            }
+        }
+
+        _canWrite = false;
+        Apply(new CompactCommand(_state.View.Revision));
+        Run();
+        var kept = _keeper.Kept;
+        Run();
+
+        Assert.Same(kept, _keeper.Kept);
+        Assert.NotNull(_keeper.Status.CopyError);
     }
 
     [Fact]
@@ -239,8 +285,11 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
     private void Run()
     {
         Now += TimeSpan.FromMinutes(1);
+        _time.Advance(TimeSpan.FromMinutes(1));
+        var steps = 0;
         for (_keeper.Tick(); _background.TryDequeue(out var next); _keeper.Tick())
         {
+            Assert.True(++steps < 100, "the work does not end");
             next.Then(Record.Exception(next.Work));
         }
     }
