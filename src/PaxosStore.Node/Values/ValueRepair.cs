@@ -111,7 +111,9 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
         if (isObsolete || inCache.IsFreed || onDisk.IsFreed || (value.Matches(cached) && value.Matches(stored)))
         {
             Obsolete += value.IsUnrepaired && !inCache.IsFreed ? 1 : 0;
-            files.Damaged.Remove(value);
+
+            // A retired file keeps its damage until it is deleted, so its reader must not try again and again.
+            files.Damaged.Remove(value, isReadable: !files.IsRetired(value.Location));
             return false;
         }
 
