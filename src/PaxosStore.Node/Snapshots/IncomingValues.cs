@@ -3,7 +3,9 @@ using PaxosStore.Node.Values;
 
 namespace PaxosStore.Node.Snapshots;
 
-/// <summary>Stores the large values of a peer's snapshot, which follow its content, and gives each its location.</summary>
+/// <summary>
+/// Stores the large values of a peer's snapshot, which follow its content, and gives each its location.
+/// </summary>
 /// <param name="files">The value files.</param>
 /// <param name="appender">Takes the values.</param>
 /// <param name="values">The detached values of the content.</param>

@@ -55,8 +55,8 @@ public class BigStateTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Measures write latency during and between snapshots until each member has two snapshots. A member truncates its
-    /// log only below the older snapshot, and a new member needs a snapshot only if the log is truncated.
+    /// Measures write latency during and between snapshots until each member has written two. A member truncates its
+    /// log only up to the previous snapshot, and a new member needs a snapshot only if the log is truncated.
     /// </summary>
     private async Task TimeWritesAsync(TestCluster cluster, BulkLoad load, TimeSpan time)
     {
