@@ -252,6 +252,12 @@ public sealed class SplitBrainScenarios
         cluster.Start("standby", ["a", "standby"], existing: true);
         await cluster.PutAsync("standby", "color", "green");
 
+        // No write waits for the disk of a standby, and the recovery below has only what has reached that disk.
+        await cluster.EventuallyAsync("the journal of the standby has the write", () =>
+            Directory
+                .GetFiles(cluster.JournalOf("standby"), "*.log")
+                .Any(file => File.ReadAllBytes(file).AsSpan().IndexOf("green"u8) >= 0)
+        );
         await cluster.StopAsync("standby");
         await RestartAndAssertWaitAsync();
         await File.WriteAllTextAsync(Path.Combine(cluster.DirectoryOf("a"), DataFileNames.WithoutStandby), "");
