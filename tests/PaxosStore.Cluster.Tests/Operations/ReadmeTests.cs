@@ -57,8 +57,13 @@ public sealed partial class ReadmeTests : IDisposable
     private async Task RunAsync(IEnumerable<PageCommand> commands)
     {
         Programs.Require("curl");
-        var listeners = IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners();
-        Programs.Require(!listeners.Any(l => Ports.Contains(l.Port)), $"the ports {string.Join(", ", Ports)}");
+
+        // The other test has killed its server, but a kill does not wait for the children of a shell.
+        var arePortsFree = await Poll.TryUntilAsync(
+            () => !IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Any(l => Ports.Contains(l.Port)),
+            TimeSpan.FromSeconds(20)
+        );
+        Programs.Require(arePortsFree, $"the ports {string.Join(", ", Ports)}");
         foreach (var command in commands)
         {
             var output = command.RunsUntilStopped ? await StartAsync(command) : await CompleteAsync(command);
