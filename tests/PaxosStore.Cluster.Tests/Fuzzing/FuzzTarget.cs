@@ -35,6 +35,8 @@ internal sealed partial record FuzzTarget(
     public const string Password = "secret";
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(120);
 
+    private string KeptDirectory => Member.DataDirectory + ".kept";
+
     public static AuthenticationHeaderValue BasicAuthentication { get; } =
         new("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes($"root:{Password}")));
 
@@ -93,9 +95,11 @@ internal sealed partial record FuzzTarget(
         while (SnapshotSlot("written") < slot)
         {
             Assert.True(stopwatch.Elapsed < MaxWait, $"the member wrote no snapshot after slot {slot}");
+            KeepFiles("snapshots", "values");
             await client.Kv.TxnAsync(padding);
         }
 
+        KeepFiles("snapshots", "values");
         return slot;
     }
 
@@ -108,11 +112,13 @@ internal sealed partial record FuzzTarget(
         // Maintenance.Hash also covers the slot and the members' sessions, which a restart changes.
         var before = await HashAsync(revision: 0);
         Member.Kill();
+        KeepFiles("", "journal", "snapshots", "values");
         var snapshot = (long)SnapshotSlot("written");
         Assert.Equal(
             ComputeDigest(snapshot, maxSnapshot: snapshot - 1),
             ComputeDigest(snapshot, maxSnapshot: snapshot)
         );
+        Directory.Delete(KeptDirectory, recursive: true);
         Member.Start();
         await Member.WaitReadyAsync(MaxWait);
         Assert.True(SnapshotSlot("loaded") >= slot, $"the member loaded no snapshot that includes slot {slot}");
@@ -120,9 +126,32 @@ internal sealed partial record FuzzTarget(
         return before;
     }
 
+    /// <summary>
+    /// A member deletes its previous snapshot, from which the log must be replayed, so the test copies it.
+    /// </summary>
+    private void KeepFiles(params string[] folders)
+    {
+        foreach (var folder in folders)
+        {
+            var source = new DirectoryInfo(Path.Combine(Member.DataDirectory, folder));
+            var target = Directory.CreateDirectory(Path.Combine(KeptDirectory, folder));
+            foreach (var file in source.Exists ? source.GetFiles() : [])
+            {
+                try
+                {
+                    file.CopyTo(Path.Combine(target.FullName, file.Name), overwrite: true);
+                }
+                catch (FileNotFoundException)
+                {
+                    // The running member has renamed or deleted it since the listing.
+                }
+            }
+        }
+    }
+
     private byte[] ComputeDigest(long slot, long maxSnapshot)
     {
-        using var log = OfflineLog.Read(Member.DataDirectory, slot, maxSnapshot);
+        using var log = OfflineLog.Read(KeptDirectory, slot, maxSnapshot);
         var view = log.Replay(CancellationToken.None).View;
         Assert.Equal(slot, view.AppliedSlot);
         return view.ComputeDigest();
