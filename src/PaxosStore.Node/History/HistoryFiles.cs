@@ -146,6 +146,10 @@ internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : ID
     public void Flush()
     {
         FlushOpenFile();
+
+        // The next block would share a sector with this file's last one, and a power failure could tear both. After the
+        // snapshot, no replay writes the older block again. So the file ends here.
+        Close();
         var names = _unflushed.Where(_lengths.ContainsKey).Order(StringComparer.Ordinal).ToList();
         _unflushed.Clear();
         ForEach(names, name =>

@@ -176,6 +176,21 @@ public sealed class HistoryFilesTests
         Assert.Equal([disk.Undeletable], disk.List().Select(file => file.Name));
     }
 
+    [Fact]
+    public void No_block_is_appended_to_a_file_that_a_snapshot_relies_on()
+    {
+        var disk = new FaultyHistoryDisk();
+        using var files = Open(disk);
+        files.FileBytes = long.MaxValue;
+        TryWrite(files, Truth.Runs[0]);
+        files.Flush();
+        var durable = disk.List().Single();
+
+        TryWrite(files, Truth.Runs[1]);
+
+        Assert.Contains(durable, disk.List());
+    }
+
     private static bool Holds(HistoryFiles files, RevisionRange revisions) => !files.FindGaps(Id, revisions).Any();
 
     private static bool SurvivesPowerFailure(int seed, FaultyHistoryDisk disk)
