@@ -7,7 +7,7 @@ public interface IValueLoader : IReadBudget
 {
     /// <summary>
     /// Returns the buffer of a value, whose memory the caller has charged. If the value must come from the disk, the
-    /// buffer is filled only after the read has returned. Whoever runs the read waits for that.
+    /// buffer is filled only after the read has returned. The caller of the read waits for that.
     /// </summary>
     ReadOnlyMemory<byte> Load(LargeValue value);
 }

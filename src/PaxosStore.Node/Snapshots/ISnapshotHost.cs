@@ -4,8 +4,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Node.Snapshots;
 
 /// <summary>
-/// What a <see cref="SnapshotKeeper"/> needs from its member. The learner's actor and the simulator implement it. Calls
-/// come from the thread that applies the log, unless a member says otherwise.
+/// Connects a <see cref="SnapshotKeeper"/> to its member. The learner's actor and the simulator implement it. Calls
+/// come from the thread that applies the log, unless a method says otherwise.
 /// </summary>
 internal interface ISnapshotHost
 {

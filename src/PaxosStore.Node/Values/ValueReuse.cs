@@ -6,7 +6,7 @@ namespace PaxosStore.Node.Values;
 /// the one before. The reuse ends with the first value that is not there, or with the replay.
 /// </summary>
 /// <remarks>
-/// What a start can read is not durable yet:
+/// A start can read bytes that are not durable yet:
 /// <list type="number">
 /// <item>A killed process leaves its last writes in the page cache. So does an fsync that has failed.</item>
 /// <item>If the replay compared with the page cache, the next snapshot would refer to those bytes.</item>

@@ -295,14 +295,16 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
         ColdValues? fetched
     )
     {
-        (_defersValues, _cold) = (true, fetched);
+        _defersValues = true;
+        _cold = fetched;
         try
         {
             return (read(state, this), _cold);
         }
         finally
         {
-            (_defersValues, _cold) = (false, null);
+            _defersValues = false;
+            _cold = null;
         }
     }
 
