@@ -260,6 +260,12 @@ internal sealed partial class SnapshotKeeper : IDisposable
             Status = Status with { DefragmentedAt = job.StartedAt };
         }
 
+        // Garbage can wait for the next snapshot, but a repaired value is durable only once it has been copied.
+        if (job.CopyError is not null && Values.All.Any(file => file is { IsRetired: false, Damage: not null }))
+        {
+            RequestSnapshot();
+        }
+
         // Another collection would fare no better until the backup has ended, or the copy fits.
         if (!_hasSparedGarbage && _blockedCopyBytes is null)
         {

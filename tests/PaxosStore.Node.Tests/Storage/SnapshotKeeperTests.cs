@@ -183,6 +183,23 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
     }
 
     [Fact]
+    public void The_failed_copy_of_a_damaged_file_is_repeated()
+    {
+        Put(2);
+        var damaged = _values.All[0];
+        _values.MarkDamaged(damaged.LocationOf(0), "a repaired value");
+        _values.Appender.Flush();
+        _canWrite = false;
+        Snapshot();
+        Assert.False(damaged.IsRetired);
+
+        _canWrite = true;
+        Run();
+
+        Assert.True(damaged.IsRetired);
+    }
+
+    [Fact]
     public void A_file_that_can_not_be_deleted_stops_no_other_and_is_reported_until_it_is_gone()
     {
         Put(40);
