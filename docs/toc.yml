@@ -66,6 +66,7 @@
     - { name: The protocol, href: ../src/PaxosStore.Consensus/README.md }
     - { name: The protocol's rules, href: internals/protocol.md }
     - { name: Storage design, href: design/storage.md }
+    - { name: Admission control, href: design/admission.md }
     - { name: The state machine, href: ../src/PaxosStore.Kv/README.md }
     - { name: A running member, href: ../src/PaxosStore.Node/README.md }
     - { name: The APIs, href: ../src/PaxosStore.Api/README.md }

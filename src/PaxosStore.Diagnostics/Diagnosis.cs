@@ -23,6 +23,7 @@ public sealed class Diagnosis
         ("flush", StorageChecks.CheckFlushes),
         ("space", StorageChecks.CheckSpace),
         ("alarms", StorageChecks.CheckAlarms),
+        ("refusals", LoadChecks.CheckRefusals),
         ("certificates", SecurityChecks.CheckCertificates),
         ("access", SecurityChecks.CheckAccess),
         ("backup", BackupChecks.CheckSchedules),

@@ -290,6 +290,9 @@ public sealed record ServingStatus(
     /// <summary>Gets whether the member's default token for Consul's callers is unknown or has expired.</summary>
     public bool LacksDefaultToken { get; init; }
 
+    /// <summary>Gets the recent refusals for lack of resources, or null if the member does not tell.</summary>
+    public IReadOnlyList<Refusals>? Refusals { get; init; }
+
     /// <summary>Gets the rate of requests in the last seconds.</summary>
     public double RequestsPerSecond { get; init; }
 

@@ -66,6 +66,9 @@ public sealed class KvStateMachine
         set => Store.Files = value;
     }
 
+    /// <summary>Gets or sets the clock for <see cref="AppliedCommand.Time"/>. By default it stands still.</summary>
+    public Func<TimeSpan> Clock { get; set; } = static () => TimeSpan.Zero;
+
     /// <summary>Gets the pins that have not ended, also those of a replaced state. Thread-safe.</summary>
     public IReadOnlyList<KvPin> Pins => _pins.GetAll();
 
@@ -366,6 +369,7 @@ public sealed class KvStateMachine
             return new AppliedCommand(client, number, notApplied, Repeat: false) { IsDeferred = true };
         }
 
+        var startedAt = Clock();
         _state.CommandInBatch = index;
         var author = Store.Author = AuthorOf(envelope.Command);
         var recorder = new TimelineRecorder(_state);
@@ -376,7 +380,8 @@ public sealed class KvStateMachine
         _state.BatchBudget.End();
         session.Acknowledge(envelope.AcknowledgedBelow);
         session.CacheResult(number, result, resultBytes);
-        return new AppliedCommand(client, number, result, Repeat: false);
+        var time = new CommandTime(_state.BatchBudget.Caller, envelope.Command.GetType(), Clock() - startedAt);
+        return new AppliedCommand(client, number, result, Repeat: false) { Time = time };
     }
 
     private KvResult Stamp(KvResult result) => result with { Revision = Store.Revision, Term = _state.Term };

@@ -49,7 +49,16 @@ public readonly record struct AppliedCommand(ulong ClientId, long RequestNumber,
     /// remember it, so its sender may send it again under the same number.
     /// </summary>
     public bool IsDeferred { get; init; }
+
+    /// <summary>What the command has cost this member, or null if it did not run.</summary>
+    public CommandTime? Time { get; init; }
 }
+
+/// <summary>The measured time of one command. It differs between members, and no state depends on it.</summary>
+/// <param name="Caller">The <see cref="KvCommand.GetCallerName"/>.</param>
+/// <param name="Kind">The class of the command.</param>
+/// <param name="Time">The time by <see cref="KvStateMachine.Clock"/>.</param>
+public readonly record struct CommandTime(string Caller, Type Kind, TimeSpan Time);
 
 /// <summary>A command with the metadata for exactly-once execution.</summary>
 /// <param name="ClientId">Client session.</param>

@@ -66,6 +66,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _store = new PaxosKvStore(_context, _state, () => directory.Bytes + directory.Values.Bytes);
         _admin = new StoreAdmin(_context, _store);
         _history = new HistoryThread(_context, directory, maxQueuedBytes: _state.Memory.MaxStateBytes / 4, log);
+        _state.Clock = () => _context.Elapsed;
         _state.HistoryStore = _history.Worker;
 
         _state.Files = directory.Values.Appender;
@@ -128,6 +129,9 @@ public sealed class PaxosMember : IAsyncDisposable
 
     /// <summary>Completes when a disposed member has released its directory and its peer port.</summary>
     public Task Released => Task.WhenAll(_released.Task, WaitForActorsAsync());
+
+    /// <summary>Gets the state machine, for tests that make it slow.</summary>
+    internal KvStateMachine State => _state;
 
     /// <summary>
     /// Reads the data directory and starts a member. The member accepts requests when a quorum is running; see

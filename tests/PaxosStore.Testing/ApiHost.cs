@@ -2,6 +2,7 @@ using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Api;
 using PaxosStore.Api.Common;
@@ -45,11 +46,13 @@ public sealed class ApiHost : IAsyncDisposable
     /// <param name="common">Sets the options that all APIs share. The default is the minimum bcrypt cost.</param>
     /// <param name="before">Called with every request before the API handles it.</param>
     /// <param name="store">The store, which the host then owns. The default is an empty one.</param>
+    /// <param name="addServices">Adds or replaces services, such as the clock.</param>
     public static async Task<ApiHost> StartAsync(
         Action<EtcdApiOptions>? configure = null,
         Action<CommonOptions>? common = null,
         Action<HttpContext>? before = null,
-        InMemoryKvStore? store = null
+        InMemoryKvStore? store = null,
+        Action<IServiceCollection>? addServices = null
     )
     {
         var port = FreePorts.One();
@@ -60,6 +63,7 @@ public sealed class ApiHost : IAsyncDisposable
         common?.Invoke(options.Common);
         var builder = TestApis.CreateBuilder(options, store, log);
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenShared(IPAddress.Loopback, port));
+        addServices?.Invoke(builder.Services);
         var app = builder.Build();
         if (before is not null)
         {

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
 using PaxosStore.Kv.History;
@@ -166,6 +166,9 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
                 _ => adminError,
             }
         );
+
+        // The history files are read on the request's own thread.
+        await context.Store().Account.Clock.TakeSlowTurnAsync(context.CancellationToken);
         var reader = new ChangeReader(seen.View, seen.Caller, adminError == KvErrorCode.None ? [AclId.Super] : null);
         return (seen.View, reader);
     }

@@ -1,5 +1,5 @@
 using Grpc.Core;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv.Memory;
 using Paxosstorepb;
 

@@ -1,7 +1,7 @@
 using System.Security.Cryptography;
 using Grpc.Core;
 using PaxosStore.Api.Etcd;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;

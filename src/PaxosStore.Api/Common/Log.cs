@@ -137,4 +137,35 @@ internal static partial class Log
         string operation,
         string key
     );
+
+    [LoggerMessage(
+        EventId = 2070,
+        Level = LogLevel.Warning,
+        Message = "broke off a reply to {Client}, which has read nothing of it for {Seconds} s; check that client and "
+            + "its network"
+    )]
+    internal static partial void ReplyNotRead(this ILogger logger, EndPoint? client, double seconds);
+
+    [LoggerMessage(
+        EventId = 2071,
+        Level = LogLevel.Warning,
+        Message = "broke off a reply to {Client}, because its values were compacted and deleted meanwhile; make the "
+            + "client read faster or in pages"
+    )]
+    internal static partial void ValueFreed(this ILogger logger, EndPoint? client);
+
+    [LoggerMessage(
+        EventId = 2072,
+        Level = LogLevel.Warning,
+        Message = "refused a request of {Client}, because there are too many {Entries}; run 'paxosctl top' to see who "
+            + "sends the most"
+    )]
+    internal static partial void TableFull(this ILogger logger, EndPoint? client, string entries);
+
+    [LoggerMessage(
+        EventId = 2073,
+        Level = LogLevel.Warning,
+        Message = "refused a write of {Client}, because the store is full; run 'paxosctl doctor' for the next step"
+    )]
+    internal static partial void StoreFull(this ILogger logger, EndPoint? client);
 }

@@ -1,18 +1,53 @@
+using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 
 namespace PaxosStore.Api.Common;
 
 /// <summary>
 /// A logger that writes each kind of message at most every 30 seconds, because refused clients retry without a pause.
+/// It counts every message about a lack of resources, for the metrics and for <c>paxosctl doctor</c>.
 /// </summary>
-internal sealed class RefusalLog(ILogger<RefusalLog> logger, TimeProvider time) : ILogger
+internal sealed class RefusalLog : ILogger
 {
-    private readonly LogThrottle _throttle = new(time);
+    private readonly ILogger _logger;
+    private readonly TimeProvider _time;
+    private readonly LogThrottle _throttle;
+    private readonly Lock _gate = new();
+    private readonly Tally[] _tallies = new Tally[Enum.GetValues<RefusalCause>().Length];
+
+    public RefusalLog(ILogger<RefusalLog> logger, TimeProvider time, IMeterFactory? meters = null)
+    {
+        _logger = logger;
+        _time = time;
+        _throttle = new LogThrottle(time);
+        meters
+            ?.CreateApiMeter()
+            .CreateObservableCounter(
+                "paxosstore_refusals_total",
+                () => Enum.GetValues<RefusalCause>().Select(Measure),
+                description: "Requests and connections that were refused or ended for lack of a resource, by cause."
+            );
+    }
+
+    /// <summary>Returns the causes whose last refusal was within <see cref="Refusals.ReportedFor"/>.</summary>
+    public List<Refusals> GetRecent()
+    {
+        lock (_gate)
+        {
+            return
+            [
+                .. from cause in Enum.GetValues<RefusalCause>()
+                where IsRecent(_tallies[(int)cause])
+                select new Refusals(cause, _tallies[(int)cause].InEpisode),
+            ];
+        }
+    }
 
     public IDisposable? BeginScope<TState>(TState state)
-        where TState : notnull => logger.BeginScope(state);
+        where TState : notnull => _logger.BeginScope(state);
 
-    public bool IsEnabled(LogLevel logLevel) => logger.IsEnabled(logLevel);
+    /// <summary>A refusal counts at every log level.</summary>
+    public bool IsEnabled(LogLevel logLevel) => true;
 
     public void Log<TState>(
         LogLevel logLevel,
@@ -22,9 +57,46 @@ internal sealed class RefusalLog(ILogger<RefusalLog> logger, TimeProvider time) 
         Func<TState, Exception?, string> formatter
     )
     {
+        if (FindCause(eventId) is { } cause)
+        {
+            Count(cause);
+        }
+
         if (_throttle.ShouldLog(eventId.ToString()))
         {
-            logger.Log(logLevel, eventId, state, exception, formatter);
+            _logger.Log(logLevel, eventId, state, exception, formatter);
         }
     }
+
+    private static RefusalCause? FindCause(EventId message) =>
+        message.Name switch
+        {
+            nameof(Common.Log.RequestRefusedForMemory) => RefusalCause.Memory,
+            nameof(Common.Log.ConnectionClosedForMemory) => RefusalCause.Memory,
+            nameof(Common.Log.ConnectionDisplaced) => RefusalCause.Connections,
+            nameof(Common.Log.ConnectionLimitReached) => RefusalCause.Connections,
+            nameof(ZooKeeper.Log.TooManyClientConnections) => RefusalCause.Connections,
+            nameof(Common.Log.TableFull) => RefusalCause.Capacity,
+            nameof(Common.Log.StoreFull) => RefusalCause.Space,
+            nameof(ZooKeeper.Log.WriteRefusedForSpace) => RefusalCause.Space,
+            nameof(Common.Log.ReplyNotRead) => RefusalCause.Stalled,
+            nameof(Common.Log.ValueFreed) => RefusalCause.Stalled,
+            _ => null,
+        };
+
+    private Measurement<long> Measure(RefusalCause cause) =>
+        new(_tallies[(int)cause].Total, KeyValuePair.Create("cause", (object?)cause.ToString().ToLowerInvariant()));
+
+    private bool IsRecent(Tally tally) => tally.Total > 0 && _time.GetElapsedTime(tally.LastAt) < Refusals.ReportedFor;
+
+    private void Count(RefusalCause cause)
+    {
+        lock (_gate)
+        {
+            ref var tally = ref _tallies[(int)cause];
+            tally = new Tally(tally.Total + 1, IsRecent(tally) ? tally.InEpisode + 1 : 1, _time.GetTimestamp());
+        }
+    }
+
+    private readonly record struct Tally(long Total, long InEpisode, long LastAt);
 }

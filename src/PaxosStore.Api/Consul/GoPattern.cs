@@ -4,8 +4,7 @@ namespace PaxosStore.Api.Consul;
 
 /// <summary>
 /// A client's regular expression. Like Go's, it never backtracks. Its automaton grows while it matches, so the request
-/// is charged for compiling and for each match, until the request ends or the pattern is disposed. Even a short pattern
-/// can take a second on a short text, so the request always runs from the <see cref="FairQueue"/>.
+/// is charged for compiling and for each match, until the request ends or the pattern is disposed.
 /// </summary>
 internal sealed class GoPattern : IDisposable
 {
@@ -37,7 +36,6 @@ internal sealed class GoPattern : IDisposable
             );
         }
 
-        _account.Scheduler.RequireTurn();
         Charge(MinBytes + (BytesPerSetPair * sets * sets));
         try
         {

@@ -1,8 +1,8 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using Etcdserverpb;
+using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
-using Grpc.Core;
 using Grpc.Health.V1;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -13,6 +13,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Admin;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Api.Etcd.Metrics;
 using PaxosStore.Api.Etcd.Services;
@@ -42,14 +43,12 @@ internal static class EtcdApi
             grpc.MaxSendMessageSize = null;
             grpc.MaxReceiveMessageSize = options.MaxReceiveBytes;
 
-            // The interceptor maps all failures that occur after parsing, so detailed errors only describe malformed
+            // The call path maps all failures that occur after parsing, so detailed errors only describe malformed
             // messages.
             grpc.EnableDetailedErrors = true;
-            grpc.Interceptors.Add<TelemetryInterceptor>();
-            grpc.Interceptors.Add<CallInterceptor>();
         });
 
-        // Suppress gRPC's logging of client errors, such as rejected requests and malformed messages. The interceptor
+        // Suppress gRPC's logging of client errors, such as rejected requests and malformed messages. The call path
         // logs server errors.
         services.AddLogging(logging =>
             logging
@@ -58,15 +57,16 @@ internal static class EtcdApi
         );
         services.TryAddSingleton<GrpcMetrics>();
         services.TryAddSingleton<GrpcMessages>();
-        services.TryAddSingleton<TelemetryInterceptor>();
         services.AddPrometheusExport();
-        services.TryAddSingleton<CallInterceptor>();
+        services.TryAddSingleton<CallPath>();
         services.TryAddSingleton<ReplyHeaders>();
-        services.TryAddSingleton<WatchService>();
-        services.AddSingleton<IBoundService>(provider => provider.GetRequiredService<WatchService>());
-        services.TryAddSingleton<GatewayMethods>();
+        services.TryAddSingleton<EtcdMethods>();
+        services.AddSingleton<IServiceMethodProvider<EtcdMethods>>(provider =>
+            provider.GetRequiredService<EtcdMethods>()
+        );
         services.TryAddSingleton<JsonGateway>();
-        AddService<KvService>(services, KV.BindService);
+        AddService<KvService>(services, (methods, kv) => kv.Bind(methods));
+        AddService<WatchService>(services, (methods, watch) => watch.Bind(methods));
         AddService<LeaseService>(services, Lease.BindService);
         AddService<LockService>(services, V3Lockpb.Lock.BindService);
         AddService<ElectionService>(services, V3Electionpb.Election.BindService);
@@ -80,27 +80,18 @@ internal static class EtcdApi
         AddService<LoadService>(services, Paxosstorepb.Load.BindService);
         AddService<ReportService>(services, Paxosstorepb.Report.BindService);
         AddService<HealthService>(services, Health.BindService);
-        services.TryAddEnumerable(
-            ServiceDescriptor.Singleton<IServiceMethodProvider<WatchService>, WatchService.Binding>()
-        );
         return services;
     }
 
     private static void AddService<
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TService
-    >(IServiceCollection services, Action<ServiceBinderBase, TService> bind)
+    >(IServiceCollection services, Action<EtcdMethods, TService> bind)
         where TService : class
     {
         services.TryAddSingleton<TService>();
-        services.TryAddSingleton(provider => new BoundService<TService>(
-            provider.GetRequiredService<TService>(),
-            bind,
-            provider.GetRequiredService<GrpcMessages>()
-        ));
-        services.TryAddSingleton<IServiceMethodProvider<BoundService<TService>>>(provider =>
-            provider.GetRequiredService<BoundService<TService>>()
+        services.AddSingleton<ServiceBinding>(provider =>
+            methods => bind(methods, provider.GetRequiredService<TService>())
         );
-        services.AddSingleton<IBoundService>(provider => provider.GetRequiredService<BoundService<TService>>());
     }
 
     /// <summary>Maps the gRPC services, the JSON gateway, and the health, version and metrics endpoints.</summary>
@@ -148,25 +139,16 @@ internal static class EtcdApi
 
     private static void MapServices(IEndpointRouteBuilder endpoints)
     {
-        IEndpointConventionBuilder[] services =
-        [
-            endpoints.MapGrpcService<BoundService<KvService>>(),
-            endpoints.MapGrpcService<BoundService<LeaseService>>(),
-            endpoints.MapGrpcService<WatchService>(),
-            endpoints.MapGrpcService<BoundService<LockService>>(),
-            endpoints.MapGrpcService<BoundService<ElectionService>>(),
-            endpoints.MapGrpcService<BoundService<ClusterService>>(),
-            endpoints.MapGrpcService<BoundService<MaintenanceService>>(),
-            endpoints.MapGrpcService<BoundService<AuthService>>(),
-            endpoints.MapGrpcService<BoundService<RetryService>>(),
-            endpoints.MapGrpcService<BoundService<ApisService>>(),
-            endpoints.MapGrpcService<BoundService<RestoreService>>(),
-            endpoints.MapGrpcService<BoundService<HistoryService>>(),
-            endpoints.MapGrpcService<BoundService<LoadService>>(),
-            endpoints.MapGrpcService<BoundService<ReportService>>(),
-            endpoints.MapGrpcService<BoundService<HealthService>>(),
-        ];
-        Array.ForEach(services, service => service.Add(GrpcMessages.PassAccount));
+        endpoints.MapGrpcService<EtcdMethods>().Add(GrpcMessages.PassAccount);
+        var services = endpoints.ServiceProvider;
+        var path = services.GetRequiredService<CallPath>();
+        var messages = services.GetRequiredService<GrpcMessages>();
+        foreach (var method in services.GetRequiredService<EtcdMethods>().Unary)
+        {
+            endpoints
+                .MapPost(method.FullName, http => GrpcExchange.ServeAsync(http, method, path, messages))
+                .WithMetadata(new GrpcMethodMetadata(typeof(EtcdMethods), method.Contract));
+        }
     }
 
     private static void MapPages(IEndpointRouteBuilder endpoints)

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd;
@@ -34,8 +34,27 @@ internal static class EtcdErrors
         new(new Status(StatusCode.Internal, "grpc: error unmarshalling request"));
 
     // Go's gRPC library also names the format; .NET's does not reveal it.
-    private static RpcException BadFrame =>
+    internal static RpcException BadFrame =>
         new(new Status(StatusCode.Internal, "grpc: received unexpected payload format"));
+
+    internal static RpcException NotOneMessage =>
+        new(new Status(StatusCode.Internal, "grpc: a unary call must have exactly one complete message"));
+
+    internal static RpcException UnknownCompression =>
+        new(
+            new Status(StatusCode.Unimplemented, "grpc: the compression is unknown; use gzip or deflate"),
+            new Metadata { { "grpc-accept-encoding", "identity,gzip,deflate" } }
+        );
+
+    /// <summary>Gets the error for an oversized request, with the text that the streams get from grpc-dotnet.</summary>
+    internal static RpcException ReceivedTooMuch =>
+        new(new Status(StatusCode.ResourceExhausted, "Received message exceeds the maximum configured message size."));
+
+    /// <summary>Returns the error for a reply beyond protobuf's limit of 2 GiB, which no client could decode.</summary>
+    internal static RpcException MessageTooLong(long bytes, bool hasWritten) =>
+        hasWritten
+            ? CreateError(StatusCode.Unknown, $"the write was applied, but its reply of {bytes} bytes exceeds 2 GiB")
+            : CreateError(StatusCode.ResourceExhausted, $"the reply of {bytes} bytes exceeds 2 GiB; read in pages");
 
     internal static RpcException Unexpected => new(new Status(StatusCode.Internal, "etcdserver: internal error"));
 
@@ -333,11 +352,6 @@ internal static class EtcdErrors
             KvErrorCode.Corrupt => CorruptCluster,
             _ => new RpcException(new Status(StatusCode.Unknown, $"etcdserver: {code}")),
         };
-
-    /// <summary>Returns whether a method belongs to the lock or election service.</summary>
-    internal static bool IsLockOrElection(string method) =>
-        method.StartsWith("/v3lockpb.", StringComparison.Ordinal)
-        || method.StartsWith("/v3electionpb.", StringComparison.Ordinal);
 
     /// <summary>
     /// Converts an error for the lock and election services, where etcd reports every error with the code Unknown.

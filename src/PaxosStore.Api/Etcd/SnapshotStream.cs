@@ -14,6 +14,7 @@ internal static class SnapshotStream
         IStoreBackup backup,
         string version,
         IServerStreamWriter<SnapshotResponse> writer,
+        RequestClock clock,
         CancellationToken cancellation
     )
     {
@@ -33,6 +34,8 @@ internal static class SnapshotStream
                 };
                 await writer.WriteAsync(message, cancellation);
             }
+
+            await clock.TakeTurnAsync(cancellation);
         }
     }
 }

@@ -33,6 +33,12 @@ internal sealed class HttpRouter(
         try
         {
             call.Validate();
+            call.Account.Clock.Operation = call.OperationName;
+            if (call.Operation != HttpOperation.Watch)
+            {
+                await call.Account.AdmitAsync(call.OperationName, call.Aborted);
+            }
+
             await RunAsync(call);
         }
         catch (HttpProblem e)
@@ -55,7 +61,7 @@ internal sealed class HttpRouter(
         catch (Exception e)
         {
             logger.HttpRequestFailed(e, call.OperationName);
-            problem = HttpProblem.Unexpected(call.Account.Scheduler.HasWritten);
+            problem = HttpProblem.Unexpected(call.Account.HasWritten);
         }
 
         if (problem is not null)

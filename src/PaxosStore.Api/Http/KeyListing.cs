@@ -21,7 +21,7 @@ internal static class KeyListing
 
     internal static async Task ListAsync(HttpCall call)
     {
-        var page = await call.Account.RunAsync(() => ReadPageAsync(call), call.Aborted);
+        var page = await ReadPageAsync(call);
         await call.SendAsync("application/json", page);
     }
 

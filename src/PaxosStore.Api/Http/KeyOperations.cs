@@ -12,7 +12,7 @@ internal sealed class KeyOperations(int maxWriteBytes)
     internal static async Task GetAsync(HttpCall call)
     {
         var preconditions = Preconditions.Parse(call.Headers);
-        if (await call.Account.RunAsync(() => ReadAsync(call, preconditions), call.Aborted) is { } value)
+        if (await ReadAsync(call, preconditions) is { } value)
         {
             await call.SendAsync("application/octet-stream", value);
         }

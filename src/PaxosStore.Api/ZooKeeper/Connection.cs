@@ -78,6 +78,7 @@ internal sealed class Connection(
         {
             var request = _calls[next].Request;
             account.Subject = request.GetType();
+            account.Clock.Operation = request.GetType().Name;
             using var activity =
                 request is Request.Ping ? null : ApiDiagnostics.StartRequest("zookeeper", request.GetType().Name);
             store.Origin = store.Origin.As(client.Identity.Name);

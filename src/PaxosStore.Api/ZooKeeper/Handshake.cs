@@ -93,6 +93,11 @@ internal sealed class Handshake(
         }
         catch (Exception e) when (e is KvException or FormatException or IOException or OperationCanceledException)
         {
+            if (e is KvException { Code: KvErrorCode.NoSpace })
+            {
+                refusals.TableFull(connection.RemoteEndPoint, "ZooKeeper sessions");
+            }
+
             // Close without an error code, so that the client tries another server and keeps its locks.
             logger.ConnectionEnded(connection.RemoteEndPoint, e.Message);
             if (cancellation.IsCancellationRequested)

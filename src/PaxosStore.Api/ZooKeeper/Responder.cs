@@ -48,7 +48,7 @@ internal sealed class Responder(
     /// <param name="revision">
     /// Null for the latest tree, or an earlier revision if <see cref="IsPureRead"/> is true for the request.
     /// </param>
-    /// <param name="budget">The budget of the read. If it throws, the request can be answered again.</param>
+    /// <param name="budget">The budget of the read.</param>
     public void Answer(int xid, Request request, long? revision, IReadBudget budget)
     {
         var view = CatchUp(budget).WithBudget(budget);
@@ -219,8 +219,7 @@ internal sealed class Responder(
     }
 
     /// <summary>
-    /// Fires the watches whose znodes changed while the client was disconnected, and sets the rest. All reads come
-    /// before the first effect, after which the request must not start again.
+    /// Fires the watches whose znodes changed while the client was disconnected, and sets the rest.
     /// </summary>
     private JuteWriter Restore(int xid, Request.SetWatches set, ZnodeTree tree, IReadBudget budget)
     {
@@ -234,7 +233,6 @@ internal sealed class Responder(
         var children = ImmutableArray.CreateRange(set.Children, path =>
             Missed(tree.Find(path)?.Stat.Pzxid, ZnodeChange.Children)
         );
-        account.Scheduler.OnWrite();
         Apply(set.Data, WatchKinds.Data, data);
         Apply(set.Exist, WatchKinds.Data, exist);
         Apply(set.Children, WatchKinds.Children, children);

@@ -90,6 +90,7 @@ internal sealed class Visitor : ClaimsIdentity
         try
         {
             account.Subject = typeof(T);
+            account.Clock.Operation = typeof(T).Name;
             var model = await account.ReadAsync(state, Read, _disconnected);
             return new Charged<T>(model, account);
         }

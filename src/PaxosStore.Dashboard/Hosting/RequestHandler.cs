@@ -88,6 +88,8 @@ internal sealed class RequestHandler(
         }
         else if (!circuits.HasRoom(GetCaller(http, state)))
         {
+            var connection = RequestAccount.Of(http).Connection;
+            connection.Refusals.TableFull(connection.Remote, "dashboard pages");
             await WriteUnavailableAsync(http, "Too many dashboard pages are open on this member. Close some of them.");
         }
         else

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
@@ -263,6 +264,21 @@ public sealed class CatalogView(KvView view)
     /// <summary>All keys under the root that continue with <paramref name="prefix"/>. It loads no value.</summary>
     public IEnumerable<ConsulEntry> Keys(ReadOnlyMemory<byte> prefix) => view.Under(InternalKey(prefix)).Select(Entry);
 
+    /// <summary>
+    /// Like <see cref="Keys"/>, for a reply that is streamed. It charges only a reference for each key, and any thread
+    /// may enumerate the result.
+    /// </summary>
+    /// <param name="prefix">The prefix.</param>
+    /// <param name="selects">Gets each key, with Consul's root before it.</param>
+    public IEnumerable<ConsulEntry> SelectKeys(ReadOnlyMemory<byte> prefix, Predicate<ReadOnlyMemory<byte>> selects)
+    {
+        var start = InternalKey(prefix);
+        view.Reader.Budget?.Charge(view.Reader.CountUnder(start) * KeySelection.BytesPerKey, 0);
+        var versions = view.Under(start);
+        versions.RemoveAll(version => !selects(version.Name));
+        return versions.Select(ToEntry);
+    }
+
     /// <summary>Returns the revision of the last change to a topic. The value never decreases.</summary>
     public long LastChange(CatalogTopic topic)
     {
@@ -295,6 +311,11 @@ public sealed class CatalogView(KvView view)
     private ConsulEntry Entry(KeyVersion version)
     {
         view.Reader.ChargeRecords(1, version.Size.MemoryBytes - KeyVersion.Overhead);
+        return ToEntry(version);
+    }
+
+    private ConsulEntry ToEntry(KeyVersion version)
+    {
         var session =
             version.Lease != 0 && view.Find(CatalogKeys.Session(version.Lease)) is not null ? version.Lease : 0;
         return new ConsulEntry(

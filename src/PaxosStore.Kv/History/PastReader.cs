@@ -27,7 +27,6 @@ internal sealed class PastReader
         var compacted = new RevisionRange(view.Cluster.HistoryStart, view.CompactRevision);
         if (!compacted.IsEmpty && view.HistorySource is { } store)
         {
-            view.Reader.Budget?.BeginFileScan();
             _parts.AddRange(compacted.Divide(store.GetRuns(view.Cluster.HistoryId)));
         }
 

@@ -20,6 +20,15 @@ public static class KvViewExtensions
     public static RangeResult RangeWithoutLoading(this KvView view, RangeOp op) =>
         (view.Reader with { DefersValues = true }).Range(op);
 
+    /// <summary>Like <see cref="Range"/>, for a reply that is streamed.</summary>
+    public static KeySelection Select(this KvView view, RangeOp op) => view.Reader.Select(op);
+
+    /// <summary>Evaluates a read-only transaction whose ranges each return a <see cref="KeySelection"/>.</summary>
+    /// <exception cref="KvException">See <see cref="Range"/>.</exception>
+    /// <exception cref="InvalidOperationException">The transaction contains a write.</exception>
+    public static TxnResult Select(this KvView view, TxnOp txn) =>
+        (TxnResult)Evaluate(txn, new Transaction(view) { IsStreamed = true });
+
     /// <summary>Evaluates a read-only transaction.</summary>
     /// <exception cref="KvException">See <see cref="Range"/>.</exception>
     /// <exception cref="InvalidOperationException">The transaction contains a write.</exception>
@@ -28,14 +37,14 @@ public static class KvViewExtensions
     /// <summary>Evaluates a read-only operation.</summary>
     /// <exception cref="KvException">See <see cref="Range"/>.</exception>
     /// <exception cref="InvalidOperationException">The operation is a write.</exception>
-    public static KvOpResult Evaluate(this KvView view, KvOp op)
+    public static KvOpResult Evaluate(this KvView view, KvOp op) => Evaluate(op, new Transaction(view));
+
+    private static KvOpResult Evaluate(KvOp op, Transaction transaction)
     {
         if (op.Writes)
         {
             throw new InvalidOperationException("An operation that writes must go through the log.");
         }
-
-        var transaction = new Transaction(view);
 
         // This pass only charges the budget. An invalid range throws later, when it runs.
         op.Validate(transaction);

@@ -109,7 +109,8 @@ public sealed record RangeOp(KeyRange Range) : KvOp
         return fits ? KvErrorCode.None : KvErrorCode.TooCostly;
     }
 
-    internal override KvOpResult Run(Transaction transaction) => transaction.Now.Range(this);
+    internal override KvOpResult Run(Transaction transaction) =>
+        transaction.IsStreamed ? transaction.Now.Select(this) : transaction.Now.Range(this);
 }
 
 /// <summary>The result of <see cref="RangeOp"/>.</summary>

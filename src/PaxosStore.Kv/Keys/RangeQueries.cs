@@ -1,4 +1,4 @@
-using System.Collections.Immutable;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -8,7 +8,11 @@ namespace PaxosStore.Kv.Keys;
 internal static class RangeQueries
 {
     /// <exception cref="KvException">The revision is compacted or in the future.</exception>
-    public static RangeResult Range(this MvccReader reader, RangeOp op)
+    public static RangeResult Range(this MvccReader reader, RangeOp op) =>
+        reader.Select(op).ToResult(reader.Budget, reader.ValueBudget);
+
+    /// <inheritdoc cref="Range"/>
+    public static KeySelection Select(this MvccReader reader, RangeOp op)
     {
         var error = reader.Check(op.Revision);
         if (error != KvErrorCode.None)
@@ -17,7 +21,7 @@ internal static class RangeQueries
         }
 
         var at = op.Revision <= 0 ? MvccReader.LatestRevision : op.Revision;
-        var result = reader.Range(op, at);
+        var result = reader.Select(op, at);
         if (at != MvccReader.LatestRevision)
         {
             reader.Trim.ThrowIfTrimmed(at);
@@ -26,7 +30,7 @@ internal static class RangeQueries
         return result;
     }
 
-    private static RangeResult Range(this MvccReader reader, RangeOp op, long at)
+    private static KeySelection Select(this MvccReader reader, RangeOp op, long at)
     {
         var range = op.Range.ToInternal();
         if (range.IsSingle && !HasFilters(op))
@@ -34,21 +38,22 @@ internal static class RangeQueries
             var version = KeyTree.Find(reader.Root, range.Start.Span)?.LiveAt(at);
             if (version is null)
             {
-                return new RangeResult([], false, 0);
+                return new KeySelection([], false, 0);
             }
 
-            reader.ChargeRecords(1, op.CountOnly ? 0 : SharedBytes(version, op));
-            return new RangeResult(op.CountOnly ? [] : [version.ToKeyValue(reader.ValueBudget, op.KeysOnly)], false, 1);
+            reader.ChargeVisits(1);
+            return new KeySelection(op.CountOnly ? [] : [version.ToKeyValue(budget: null, op.KeysOnly)], false, 1);
         }
 
         var count = KeyTree.Count(reader.Root, range, at, reader.Budget);
         if (op.CountOnly || count == 0)
         {
-            return new RangeResult([], false, count);
+            return new KeySelection([], false, count);
         }
 
         var sorted = op.Target != SortTarget.Key || op.Order == SortOrder.Descend;
-        reader.ChargeVisits(op.StopsAtLimit() ? Math.Min(count, op.Limit) : count);
+        var visits = op.StopsAtLimit() ? Math.Min(count, op.Limit) : count;
+        reader.Budget?.Charge(visits * KeySelection.BytesPerKey, visits * IReadBudget.VisitBytes);
         var collector = new Collector(op, count, unlimited: sorted);
         KeyTree.Walk(reader.Root, range, at, ref collector);
         var versions = collector.Versions;
@@ -69,15 +74,7 @@ internal static class RangeQueries
 
         var more = op.Limit > 0 && versions.Count > op.Limit;
         var taken = more ? (int)op.Limit : versions.Count;
-        reader.ChargeRecords(taken);
-        var kvs = ImmutableArray.CreateBuilder<KeyValue>(taken);
-        for (var i = 0; i < taken; i++)
-        {
-            reader.ChargeRecords(0, SharedBytes(versions[i], op));
-            kvs.Add(versions[i].ToKeyValue(reader.ValueBudget, op.KeysOnly));
-        }
-
-        return new RangeResult(kvs.MoveToImmutable(), more, count);
+        return new KeySelection(new KeySelection.Records(versions, taken, op.KeysOnly), more, count);
     }
 
     /// <summary>Returns the versions of a scan without filters or sorting. The revision must be readable.</summary>
@@ -94,9 +91,6 @@ internal static class RangeQueries
     /// <summary>Returns whether a range visits no keys beyond its limit.</summary>
     public static bool StopsAtLimit(this RangeOp op) =>
         op is { Limit: > 0, Target: SortTarget.Key, Order: not SortOrder.Descend } && !HasFilters(op);
-
-    private static long SharedBytes(KeyVersion version, RangeOp op) =>
-        version.Key.Length + (op.KeysOnly ? 0L : version.Value.Length);
 
     private static bool HasFilters(RangeOp op) =>
         op.MinModRevision != 0 || op.MaxModRevision != 0 || op.MinCreateRevision != 0 || op.MaxCreateRevision != 0;

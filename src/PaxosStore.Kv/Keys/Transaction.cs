@@ -45,6 +45,9 @@ internal sealed class Transaction
     /// <summary>The state before the request. Valid until something is written.</summary>
     public MvccReader Before { get; }
 
+    /// <summary>Whether each range returns a <see cref="KeySelection"/>.</summary>
+    public bool IsStreamed { get; init; }
+
     /// <summary>The current state.</summary>
     public MvccReader Now => _store is null ? Before : Before with { Root = _store.Root };
 

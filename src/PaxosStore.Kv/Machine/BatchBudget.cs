@@ -30,6 +30,9 @@ internal sealed class BatchBudget(KvState state)
     /// <summary>Whether the current caller may start another command.</summary>
     public bool HasRoom => state.Work - _startedAt < _left && (_isRenewal || WrittenUnits < _endsAtWrittenUnits);
 
+    /// <summary>The name of the current command's caller.</summary>
+    public string Caller => _caller.Name;
+
     private Pool Current => _isRenewal ? _renewals : _writes;
 
     private long WrittenUnits => state.Store.WrittenUnits + (state.Auth.Bytes / MvccStore.WrittenBytesPerUnit);

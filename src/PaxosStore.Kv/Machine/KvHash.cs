@@ -22,6 +22,7 @@ internal static class KvHash
         Action flush = Flush;
         foreach (var head in KeyTree.Heads(view.Root))
         {
+            view.Reader.ChargeVisits(1);
             var newestVersion = head;
             while (newestVersion is not null && newestVersion.ModRevision > revision)
             {

@@ -21,6 +21,7 @@ internal static class StateDigest
         var flush = () => Flush(writer, hash, FlushAt);
         foreach (var head in KeyTree.Heads(view.Root))
         {
+            view.Reader.ChargeVisits(1);
             AppendKey(head, view.CompactRevision, writer, flush);
         }
 

@@ -9,11 +9,13 @@ public interface IReadBudget
     /// <summary>The work of visiting one record, in scanned bytes.</summary>
     const int VisitBytes = 32;
 
-    /// <summary>Charges the next step of a read before it runs.</summary>
+    /// <summary>
+    /// Charges the next step of a read before it runs. A long read pauses here for other callers, so it must hold no
+    /// lock.
+    /// </summary>
     /// <param name="allocatedBytes">The memory that the step allocates and the reply keeps.</param>
-    /// <param name="scannedBytes">The stored bytes that the step reads, but does not copy.</param>
+    /// <param name="scannedBytes">
+    /// The stored bytes that the step reads, but does not keep. <see cref="Metering"/> allows garbage for them.
+    /// </param>
     void Charge(long allocatedBytes, long scannedBytes);
-
-    /// <summary>Reports that the read will scan the history files, and so wait for the disk on its thread.</summary>
-    void BeginFileScan() { }
 }

@@ -51,6 +51,15 @@ public sealed class MemoryAccount
 
     private long UsableBytes => Math.Max(LimitBytes - WorkingBytes, LimitBytes / 4);
 
+    /// <summary>Returns the holders that have <see cref="MemoryHolder.PinnedValues"/>.</summary>
+    public List<MemoryHolder> FindValuePins()
+    {
+        lock (_gate)
+        {
+            return [.. _holders.Where(holder => holder.PinnedValues is not null)];
+        }
+    }
+
     /// <summary>Records the state after a batch. Only the apply thread calls it.</summary>
     /// <param name="stateBytes">The size of the data and its readable history.</param>
     /// <param name="discardedBytes">The size of the versions that the batch has compacted or replaced.</param>

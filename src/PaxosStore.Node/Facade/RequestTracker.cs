@@ -8,71 +8,6 @@ using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Facade;
 
-/// <summary>A request that waits for its answer.</summary>
-internal abstract class Pending<T>
-{
-    public TaskCompletionSource<T> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    public TimeSpan Deadline { get; set; }
-
-    /// <summary>Waits for the result. Cancellation completes the request, so the tracker stops sending it.</summary>
-    public async ValueTask<T> AnswerAsync(CancellationToken cancellationToken)
-    {
-        await using var _ = cancellationToken
-            .UnsafeRegister(static (state, token) => ((Pending<T>)state!).Completion.TrySetCanceled(token), this)
-            .ConfigureAwait(false);
-        return await Completion.Task.ConfigureAwait(false);
-    }
-}
-
-/// <summary>A write that waits for its result.</summary>
-internal sealed class PendingWrite(KvCommand command) : Pending<KvResult>
-{
-    /// <summary>The command, or null once its caller has stopped waiting.</summary>
-    public KvCommand? Command { get; private set; } = command;
-
-    public string Caller { get; } = command.GetCallerName();
-
-    public bool IsAnonymous { get; } = command.IsAnonymous();
-
-    public bool IsRenewal { get; } = command.IsRenewal();
-
-    /// <summary>The position of the write among all that the tracker has received.</summary>
-    public long Arrival { get; set; }
-
-    public long Number { get; set; }
-
-    public ReadOnlyMemory<byte> Encoded { get; set; }
-
-    public ProposedBatch? Batch { get; set; }
-
-    /// <summary>
-    /// The number of times the write was sent. Once it has been sent, a failure leaves its outcome unknown.
-    /// </summary>
-    public int Attempts { get; set; }
-
-    /// <summary>
-    /// Frees the command of a completed write, which may stay in a queue after its memory is released.
-    /// </summary>
-    public void ReleaseCommand() => Command = null;
-}
-
-/// <summary>A linearizable read that waits for its barrier.</summary>
-internal sealed class PendingRead : Pending<KvView>;
-
-/// <summary>The writes of one message to the leader.</summary>
-internal sealed class ProposedBatch(long number, TimeSpan queryAt)
-{
-    public long Number => number;
-
-    /// <summary>When to ask the leader next whether it has received the batch.</summary>
-    public TimeSpan QueryAt { get; set; } = queryAt;
-
-    public List<PendingWrite> Writes { get; } = [];
-
-    public int Remaining { get; set; }
-}
-
 /// <summary>
 /// Tracks a member's pending writes and linearizable reads. It numbers writes within a client session, sends them to
 /// the leader in batches and resends lost and deferred ones; the session deduplicates them. A write completes when this
@@ -95,6 +30,7 @@ internal sealed class RequestTracker
     private readonly TimeSpan _retryAfter;
     private readonly WriteQueue _renewals = new();
     private readonly WriteQueue _otherWrites = new();
+    private readonly ApplyTimes _applyTimes = new();
     private readonly Dictionary<long, PendingWrite> _pendingWrites = [];
     private readonly List<(WriteQueue Queue, string Caller)> _served = [];
     private readonly List<ProposedBatch> _batches = [];
@@ -280,6 +216,11 @@ internal sealed class RequestTracker
                 continue;
             }
 
+            if (command.Time is { } time)
+            {
+                _applyTimes.Record(time, view.AppliedSlot);
+            }
+
             if (!_pendingWrites.TryGetValue(command.RequestNumber, out var write))
             {
                 continue;
@@ -358,6 +299,8 @@ internal sealed class RequestTracker
             next.Write.Completion.TrySetException(
                 new KvException(KvErrorCode.Timeout, GetOutcome(next.Write.Attempts > 0))
             );
+            next.Write.Abandon(now);
+
             // The batch may still occupy the link, so it counts as in flight until the leader has answered a query.
             if (RemovePending(next.Write) is { Remaining: 0 } abandoned)
             {
@@ -415,8 +358,8 @@ internal sealed class RequestTracker
         {
             // Renewals go first, but leave room for the others.
             var writes = new List<PendingWrite>();
-            var bytes = _renewals.Take(BatchBytes / 2, Add);
-            _otherWrites.Take(Math.Max(1, BatchBytes - bytes), Add);
+            var bytes = _renewals.Take(BatchBytes / 2, MayLeave, Add);
+            _otherWrites.Take(Math.Max(1, BatchBytes - bytes), MayLeave, Add);
             if (writes.Count == 0)
             {
                 return;
@@ -425,6 +368,9 @@ internal sealed class RequestTracker
             _sessionUsedAt = now;
             Send(leader, writes, now);
 
+            bool MayLeave(PendingWrite write) =>
+                write.Completion.Task.IsCompleted || _applyTimes.Find(write.Caller, write.Kind).IsOpen(now);
+
             int Add(PendingWrite write)
             {
                 if (!TryPrepare(write))
@@ -432,6 +378,7 @@ internal sealed class RequestTracker
                     return 0;
                 }
 
+                write.Occupy(_applyTimes.Find(write.Caller, write.Kind));
                 writes.Add(write);
                 return write.Encoded.Length;
             }

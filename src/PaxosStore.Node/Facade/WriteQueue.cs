@@ -29,18 +29,28 @@ internal sealed class WriteQueue
 
     /// <summary>Hands out writes until they reach a size, and returns their size.</summary>
     /// <param name="maxBytes">The size at which to stop.</param>
+    /// <param name="mayLeave">Returns false for a write that must wait, with its caller's later writes.</param>
     /// <param name="take">Takes a write, and returns its size.</param>
-    public int Take(int maxBytes, Func<PendingWrite, int> take)
+    public int Take(int maxBytes, Predicate<PendingWrite> mayLeave, Func<PendingWrite, int> take)
     {
         var bytes = 0;
-        while (bytes < maxBytes && _turns.First is { Value: var queue })
+        var turn = _turns.First;
+        while (bytes < maxBytes && turn is { Value: var queue, Previous: var lastHeld })
         {
-            for (var end = bytes + TurnBytes; bytes < end && queue.Writes.Count > 0; )
+            if (!mayLeave(queue.Writes.Peek()))
             {
-                bytes += take(Dequeue(queue));
+                turn = turn.Next;
+                continue;
             }
 
+            var end = bytes + TurnBytes;
+            do
+            {
+                bytes += take(Dequeue(queue));
+            } while (bytes < end && queue.Writes.TryPeek(out var next, out _) && mayLeave(next));
+
             EndTurn(queue.Caller);
+            turn = lastHeld is null ? _turns.First : lastHeld.Next;
         }
 
         return bytes;

@@ -6,7 +6,6 @@ using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Tests.Consul;
-using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using Paxosstorepb;
@@ -160,14 +159,16 @@ public sealed class ColdReadTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_scan_of_all_values_holds_up_no_large_read()
+    public async Task A_scan_of_all_values_holds_up_no_other_slow_request()
     {
         var isStuck = HoldReads(_ => true, count: 1);
         var hash = _host.Client.Maintenance.HashKVAsync(new HashKVRequest()).ResponseAsync;
         await isStuck;
 
         using var limit = new CancellationTokenSource(Patience);
-        await _host.Services.GetRequiredService<ClientAccounts>().LargeReads.WaitAsync("caller", limit.Token);
+        await _host
+            .Services.GetRequiredService<ClientAccounts>()
+            .SlowTurns.WaitAsync(new Flow("127.0.0.1", "list"), limit.Token);
 
         _diskAnswers.Set();
         await hash;
@@ -209,28 +210,31 @@ public sealed class ColdReadTests : IAsyncLifetime, IDisposable
         Assert.Contains("damaged", error.Status.Detail, StringComparison.Ordinal);
     }
 
-    [Theory]
-    [InlineData(0)]
-    [InlineData(2)]
-    public async Task A_value_that_is_freed_during_a_read_counts_as_compacted_only_for_a_named_revision(long revision)
+    [Fact]
+    public async Task A_read_that_waits_for_the_disk_pins_its_value_and_is_never_told_that_it_was_compacted()
     {
         var isStuck = HoldReads(number => number == 0, count: 1);
-        var read = Kv.RangeAsync(new RangeRequest { Key = Key(0), Revision = revision }).ResponseAsync;
+        var read = Kv.RangeAsync(new RangeRequest { Key = Key(0) }).ResponseAsync;
         await isStuck;
 
-        var put = await Kv.PutAsync(new PutRequest { Key = Key(0), Value = Bytes(Value(99)) });
-        await _host.Store.ExecuteAsync(new CompactCommand(put.Header.Revision), CancellationToken.None);
+        var pin = Assert.Single(_host.Store.Memory.FindValuePins());
+        Assert.Equal(0, Assert.Single(pin.PinnedValues!).Location);
+
+        // A pin ends after some minutes.
         Values.Free(0);
         _diskAnswers.Set();
+        Assert.Equal(StatusCode.ResourceExhausted, (await Assert.ThrowsAsync<RpcException>(() => read)).StatusCode);
+        Assert.Empty(_host.Store.Memory.FindValuePins());
+    }
 
-        if (revision > 0)
-        {
-            Assert.Equal(StatusCode.OutOfRange, (await Assert.ThrowsAsync<RpcException>(() => read)).StatusCode);
-            return;
-        }
+    [Fact]
+    public async Task A_cold_value_that_a_reply_holds_twice_is_right_both_times()
+    {
+        var get = new RequestOp { RequestRange = new RangeRequest { Key = Key(0) } };
 
-        Assert.Equal(Value(99), (await read).Kvs[0].Value.ToStringUtf8());
-        Assert.Equal(put.Header.Revision, (await read).Header.Revision);
+        var reply = await Kv.TxnAsync(new TxnRequest { Success = { get, get } });
+
+        Assert.Equal([Value(0), Value(0)], reply.Responses.Select(op => op.ResponseRange.Kvs[0].Value.ToStringUtf8()));
     }
 
     [Fact]

@@ -11,9 +11,9 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Common;
-using PaxosStore.Api.Consul;
 using PaxosStore.Api.Tests.Consul;
 using PaxosStore.Api.ZooKeeper;
+using PaxosStore.Diagnostics;
 using PaxosStore.Formats.ZooKeeper;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Memory;
@@ -25,7 +25,7 @@ using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Common;
 
-/// <summary>The clients of all three APIs share one memory account, and large reads take turns.</summary>
+/// <summary>The clients of all three APIs share one memory account.</summary>
 public sealed class MemoryTests : IAsyncLifetime, IDisposable
 {
     private const int MiB = 1 << 20;
@@ -93,23 +93,19 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_reply_that_can_never_fit_gets_an_error_that_says_so()
+    public async Task A_sort_by_value_that_can_never_fit_gets_an_error_that_says_so_and_is_reported()
     {
         await PutAsync(keys: 30, valueBytes: MiB);
         using var json = new EtcdClient(_others.Http.GetLeftPart(UriPartial.Authority), overJson: true);
+        var sorted = new RangeRequest(AllKeys) { SortTarget = RangeRequest.Types.SortTarget.Value };
 
         foreach (var client in new[] { _etcd, json })
         {
-            var error = await Assert.ThrowsAsync<RpcException>(async () => await client.Kv.RangeAsync(AllKeys));
+            var error = await Assert.ThrowsAsync<RpcException>(async () => await client.Kv.RangeAsync(sorted));
             Assert.Contains("read fewer keys at once", error.Status.Detail, StringComparison.Ordinal);
         }
 
-        Assert.Contains(
-            "Read less at once",
-            (await Consul.SendAsync("GET kv/?recurse")).Body,
-            StringComparison.Ordinal
-        );
-        Assert.Equal(10, (await _etcd.Kv.RangeAsync(new RangeRequest(AllKeys) { Limit = 10 })).Kvs.Count);
+        Assert.Equal([new(RefusalCause.Memory, 2)], _others.Services.GetRequiredService<RefusalLog>().GetRecent());
         await WaitUntilReleasedAsync();
     }
 
@@ -131,7 +127,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         Memory.LimitBytes = 64 * MiB;
         var error = await Assert.ThrowsAsync<RpcException>(async () => await _etcd.Kv.TxnAsync(txn));
 
-        Assert.Equal(StatusCode.Unavailable, error.StatusCode);
+        Assert.Contains("the write was applied", error.Status.Detail, StringComparison.Ordinal);
         await WaitUntilReleasedAsync();
     }
 
@@ -148,12 +144,12 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_client_that_does_not_read_its_reply_gives_way_to_one_that_does()
+    public async Task A_client_that_does_not_read_its_reply_is_evicted_for_one_that_does()
     {
-        await PutAsync(keys: 8, valueBytes: MiB);
+        await PutAsync(keys: 1, valueBytes: 10 * MiB);
         using var stalled = await ZkClient.DialAsync(_consul.Address.Port);
         await stalled.SendBytesAsync("GET /v1/kv/?recurse HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"u8.ToArray());
-        await Poll.UntilAsync("the reply waits", () => Memory.HeldBytes > 18 * MiB);
+        await Poll.UntilAsync("the reply waits", () => Memory.HeldBytes > 14 * MiB);
 
         await Poll.UntilAsync("the range is answered", async () =>
         {
@@ -167,31 +163,9 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task More_values_than_memory_can_be_listed_by_name_and_deleted()
-    {
-        await PutAsync(keys: 30, valueBytes: MiB);
-        var first = (await _etcd.Kv.RangeAsync(new RangeRequest(AllKeys) { Limit = 1 })).Kvs[0];
-
-        await Consul.OkAsync("GET kv/?keys");
-        var put = await _etcd.Kv.PutAsync(new PutRequest { Key = first.Key, PrevKv = true });
-        var delete = new DeleteRangeRequest
-        {
-            Key = AllKeys.Key,
-            RangeEnd = AllKeys.RangeEnd,
-            PrevKv = true,
-        };
-        var error = await Assert.ThrowsAsync<RpcException>(() => _etcd.Kv.DeleteRangeAsync(delete).ResponseAsync);
-
-        Assert.Equal(first, put.PrevKv);
-        Assert.Contains("the write was applied", error.Status.Detail, StringComparison.Ordinal);
-        Assert.Equal(0, (await _etcd.Kv.RangeAsync(AllKeys)).Count);
-        await WaitUntilReleasedAsync();
-    }
-
-    [Fact]
     public async Task A_reply_that_waits_in_a_WebSocket_stays_charged()
     {
-        await PutAsync(keys: 8, valueBytes: MiB);
+        await PutAsync(keys: 1, valueBytes: 8 * MiB);
         using var socket = new ClientWebSocket();
         await socket.ConnectAsync(new Uri($"ws://{_others.Http.Authority}/v3/kv/range"), CancellationToken.None);
         var request = Encoding.UTF8.GetBytes(JsonFormatter.Default.Format(AllKeys));
@@ -210,21 +184,6 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         var filter = Uri.EscapeDataString(string.Join(" or ", Enumerable.Repeat(clause, 16)));
 
         await Consul.FailsAsync($"GET catalog/nodes?filter={filter}", 500, "The store is overloaded");
-    }
-
-    [Fact]
-    public async Task Even_a_short_pattern_on_a_short_text_is_a_large_read()
-    {
-        using var connection = OpenConnection();
-        using var account = connection.OpenRequest();
-
-        Assert.True(await account.RunAsync(MatchAsync, CancellationToken.None));
-
-        Task<bool> MatchAsync()
-        {
-            using var pattern = new GoPattern("a", "filter", account);
-            return Task.FromResult(pattern.IsMatch("a") && account.Scheduler.IsLargeRead);
-        }
     }
 
     [Fact]
@@ -472,7 +431,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_large_read_that_starts_again_returns_the_whole_result_once()
+    public async Task A_read_of_many_keys_returns_them_all_and_releases_its_memory()
     {
         await PutAsync(ManyKeys, valueBytes: 1);
 
@@ -495,47 +454,6 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         Assert.True(await stream.ResponseStream.MoveNext() && await stream.ResponseStream.MoveNext());
         Assert.Equal(ManyKeys, stream.ResponseStream.Current.Events.Count);
         await WaitUntilReleasedAsync();
-    }
-
-    [Fact]
-    public async Task Callers_take_turns_with_large_reads_and_a_client_that_leaves_loses_its_turn()
-    {
-        var queue = new FairQueue("test", maxThreads: 1);
-        var order = new List<string>();
-        using var release = new ManualResetEventSlim();
-        using var leaves = new CancellationTokenSource();
-        var running = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-
-        // A read that finds the queue idle may continue on its own thread.
-        while (!running.Task.IsCompleted)
-        {
-            await Task.WhenAny(running.Task, Task.Run(OccupyAsync));
-        }
-
-        Task[] reads = [ReadAsync("a"), ReadAsync("a"), ReadAsync("a"), ReadAsync("b")];
-        var left = queue.WaitAsync("c", leaves.Token);
-        await leaves.CancelAsync();
-        release.Set();
-        await Task.WhenAll(reads);
-
-        Assert.Equal(["a", "b", "a", "a"], order);
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => left);
-
-        async Task OccupyAsync()
-        {
-            await queue.WaitAsync("first", CancellationToken.None);
-            if (!Thread.CurrentThread.IsThreadPoolThread)
-            {
-                running.SetResult();
-                release.Wait();
-            }
-        }
-
-        async Task ReadAsync(string caller)
-        {
-            await queue.WaitAsync(caller, CancellationToken.None).ConfigureAwait(false);
-            order.Add(caller);
-        }
     }
 
     [Fact]

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
+using System.IO.Compression;
 using System.IO.Pipelines;
 using System.Net;
 using System.Net.Http.Headers;
@@ -198,6 +199,7 @@ public sealed class MalformedInputTests : IAsyncLifetime
     [Theory]
     [InlineData("/etcdserverpb.Watch/Watch")]
     [InlineData("/etcdserverpb.Lease/LeaseKeepAlive")]
+    [InlineData("/etcdserverpb.KV/Put")]
     public async Task An_unknown_payload_format_fails_the_stream(string method)
     {
         const byte format = 7;
@@ -215,6 +217,56 @@ public sealed class MalformedInputTests : IAsyncLifetime
         Assert.Equal("8", status);
         Assert.Contains("exceeds", text, StringComparison.Ordinal);
         await AssertHealthyAsync();
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(3)]
+    [InlineData(7)]
+    [InlineData(16)]
+    public async Task A_unary_call_needs_exactly_one_message(int bodyBytes)
+    {
+        var put = Message(new PutRequest { Key = Bytes("k") }.ToByteArray());
+        byte[] twice = [.. put, .. put];
+
+        var (status, _) = await PostAsync("/etcdserverpb.KV/Put", twice[..bodyBytes]);
+
+        Assert.Equal(("13", 1), (status, _api.Store.View.Revision));
+        await AssertHealthyAsync();
+    }
+
+    [Theory]
+    [InlineData("gzip", 1_000, "0")]
+    [InlineData("gzip", 10_000_000, "8")]
+    [InlineData("deflate", 1_000, "13")]
+    [InlineData("identity", 1_000, "13")]
+    [InlineData("snappy", 1_000, "12")]
+    public async Task A_gzipped_request_must_say_so_and_keep_the_limit(string encoding, int valueBytes, string expected)
+    {
+        using var compressed = new MemoryStream();
+        await using (var gzip = new GZipStream(compressed, CompressionLevel.Fastest))
+        {
+            new PutRequest { Key = Bytes("k"), Value = ByteString.CopyFrom(new byte[valueBytes]) }.WriteTo(gzip);
+        }
+
+        byte[] body = [1, .. Message(compressed.ToArray())[1..]];
+        var (status, _) = await PostAsync("/etcdserverpb.KV/Put", body, ("grpc-encoding", encoding));
+
+        Assert.Equal(expected, status);
+        await AssertHealthyAsync();
+    }
+
+    [Fact]
+    public async Task The_member_ends_a_call_at_its_deadline_and_ignores_an_invalid_one()
+    {
+        var put = Message(new PutRequest { Key = Bytes("k") }.ToByteArray());
+        foreach (var timeout in (string[])["99999999H", "1x", "-1S", "S"])
+        {
+            Assert.Equal("0", (await PostAsync("/etcdserverpb.KV/Put", put, ("grpc-timeout", timeout))).Status);
+        }
+
+        _api.Store.Stall = new TaskCompletionSource();
+        Assert.Equal("4", (await PostAsync("/etcdserverpb.KV/Put", put, ("grpc-timeout", "50000u"))).Status);
     }
 
     [Fact]
@@ -257,7 +309,11 @@ public sealed class MalformedInputTests : IAsyncLifetime
         return message;
     }
 
-    private async Task<(string Status, string Text)> PostAsync(string method, byte[] body)
+    private async Task<(string Status, string Text)> PostAsync(
+        string method,
+        byte[] body,
+        params (string Name, string Value)[] headers
+    )
     {
         using var http = new HttpClient { Timeout = TimeSpan.FromSeconds(10) };
         using var request = new HttpRequestMessage(HttpMethod.Post, _api.Endpoint + method)
@@ -267,6 +323,7 @@ public sealed class MalformedInputTests : IAsyncLifetime
             Content = new ByteArrayContent(body),
         };
         request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
+        Array.ForEach(headers, header => request.Headers.Add(header.Name, header.Value));
         request.Headers.TE.Add(new TransferCodingWithQualityHeaderValue("trailers"));
         using var response = await http.SendAsync(request);
         await response.Content.ReadAsByteArrayAsync();

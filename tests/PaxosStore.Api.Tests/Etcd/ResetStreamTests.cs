@@ -1,8 +1,9 @@
 using Etcdserverpb;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
-using PaxosStore.Api.Etcd;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Json;
+using PaxosStore.Api.Etcd.Metrics;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Etcd;
@@ -13,49 +14,27 @@ namespace PaxosStore.Api.Tests.Etcd;
 /// </summary>
 public sealed class ResetStreamTests
 {
-    [Fact]
-    public async Task A_client_reset_is_treated_as_a_cancellation()
+    [Theory]
+    [InlineData(MethodType.DuplexStreaming, StatusCode.Cancelled, 0)]
+    [InlineData(MethodType.ServerStreaming, StatusCode.Internal, 1)]
+    public async Task Only_a_call_that_reads_from_its_client_takes_an_IO_error_for_a_reset(
+        MethodType type,
+        StatusCode expected,
+        int loggedLines
+    )
     {
         await using var api = await ApiHost.StartAsync();
-        var interceptor = api.Services.GetRequiredService<CallInterceptor>();
+        var contract = EtcdMethods.Describe<WatchRequest, WatchResponse>(type, "etcdserverpb.Watch", "Watch");
+        var method = new EtcdMethod(contract, api.Services.GetRequiredService<GrpcMetrics>());
+        var path = api.Services.GetRequiredService<CallPath>();
         using var request = new TestRequest();
-        var call = new GatewayCall(
-            "/etcdserverpb.Watch/Watch",
-            request.CreateHttpContext(),
-            "",
-            CancellationToken.None
-        );
+        var call = new GatewayCall(method.FullName, request.CreateHttpContext(), "", CancellationToken.None);
 
         var error = await Assert.ThrowsAsync<RpcException>(() =>
-            interceptor.DuplexStreamingServerHandler<WatchRequest, WatchResponse>(null!, null!, call, (_, _, _) =>
-                throw new IOException("The client reset the request stream.")
-            )
+            path.ServeStreamAsync(method, request: null, call, () => throw new IOException("reset, or a disk error"))
         );
 
-        Assert.Equal(StatusCode.Cancelled, error.StatusCode);
-        Assert.Empty(api.Log.Lines());
-    }
-
-    [Fact]
-    public async Task A_disk_error_is_still_logged_as_a_server_error()
-    {
-        await using var api = await ApiHost.StartAsync();
-        var interceptor = api.Services.GetRequiredService<CallInterceptor>();
-        using var request = new TestRequest();
-        var call = new GatewayCall(
-            "/etcdserverpb.Maintenance/Status",
-            request.CreateHttpContext(),
-            "",
-            CancellationToken.None
-        );
-
-        var error = await Assert.ThrowsAsync<RpcException>(() =>
-            interceptor.UnaryServerHandler<StatusRequest, StatusResponse>(new StatusRequest(), call, (_, _) =>
-                throw new IOException("no space left on device")
-            )
-        );
-
-        Assert.Equal(StatusCode.Internal, error.StatusCode);
-        Assert.Single(api.Log.Lines());
+        Assert.Equal(expected, error.StatusCode);
+        Assert.Equal(loggedLines, api.Log.Lines().Length);
     }
 }

@@ -39,6 +39,9 @@ public sealed class ZooKeeperHost : IAsyncDisposable
     /// <summary>Gets the base address of <c>/commands</c> and the etcd API.</summary>
     public Uri Http { get; } = new($"http://127.0.0.1:{FreePorts.One()}");
 
+    /// <summary>Gets the services of the host.</summary>
+    public IServiceProvider Services => _app.Services;
+
     /// <summary>Gets the warnings and errors of the host.</summary>
     public FakeLoggerProvider Log { get; } = FakeLogs.Warnings();
 

@@ -1,4 +1,3 @@
-using System.Net;
 using Microsoft.Extensions.Options;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -82,11 +81,9 @@ internal sealed class Authenticator(
         CancellationToken disconnected
     )
     {
-        var address = (account.Connection.Remote as IPEndPoint)?.Address;
-        address = address is { IsIPv4MappedToIPv6: true } ? address.MapToIPv4() : address;
         return new CallerStore(store, this, gate, getCredentials, isLong, account, disconnected)
         {
-            Origin = new Author(source, address: address?.ToString() ?? ""),
+            Origin = new Author(source, address: account.Connection.RemoteAddress),
         };
     }
 

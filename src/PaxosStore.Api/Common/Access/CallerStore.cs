@@ -121,46 +121,57 @@ internal sealed class CallerStore(
     /// <exception cref="KvException">
     /// <see cref="IKvStore.ExecuteAsync"/> failed, or the credentials are invalid.
     /// </exception>
-    internal async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellation)
+    internal async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellation) =>
+        await account.LoadAsync(await ExecuteWithoutLoadingAsync(command, cancellation), cancellation);
+
+    /// <summary>Like <see cref="ExecuteAsync"/>, but leaves the result's large values to a streamed reply.</summary>
+    internal async ValueTask<KvResult> ExecuteWithoutLoadingAsync(KvCommand command, CancellationToken cancellation)
     {
         var renews = isLong && command is LeaseKeepAliveCommand;
         await gate.PassAsync(StartupGate.MaxHold, cancellation);
+
+        if (isLong)
+        {
+            account.Clock.BeginMessage();
+        }
 
         // A write can wait for seconds, and must not keep a view: nobody is charged for its old values.
         var before = store.View.Revision;
         for (var attempt = 1; ; attempt++)
         {
             var caller = renews && _renewsWithoutAuth ? Caller.Member : await AuthorizeAsync(command, cancellation);
+            await account.Clock.TakeTurnAsync(cancellation);
             var logged = ComparisonPlan.MayBeNeeded(store.View, command)
                 ? await account.CompareAheadAsync(store, command, cancellation)
                 : command;
-            account.Scheduler.OnWrite();
+            account.HasWritten = true;
+            KvResult result;
             try
             {
-                var result = await store.ExecuteAsync(logged with { Caller = caller, Origin = Origin }, cancellation);
-                Monitor.Audit.RecordCommand(this, command, before, result);
-
-                result = await account.LoadAsync(result, cancellation);
-                account.Charge((long)result.RecordCount * IReadBudget.RecordBytes, scannedBytes: 0);
-
-                // A renewal without a caller succeeds only while authentication is disabled.
-                if (renews && caller is null && _user is null)
-                {
-                    _renewsWithoutAuth = true;
-                }
-
-                return result;
+                result = await store.ExecuteAsync(logged with { Caller = caller, Origin = Origin }, cancellation);
             }
             catch (KvException e) when (attempt < Authenticator.MaxAttempts && IsOutdated(e.Code, caller))
             {
                 // The command was rejected because its user changed after the credentials were checked.
                 await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
+                continue;
             }
-            catch (Exception e) when (e is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })
+            catch (Exception e)
             {
-                Monitor.Audit.RecordCommand(this, command, before, result: null);
+                RecordFailure(command, before, e);
                 throw;
             }
+
+            Monitor.Audit.RecordCommand(this, command, before, result);
+            account.Charge((long)result.RecordCount * IReadBudget.RecordBytes, scannedBytes: 0);
+
+            // A renewal without a caller succeeds only while authentication is disabled.
+            if (renews && caller is null && _user is null)
+            {
+                _renewsWithoutAuth = true;
+            }
+
+            return result;
         }
     }
 
@@ -175,7 +186,7 @@ internal sealed class CallerStore(
     internal async ValueTask ExecuteVerifiedAsync(KvCommand command, CancellationToken cancellation)
     {
         var before = store.View.Revision;
-        account.Scheduler.OnWrite();
+        account.HasWritten = true;
         try
         {
             var result = await store.ExecuteAsync(
@@ -188,9 +199,9 @@ internal sealed class CallerStore(
             );
             Monitor.Audit.RecordCommand(this, command, before, result);
         }
-        catch (Exception e) when (e is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })
+        catch (Exception e)
         {
-            Monitor.Audit.RecordCommand(this, command, before, result: null);
+            RecordFailure(command, before, e);
             throw;
         }
     }
@@ -202,16 +213,23 @@ internal sealed class CallerStore(
     internal async ValueTask<CallerView> ReadAsync(ReadConsistency consistency, CancellationToken cancellation)
     {
         await gate.PassAsync(StartupGate.MaxHold, cancellation);
-        var view = await store.ReadAsync(consistency, cancellation);
-        if (account.Scheduler.IsLargeRead)
+        var isFresh = consistency == ReadConsistency.Linearizable;
+        var seen = await IdentifyAsync(await store.ReadAsync(consistency, cancellation), isFresh, cancellation);
+
+        // One barrier releases many reads at once, and only now is their user known.
+        var turn = account.Clock.TakeTurnAsync(cancellation);
+        var waits = !turn.IsCompleted;
+        await turn;
+        if (waits)
         {
-            // A waiting read must not keep an old view in memory.
-            await account.Scheduler.WaitForTurnAsync(cancellation);
-            view = store.View;
+            // Garbage collection may have freed values of the older view meanwhile.
+            seen = await IdentifyAsync(store.View, isFresh, cancellation);
         }
 
-        var seen = await IdentifyAsync(view, isFresh: consistency == ReadConsistency.Linearizable, cancellation);
-        return seen with { View = account.Meter(seen.View) };
+        return seen with
+        {
+            View = account.Meter(seen.View),
+        };
     }
 
     /// <summary>Returns a linearizable view after authorizing <paramref name="op"/> against it.</summary>
@@ -309,6 +327,26 @@ internal sealed class CallerStore(
 
         Authenticator.ThrowIfError(latest.Check(seen.Caller, command));
         return seen.Caller;
+    }
+
+    private void RecordFailure(KvCommand command, long before, Exception error)
+    {
+        if (error is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })
+        {
+            Monitor.Audit.RecordCommand(this, command, before, result: null);
+        }
+
+        // The ZooKeeper API reports a full store itself, because one of its commands holds many writes.
+        var connection = account.Connection;
+        switch ((error as KvException)?.Code)
+        {
+            case KvErrorCode.Overloaded:
+                connection.Refusals.TableFull(connection.Remote, "waiting writes");
+                break;
+            case KvErrorCode.NoSpace or KvErrorCode.NoMemory when Origin.Source != ChangeSource.ZooKeeper:
+                connection.Refusals.StoreFull(connection.Remote);
+                break;
+        }
     }
 
     private async ValueTask TrySignInAsync()

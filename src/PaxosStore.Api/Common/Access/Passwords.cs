@@ -6,7 +6,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Hashes and verifies passwords. bcrypt is deliberately slow, so callers take turns on a few threads. An
+/// Hashes and verifies passwords. bcrypt is deliberately slow, so callers take turns in the fair queue. An
 /// HMAC of each recently verified password is cached to speed up repeated sign-ins.
 /// </summary>
 internal sealed class Passwords(IOptions<CommonOptions> options)
@@ -16,7 +16,6 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
 
     // The key is random per process, so the cached digests are useless outside it.
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
-    private readonly FairQueue _queue = new("passwords", Math.Max(1, Environment.ProcessorCount - 1));
     private readonly Lock _gate = new();
     private readonly Dictionary<string, byte[]> _cache = new(StringComparer.Ordinal);
     private readonly Queue<string> _order = new();
@@ -69,20 +68,9 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
         }
     }
 
-    private async Task<T> RunAsync<T>(Func<T> work, RequestAccount account, CancellationToken cancellation)
+    private static async Task<T> RunAsync<T>(Func<T> work, RequestAccount account, CancellationToken cancellation)
     {
-        // The request keeps its view while it waits.
-        var connection = account.Connection;
-        connection.OnWaiting(true);
-        try
-        {
-            await _queue.WaitAsync(connection.Caller, cancellation).ConfigureAwait(false);
-        }
-        finally
-        {
-            connection.OnWaiting(false);
-        }
-
+        await account.Clock.TakeSlowTurnAsync(cancellation, "password").ConfigureAwait(false);
         var result = work();
 
         // The rest of the request must not occupy the queue's thread.

@@ -10,6 +10,7 @@ internal sealed class ApiReporter(
     IOptions<CommonOptions> options,
     IKvStore store,
     RequestMonitor monitor,
+    RefusalLog refusals,
     UserActivity activity,
     CallerCertificates callers,
     BlockedPorts blocked,
@@ -83,6 +84,7 @@ internal sealed class ApiReporter(
         )
         {
             LacksDefaultToken = LacksDefaultToken(),
+            Refusals = refusals.GetRecent(),
             RequestsPerSecond = Math.Round(rows.Sum(row => row.Counts.Requests) / seconds, 2),
             Requests = monitor.Times.Read(now),
             Clients = [.. clients.OrderByDescending(client => client.Requests).Take(MaxClients)],

@@ -19,13 +19,9 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
 
     public RefusalLog Log => log;
 
-    public FairQueue LargeReads { get; } = new("large reads", maxThreads: Math.Max(1, Environment.ProcessorCount / 2));
+    public TimeLedger Ledger { get; } = new();
 
-    /// <summary>
-    /// Gets the queue of the reads that wait for the disk on their own thread: those of the history files, and those
-    /// that visit every value. Among the large reads, one of them would hold up every list for minutes.
-    /// </summary>
-    public FairQueue FileScans { get; } = new("file scans", maxThreads: Math.Max(1, Environment.ProcessorCount / 4));
+    public FairQueue SlowTurns { get; } = new(Environment.ProcessorCount);
 
     public DiskThreads DiskThreads { get; } = new();
 
@@ -130,8 +126,6 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
             {
                 await http.Response.BodyWriter.FlushAsync(CancellationToken.None);
             }
-
-            await request.Scheduler.YieldIfDueAsync();
         }
 
         private static long GetHeaderLength(HttpContext http)

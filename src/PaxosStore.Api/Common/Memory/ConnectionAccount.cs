@@ -75,7 +75,12 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>Gets the name for which shared queues and tables count: the user, or else the address.</summary>
     public string Caller => Owner.Length > 0 ? Owner : Address;
 
-    protected override string Address => field ??= (Remote as IPEndPoint)?.Address.ToString() ?? "";
+    /// <summary>Gets the client's IP address, or an empty string.</summary>
+    public string RemoteAddress => field ??= (Remote as IPEndPoint)?.Address.ToString() ?? "";
+
+    public RefusalLog Refusals => _accounts.Log;
+
+    protected override string Address => RemoteAddress;
 
     protected override bool IsStalled =>
         _waitingRequests > 0 && _accounts.Time.GetElapsedTime(_waitingSince) > StallTime;
@@ -163,11 +168,13 @@ internal sealed class ConnectionAccount : MemoryHolder
         CloseForResets();
     }
 
-    /// <summary>Opens the account of a request, or of a stream of requests.</summary>
+    /// <summary>Opens the account of a request, or of a stream of requests, and begins to time it.</summary>
     public RequestAccount OpenRequest()
     {
         _usedAt = _accounts.Time.GetTimestamp();
-        return new RequestAccount(this, _accounts);
+        var request = new RequestAccount(this, _accounts);
+        ThreadTurn.Enter(request.Clock);
+        return request;
     }
 
     /// <summary>Makes the connection's memory count for a user.</summary>
@@ -223,13 +230,18 @@ internal sealed class ConnectionAccount : MemoryHolder
             return true;
         }
 
+        Evict();
+        return false;
+    }
+
+    /// <summary>Closes the connection, because the member needs its memory.</summary>
+    public void Evict()
+    {
         if (!IsClosed)
         {
             Close();
             OnCancelled();
         }
-
-        return false;
     }
 
     /// <summary>Reports that a request may have input that it has not read yet.</summary>
@@ -249,7 +261,7 @@ internal sealed class ConnectionAccount : MemoryHolder
     }
 
     /// <summary>
-    /// Reports that a request starts or stops waiting: for its client, its write or a thread that checks passwords. It
+    /// Reports that a request starts or stops waiting: for its client, its write or its turn. It
     /// may keep a view meanwhile.
     /// </summary>
     public void OnWaiting(bool isWaiting)

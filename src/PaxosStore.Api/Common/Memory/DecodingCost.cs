@@ -25,11 +25,11 @@ internal static class DecodingCost
         return (3 * json.Length) + (fields * FieldBytes);
     }
 
-    /// <param name="getType">Returns the message's descriptor, which is slow to load at first.</param>
-    public static long OfProtobuf(in ReadOnlySequence<byte> message, Func<MessageDescriptor> getType) =>
+    /// <param name="empty">A message of the type. Its descriptor is slow to load at first.</param>
+    public static long OfProtobuf(in ReadOnlySequence<byte> message, IMessage empty) =>
         message.Length <= MaxUnscannedBytes
             ? 16 * message.Length
-            : (2 * message.Length) + (CountFields(message, getType(), depth: 0) * FieldBytes);
+            : (2 * message.Length) + (CountFields(message, empty.Descriptor, depth: 0) * FieldBytes);
 
     /// <summary>Counts the fields at all depths. The parser reports what is malformed.</summary>
     private static long CountFields(in ReadOnlySequence<byte> message, MessageDescriptor type, int depth)

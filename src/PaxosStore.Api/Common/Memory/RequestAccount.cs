@@ -37,12 +37,19 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
     // The work of any message or read of a stream. The charge of the stream covers its memory.
     private const long MessageBytes = 256;
 
+    private const long MaxPooledDecodingBytes = 2 << 20;
+
     private readonly IMeasurement? _measurement = Metering.Meter?.Invoke(MeteredWork.Request);
     private long _chargedBytes;
     private Part _input;
     private Part _read;
     private Part _reply;
     private long _reservedBytes;
+
+    // A handler is charged for all that it reads. A stream keeps its views for long, and is charged for single reads.
+    private bool _isHandler;
+    private bool _isReading;
+    private CancellationToken _disconnected;
 
     // Whether a read runs whose caller will fetch its cold values, and those values.
     private bool _defersValues;
@@ -53,7 +60,10 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
     /// <summary>Gets or sets what names the request for <see cref="Metering"/>.</summary>
     public object Subject { get; set; } = typeof(RequestAccount);
 
-    public RequestScheduler Scheduler { get; } = new(connection, member);
+    public RequestClock Clock { get; } = new(connection, member.Ledger, member.SlowTurns);
+
+    /// <summary>Gets or sets whether the request has written, so that a refusal leaves its outcome open.</summary>
+    public bool HasWritten { get; set; }
 
     /// <summary>Gets whether a charged reply waits for the client.</summary>
     public bool IsSending { get; private set; }
@@ -108,7 +118,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
     public async ValueTask BeginDecodingAsync(long bytes)
     {
         Charge(0, bytes);
-        await Scheduler.WaitIfLargeAsync();
+        await (
+            bytes > MaxPooledDecodingBytes ? Clock.TakeSlowTurnAsync(_disconnected) : Clock.TakeTurnAsync(_disconnected)
+        );
         ChargeInput(bytes);
     }
 
@@ -122,20 +134,48 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
         TryResize(ref _input, 0);
     }
 
-    /// <inheritdoc cref="RequestScheduler.RunAsync"/>
-    public Task<T> RunAsync<T>(Func<Task<T>> handler, CancellationToken disconnected) =>
-        Scheduler.RunAsync(this, handler, disconnected);
+    /// <summary>Completes when the request's handler may run. All that it then reads from a view is charged.</summary>
+    /// <param name="operation">The <see cref="RequestClock.Operation"/>.</param>
+    /// <param name="disconnected">Signals that the client has left.</param>
+    public ValueTask AdmitAsync(string operation, CancellationToken disconnected)
+    {
+        _isHandler = true;
+        _isReading = true;
+        _disconnected = disconnected;
+        Clock.Operation = operation;
+        return Clock.TakeTurnAsync(disconnected);
+    }
 
     /// <summary>
     /// Runs one read of a stream, as <see cref="FetchAsync"/> does. Its result stays charged until
     /// <see cref="EndRead"/> or the next read.
     /// </summary>
-    public ValueTask<T> ReadAsync<TState, T>(
+    public async ValueTask<T> ReadAsync<TState, T>(
         TState state,
         Func<TState, IReadBudget, T> read,
         CancellationToken disconnected,
         ValueUse use = ValueUse.Inspects
-    ) => Scheduler.ReadAsync(this, state, read, use, disconnected);
+    )
+    {
+        EndRead();
+        if (!_isHandler)
+        {
+            HasWritten = false;
+            _disconnected = disconnected;
+            Clock.BeginMessage();
+        }
+
+        await Clock.TakeTurnAsync(disconnected);
+        _isReading = true;
+        try
+        {
+            return await FetchAsync(state, read, disconnected, use);
+        }
+        finally
+        {
+            _isReading = _isHandler;
+        }
+    }
 
     /// <summary>
     /// Runs a read that is part of a handler, and completes when its large values are in memory. A value in the page
@@ -154,6 +194,28 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
         return cold is null ? new(result) : FetchColdAsync(state, read, use, result, cold, bytesBefore, disconnected);
     }
 
+    /// <summary>Waits for the disk, and then for the request's next turn.</summary>
+    /// <exception cref="KvException">A value can't be read.</exception>
+    public async ValueTask FetchAsync(ColdValues cold, CancellationToken disconnected)
+    {
+        try
+        {
+            await cold.FetchAsync(member, connection, disconnected);
+        }
+        catch (KvException e) when (e.IsValueFreed && _isHandler)
+        {
+            // The client may have named no revision, so "compacted" would be wrong. It can simply ask again.
+            member.Log.ValueFreed(connection.Remote);
+            throw Refuse(KvErrorCode.Overloaded);
+        }
+        catch (KvException e) when (HasWritten)
+        {
+            throw Refuse(e.Code);
+        }
+
+        await Clock.TakeTurnAsync(disconnected);
+    }
+
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Load(LargeValue value)
     {
@@ -168,60 +230,48 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
         }
 
         var buffer = GC.AllocateUninitializedArray<byte>(value.Length);
-
-        // After one miss, the cache is not asked again. Linux begins to read at each miss, so a list would fill the
-        // queue of the disk with its values, ahead of every other request.
-        if (_cold is { HasMissing: true } || !value.TryCopyCached(buffer))
-        {
-            (_cold ??= new ColdValues()).Add(value, buffer);
-        }
-
+        ColdValues.CopyOrAdd(ref _cold, value, buffer);
         return buffer;
     }
-
-    /// <inheritdoc/>
-    public void BeginFileScan() => Scheduler.RequireFileScan();
 
     /// <summary>Reads the large values of a write's result, and charges them.</summary>
     /// <exception cref="KvException">They can't be read. The error says that the write was applied.</exception>
     public ValueTask<KvResult> LoadAsync(KvResult result, CancellationToken disconnected) =>
-        result.NeedsLoading() ? LoadLargeAsync(result, disconnected) : new(result);
+        result.NeedsLoading()
+            ? FetchAsync(result, static (result, budget) => result.Load(budget), disconnected, ValueUse.PassesOn)
+            : new(result);
 
     /// <summary>Returns the view with this budget, unless the request is a stream that meters its own reads.</summary>
-    public KvView Meter(KvView view) => Scheduler.IsReading ? view.WithBudget(this) : view;
+    public KvView Meter(KvView view) => _isReading ? view.WithBudget(this) : view;
 
     /// <inheritdoc/>
     public void Charge(long allocatedBytes, long scannedBytes)
     {
-        if (!Scheduler.IsReading)
+        if (!_isReading)
         {
             return;
         }
 
         _measurement?.Charge(allocatedBytes + scannedBytes);
-        Scheduler.CountWork(allocatedBytes + scannedBytes);
-        Grow(ref _read, allocatedBytes);
+        Clock.PauseIfOverdue(_disconnected);
+        if (allocatedBytes > 0)
+        {
+            Grow(ref _read, allocatedBytes);
+        }
     }
-
-    /// <summary>Makes the request wait for its turn, because it will visit the whole state.</summary>
-    public Task BeginFullScanAsync(CancellationToken disconnected) => Scheduler.WaitForFileScanAsync(disconnected);
-
-    /// <summary>Reports a scan of the whole state. It holds one value at a time, and pays with its turn.</summary>
-    public void OnFullScan(KvView view) => _measurement?.Charge(view.Used.Bytes);
 
     /// <summary>Charges an object that is slow to build, and that the request keeps until it ends.</summary>
     /// <exception cref="KvException">The member has no memory for it.</exception>
     public void ChargeCompilation(long bytes)
     {
-        Scheduler.CountWork(bytes);
         if (!TryCharge(bytes))
         {
-            throw new KvException(
-                KvErrorCode.Overloaded,
-                Scheduler.HasWritten ? KvOutcome.Unknown : KvOutcome.DidNotHappen
-            );
+            throw Refuse(KvErrorCode.Overloaded);
         }
     }
+
+    /// <summary>Leaves what was read so far charged until the request ends, whatever it reads next.</summary>
+    public void KeepRead() => _read = default;
 
     /// <summary>Releases the result of a read, after the reply has copied it.</summary>
     public void EndRead()
@@ -237,7 +287,6 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
     {
         // A reply can repeat records, so it can be far larger than its read.
         _measurement?.Charge(bytes);
-        Scheduler.CountWork(bytes);
         var reserved = Math.Min(Math.Min(bytes, _reservedBytes), _read.ChargedBytes);
         _reservedBytes -= reserved;
         _read = new Part(_read.Bytes - reserved, _read.ChargedBytes - reserved);
@@ -283,6 +332,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
 
     public void Dispose()
     {
+        Clock.End();
         EndReply();
         connection.Release(Interlocked.Exchange(ref _chargedBytes, 0));
         _measurement?.Check(Subject);
@@ -320,18 +370,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
     {
         while (cold.HasMissing)
         {
-            // The request keeps its view meanwhile.
-            connection.OnWaiting(true);
-            try
-            {
-                await cold.FetchAsync(member, connection.Caller, disconnected);
-            }
-            finally
-            {
-                connection.OnWaiting(false);
-            }
-
-            await Scheduler.WaitIfLargeAsync();
+            await FetchAsync(cold, disconnected);
             if (use == ValueUse.Inspects)
             {
                 // The new run charges the same buffers again.
@@ -343,25 +382,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
         return result;
     }
 
-    private async ValueTask<KvResult> LoadLargeAsync(KvResult result, CancellationToken disconnected)
-    {
-        try
-        {
-            return await ReadAsync(
-                result,
-                static (result, budget) => result.Load(budget),
-                disconnected,
-                ValueUse.PassesOn
-            );
-        }
-        catch (KvException e)
-        {
-            var code = e.Code is KvErrorCode.ValueDamaged or KvErrorCode.ReplyTooLarge
-                ? e.Code
-                : KvErrorCode.Overloaded;
-            throw new KvException(code, KvOutcome.Unknown);
-        }
-    }
+    private KvException Refuse(KvErrorCode code) => new(code, HasWritten ? KvOutcome.Unknown : KvOutcome.DidNotHappen);
 
     // The connection, its input and the other clients always take a part.
     private bool CanEverFit(long bytes) =>
@@ -369,15 +390,16 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
 
     private void Grow(ref Part part, long bytes)
     {
-        var canEverFit = CanEverFit(bytes);
-        if (canEverFit && TryResize(ref part, part.Bytes + bytes))
+        if (!CanEverFit(bytes))
         {
-            return;
+            connection.OnRefused();
+            throw Refuse(KvErrorCode.ReplyTooLarge);
         }
 
-        throw Scheduler.HasWritten
-            ? new KvException(KvErrorCode.Overloaded, KvOutcome.Unknown)
-            : new KvException(canEverFit ? KvErrorCode.Overloaded : KvErrorCode.ReplyTooLarge);
+        if (!TryResize(ref part, part.Bytes + bytes))
+        {
+            throw Refuse(KvErrorCode.Overloaded);
+        }
     }
 
     /// <summary>Charges a sixteenth ahead, so that a part that grows in small steps seldom takes a lock.</summary>

@@ -192,7 +192,7 @@ internal sealed class CheckRunner(
             if (scheduled.IsAlias)
             {
                 // It reads all checks of a node, and there may be as many aliases.
-                await accounts.LargeReads.WaitAsync(ProbeMemory.User, stopping);
+                await accounts.SlowTurns.WaitAsync(new Flow(ProbeMemory.User, "alias check"), stopping);
             }
 
             var catalog = new CatalogView(store.View);

@@ -49,7 +49,8 @@ internal sealed class DnsResponder(
         {
             account.ChargeInput(QueryBytes);
             await gate.PassAsync(MaxHold, CancellationToken.None);
-            return await account.RunAsync(() => AnswerAsync(query, protocol, client, account), timeout.Token);
+            await account.AdmitAsync("DNS", timeout.Token);
+            return await AnswerAsync(query, protocol, client, account);
         }
         catch (Exception e) when (e is KvException or OperationCanceledException)
         {

@@ -94,27 +94,21 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
             return;
         }
 
-        var entry = (await LoadAsync(call, [found]))[0];
         if (!call.Has("raw"))
         {
-            await call.WriteJsonAsync<KvPair[]>([new KvPair(entry)]);
+            await WriteEntriesAsync(call, [found]);
             return;
         }
 
         call.SetHeader("X-Content-Type-Options", "nosniff");
         call.SetHeader("Content-Security-Policy", "sandbox");
-        await call.WriteAsync(entry.Value ?? default, "text/plain");
+        await call.WriteAsync(found.Stored ?? default, "text/plain");
     }
 
-    private static async Task WriteEntriesAsync(ConsulCall call, ConsulEntry[] entries) =>
-        await call.WriteJsonAsync(Array.ConvertAll(await LoadAsync(call, entries), entry => new KvPair(entry)));
-
-    private static ValueTask<ConsulEntry[]> LoadAsync(ConsulCall call, ConsulEntry[] entries) =>
-        call.Account.FetchAsync(
-            entries,
-            static (entries, budget) => Array.ConvertAll(entries, entry => entry.Load(budget)),
-            call.Aborted,
-            ValueUse.PassesOn
+    private static Task WriteEntriesAsync(ConsulCall call, IEnumerable<ConsulEntry> entries) =>
+        call.StreamJsonAsync(
+            reply => reply.WriteArrayAsync(entries, reply.WriteKey),
+            entries.Select(entry => entry.Stored ?? default)
         );
 
     private static BlockingResult List(ConsulCall call, CallerView state, byte[] prefix)
@@ -124,23 +118,16 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         var lastChange = state.View.LastChange(range);
         var index = lastChange > 0 ? lastChange : LastChangeOfAnyKey(state);
         var catalog = new CatalogView(state.View);
-        return Result(index, range, () => WriteListAsync(call, ReadEntries(), prefix.Length));
+        return Result(index, range, () => WriteListAsync(call, catalog.SelectKeys(prefix, MayRead), prefix.Length));
 
-        ConsulEntry[] ReadEntries() =>
-            [
-                .. catalog
-                    .Keys(prefix)
-                    .Where(entry =>
-                        state.Check(KeyRange.SingleKey(UnderRoot(state, entry.Key.Span))) == KvErrorCode.None
-                    ),
-            ];
+        bool MayRead(ReadOnlyMemory<byte> key) => state.Check(KeyRange.SingleKey(key)) == KvErrorCode.None;
     }
 
-    private static Task WriteListAsync(ConsulCall call, ConsulEntry[] entries, int prefixLength)
+    private static Task WriteListAsync(ConsulCall call, IEnumerable<ConsulEntry> entries, int prefixLength)
     {
         var isKeysOnly = call.Has("keys");
         var allowsEmpty = isKeysOnly && prefixLength == 0;
-        if (entries.Length == 0 && !allowsEmpty)
+        if (!entries.Any() && !allowsEmpty)
         {
             return call.WriteEmptyAsync(StatusCodes.Status404NotFound);
         }
@@ -152,12 +139,29 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
 
         // Consul accepts the misspelled parameter too.
         var separator = Encoding.UTF8.GetBytes(call.Parameter("separator").IfEmpty(call.Parameter("seperator")));
-        return call.WriteJsonAsync(entries.Select(entry => CutAfterSeparator(entry.Key.Span)).Distinct().ToArray());
+        return call.StreamJsonAsync(
+            reply => reply.WriteArrayAsync(GetNames(), reply.Json.WriteStringValue),
+            values: []
+        );
+
+        // The keys are sorted, so equal names follow each other.
+        IEnumerable<string> GetNames()
+        {
+            string? last = null;
+            foreach (var entry in entries)
+            {
+                call.Account.Charge(allocatedBytes: 0, entry.Key.Length);
+                var name = CutAfterSeparator(entry.Key.Span);
+                if (name != last)
+                {
+                    yield return last = name;
+                }
+            }
+        }
 
         string CutAfterSeparator(ReadOnlySpan<byte> key)
         {
             var offset = separator.Length == 0 ? -1 : key[prefixLength..].IndexOf(separator);
-            call.Account.Charge(2L * key.Length, 0);
             return Encoding.UTF8.GetString(offset < 0 ? key : key[..(prefixLength + offset + separator.Length)]);
         }
     }

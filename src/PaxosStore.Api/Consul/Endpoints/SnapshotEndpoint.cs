@@ -37,7 +37,7 @@ internal sealed class SnapshotEndpoint(IStoreAdmin admin, ConsulStore store) : I
 
         store.SetQueryHeaders(call, view.Revision, consistency);
 
-        await call.Account.BeginFullScanAsync(call.Aborted);
+        await call.Account.Clock.TakeSlowTurnAsync(call.Aborted);
         using var backup = admin.OpenBackup();
         store.ForCaller(call).RecordBackup();
         using var abort = backup.Cancelled.Register(call.Abort);

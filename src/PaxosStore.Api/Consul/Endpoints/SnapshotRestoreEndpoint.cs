@@ -83,7 +83,7 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store, IOptions<Common
         try
         {
             var file = await ReadStateFileAsync(call);
-            await call.Account.BeginFullScanAsync(call.Aborted);
+            await call.Account.Clock.TakeSlowTurnAsync(call.Aborted);
             ReadAt read = (offset, into) => file.AsSpan((int)offset, into.Length).CopyTo(into);
             KvBackupReader.CheckHash(read, file.Length);
             return new KvBackupReader(read, file.Length - SHA256.HashSizeInBytes).CreateImage(isMigration: false);

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Consul.Http;
 using PaxosStore.Api.Consul.Model;
@@ -31,24 +32,61 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
         var isReadOnly = !body.Any(operation => operation.Content.IsWrite);
         var (ops, errors) = Translate(body);
         var early = Array.FindAll(errors, error => !body[error.OpIndex].Content.FailsWhenApplied);
-        var reply =
-            early.Length > 0 ? new TxnReply(Results: null, early) : await RunAsync(call, ops, errors, isReadOnly);
-        var statusCode = reply.Errors is null ? StatusCodes.Status200OK : StatusCodes.Status409Conflict;
-        if (!isReadOnly)
+        var outcome = early.Length > 0 ? new Outcome([], early) : await RunAsync(call, ops, errors, isReadOnly);
+        ReadConsistency? consistency = isReadOnly ? store.GetConsistency(call) : null;
+        if (consistency is { } read)
         {
-            await call.WriteJsonAsync(reply, statusCode);
+            store.SetLeaderHeaders(call, read);
+        }
+
+        await call.StreamJsonAsync(
+            reply => WriteAsync(reply, outcome, consistency),
+            outcome.Results.OfType<ConsulEntry>().Select(entry => entry.Stored ?? default),
+            outcome.Errors is null ? StatusCodes.Status200OK : StatusCodes.Status409Conflict
+        );
+    }
+
+    /// <summary>Only a read-only transaction has a consistency, and its reply adds the metadata of a query.</summary>
+    private async ValueTask WriteAsync(JsonReply reply, Outcome outcome, ReadConsistency? consistency)
+    {
+        var json = reply.Json;
+        json.WriteStartObject();
+        json.WritePropertyName("Results");
+        if (outcome.Errors is null)
+        {
+            await reply.WriteArrayAsync(outcome.Results, entry => WriteResult(reply, entry));
+        }
+        else
+        {
+            json.WriteNullValue();
+        }
+
+        json.WritePropertyName("Errors");
+        await reply.WriteAsync(outcome.Errors);
+        if (consistency is { } read)
+        {
+            var status = store.Status;
+            json.WriteNumber("Index", 0);
+            json.WriteNumber("LastContact", (long)ConsulStore.GetStaleness(status, read).TotalNanoseconds);
+            json.WriteBoolean("KnownLeader", status.LeaderId != 0);
+            json.WriteString("ConsistencyLevel", "");
+        }
+
+        json.WriteEndObject();
+    }
+
+    private void WriteResult(JsonReply reply, TxnEntry entry)
+    {
+        if (entry is not ConsulEntry key)
+        {
+            JsonSerializer.Serialize(reply.Json, Describe(entry), ConsulJson.Contract<TxnItem>());
             return;
         }
 
-        var status = store.Status;
-        var consistency = store.GetConsistency(call);
-        store.SetLeaderHeaders(call, consistency);
-        var queryReply = new ReadOnlyTxnReply(reply.Results, reply.Errors)
-        {
-            KnownLeader = status.LeaderId != 0,
-            LastContact = (long)ConsulStore.GetStaleness(status, consistency).TotalNanoseconds,
-        };
-        await call.WriteJsonAsync(queryReply, statusCode);
+        reply.Json.WriteStartObject();
+        reply.Json.WritePropertyName("KV");
+        reply.WriteKey(key);
+        reply.Json.WriteEndObject();
     }
 
     private static (ImmutableArray<ConsulOp> Ops, TxnError[] Errors) Translate(TxnOperation[] body)
@@ -72,7 +110,7 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
         return ([.. ops], [.. errors]);
     }
 
-    private async Task<TxnReply> RunAsync(
+    private async Task<Outcome> RunAsync(
         ConsulCall call,
         ImmutableArray<ConsulOp> ops,
         TxnError[] invalid,
@@ -89,7 +127,7 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
 
         var result = command.NeedsLog(state.View, state.Caller)
             ? (CatalogTxnResult)await store.ExecuteAsync(call, command)
-            : await EvaluateAsync(call, command, state);
+            : command.Evaluate(state.View, state.Caller);
         foreach (var denied in result.Failures.Where(failure => failure.Error == ConsulError.PermissionDenied).Take(1))
         {
             var caller = store.ForCaller(call);
@@ -103,22 +141,8 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
                 ?? TxnError.From(ops[(int)failure.Op], failure)
             )
             .ToArray();
-        return errors.Length > 0
-            ? new TxnReply(Results: null, errors)
-            : new TxnReply([.. result.Entries.Select(Describe)], Errors: null);
+        return errors.Length > 0 ? new Outcome([], errors) : new Outcome(result.Entries, Errors: null);
     }
-
-    private static ValueTask<CatalogTxnResult> EvaluateAsync(
-        ConsulCall call,
-        CatalogTxnCommand command,
-        CallerView state
-    ) =>
-        call.Account.FetchAsync(
-            command.Evaluate(state.View, state.Caller),
-            static (result, budget) => (CatalogTxnResult)result.Load(budget),
-            call.Aborted,
-            ValueUse.PassesOn
-        );
 
     private TxnItem Describe(TxnEntry entry)
     {
@@ -133,10 +157,12 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
                 var owner = new CatalogView(store.View).Service(check.Node, check.ServiceId)?.Record;
                 return new TxnItem(Check: HealthCheck.From(new(check, created, modified), TagsOrNull(owner)));
             default:
-                return new TxnItem(KV: new KvPair((ConsulEntry)entry));
+                throw new InvalidOperationException($"No reply for {entry.GetType().Name}.");
         }
 
         static string[]? TagsOrNull(CatalogService? service) =>
             service is { Tags.IsEmpty: false } ? [.. service.Tags] : null;
     }
+
+    private readonly record struct Outcome(IReadOnlyList<TxnEntry> Results, TxnError[]? Errors);
 }

@@ -3,29 +3,40 @@ using System.Net;
 using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Http;
 
 internal sealed partial class ConsulCall
 {
+    /// <summary>Gets the size of the reply's body, once it has been sent.</summary>
+    internal long ReplyLength { get; private set; }
+
     internal void SetHeader(string name, string value) => _http.Response.Headers[name] = value;
 
-    internal Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK)
+    /// <summary>Sends a model. A list is streamed item by item.</summary>
+    internal Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK) =>
+        StreamJsonAsync(reply => reply.WriteAsync(value), values: [], status);
+
+    /// <summary>Sends JSON of any size.</summary>
+    /// <param name="write">Writes one JSON value.</param>
+    /// <param name="values">The <see cref="ReplyStream.Values"/>.</param>
+    /// <param name="status">The status.</param>
+    internal async Task StreamJsonAsync(
+        Func<JsonReply, ValueTask> write,
+        IEnumerable<StoredValue> values,
+        int status = StatusCodes.Status200OK
+    )
     {
+        using var body = OpenReply("application/json", status);
+        body.Values = values;
         var isPretty = Has("pretty");
-        var body = new ReplyBuffer(Account);
-        using (var writer = new Utf8JsonWriter(body, new JsonWriterOptions { Indented = isPretty, IndentSize = 4 }))
-        {
-            JsonSerializer.Serialize(writer, value, ConsulJson.Contract<T>());
-        }
-
-        if (isPretty)
-        {
-            body.Write("\n"u8);
-        }
-
-        return SendAsync(body, "application/json", status);
+        var json = new Utf8JsonWriter(body, new JsonWriterOptions { Indented = isPretty, IndentSize = 4 });
+        await write(new JsonReply(json, body));
+        await json.DisposeAsync();
+        body.Write(isPretty ? "\n"u8 : []);
+        ReplyLength = body.Length;
+        await body.CompleteAsync();
     }
 
     internal Task WriteEmptyAsync(int status = StatusCodes.Status200OK) => WriteAsync(default, null, status);
@@ -33,15 +44,12 @@ internal sealed partial class ConsulCall
     internal Task WriteTextAsync(string text, string contentType, int status) =>
         WriteAsync(Encoding.UTF8.GetBytes(text), contentType, status);
 
-    internal Task WriteAsync(ReadOnlyMemory<byte> body, string? contentType, int status = StatusCodes.Status200OK)
+    internal async Task WriteAsync(StoredValue content, string? contentType, int status = StatusCodes.Status200OK)
     {
-        var buffer = new ReplyBuffer(Account);
-        if (!body.IsEmpty)
-        {
-            buffer.Write(body.Span);
-        }
-
-        return SendAsync(buffer, contentType, status);
+        using var body = OpenReply(contentType, status);
+        body.WriteValue(content);
+        ReplyLength = body.Length;
+        await body.CompleteAsync();
     }
 
     /// <summary>Redirects to another path with the same query.</summary>
@@ -67,14 +75,10 @@ internal sealed partial class ConsulCall
         return _http.Response.Body;
     }
 
-    private async Task SendAsync(ReplyBuffer body, string? contentType, int status)
+    private ReplyStream OpenReply(string? contentType, int status)
     {
         _http.Response.StatusCode = status;
         _http.Response.ContentType = contentType;
-        _http.Response.ContentLength = body.Length;
-        if (body.Length > 0)
-        {
-            await body.SendAsync(_http.Response.BodyWriter, Aborted);
-        }
+        return new ReplyStream(_http, _http.Response.BodyWriter, Account, Aborted);
     }
 }

@@ -35,11 +35,8 @@ internal sealed partial class ConsulCall
         _parameters = RequestTarget.ParseQuery(RawQuery);
     }
 
-    /// <summary>The memory of the request. A large read makes the handler run a second time.</summary>
+    /// <summary>The memory and the time of the request.</summary>
     internal RequestAccount Account { get; }
-
-    /// <summary>Whether a blocking query has waited already, in an earlier run of the handler.</summary>
-    internal bool HasWaited { get; set; }
 
     /// <summary>Whether the request has waited for a change, so that its duration says nothing.</summary>
     internal bool HasBlocked { get; set; }

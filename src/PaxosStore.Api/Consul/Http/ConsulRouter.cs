@@ -44,7 +44,7 @@ internal sealed class ConsulRouter(
         {
             call = new ConsulCall(http, options);
             call.Agent = await agents.AuthenticateAsync(call);
-            await call.Account.RunAsync(() => DispatchOnceAsync(call), call.Aborted);
+            await DispatchAsync(call);
         }
         catch (ConsulException e)
         {
@@ -63,9 +63,12 @@ internal sealed class ConsulRouter(
         {
             // The client has disconnected.
         }
-        catch (Exception e) when (e is ConnectionResetException || e.InnerException is ConnectionAbortedException)
+        catch (Exception e)
+            when (e is ConnectionResetException or ConnectionAbortedException
+                || e.InnerException is ConnectionAbortedException
+            )
         {
-            // The client disconnected while it sent the body. RequestAborted reports that only later.
+            // The client disconnected in the middle of a body. RequestAborted reports that only later.
             http.Abort();
         }
         catch (Exception e) when (e is not IOException)
@@ -102,7 +105,7 @@ internal sealed class ConsulRouter(
     {
         var caller = store.ForCaller(call);
         var counts = RequestCounts.Of(
-            bytes: call.Path.Length + call.BodyLength + (http.Response.ContentLength ?? 0),
+            bytes: call.Path.Length + call.BodyLength + call.ReplyLength,
             time: call.HasBlocked ? null : elapsed,
             hasFailed: http.Response.StatusCode is >= 400 and not StatusCodes.Status404NotFound,
             watches: call.HasBlocked ? 1 : 0
@@ -134,10 +137,12 @@ internal sealed class ConsulRouter(
             : error;
     }
 
-    private async Task<bool> DispatchOnceAsync(ConsulCall call)
+    private static async Task RunAsync(ConsulCall call, ConsulRoute route)
     {
-        await DispatchAsync(call);
-        return true;
+        // The get of a key has the route of a list, but must not wait behind the lists of its own caller.
+        var isList = route.Path == "/v1/kv/" && (call.Has("recurse") || call.Has("keys"));
+        await call.Account.AdmitAsync(isList ? "Consul list" : GetOperation(call), call.Aborted);
+        await route.Handler(call);
     }
 
     private Task DispatchAsync(ConsulCall call)
@@ -158,7 +163,7 @@ internal sealed class ConsulRouter(
         if (call.Route is not null)
         {
             RequireLocalScope(call);
-            return call.Route.Handler(call);
+            return RunAsync(call, call.Route);
         }
 
         call.SetHeader("Allow", "OPTIONS," + string.Join(',', routes.Select(route => route.Method)));

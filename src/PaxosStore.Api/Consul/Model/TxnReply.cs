@@ -1,33 +1,12 @@
 using System.Text;
-using System.Text.Json.Serialization;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Model;
 
-/// <summary>The reply to a transaction: either all results or all errors.</summary>
-internal record TxnReply(
-    [property: JsonPropertyOrder(-1)] TxnItem[]? Results,
-    [property: JsonPropertyOrder(-1)] TxnError[]? Errors
-);
-
-/// <summary>The reply to a read-only transaction, which adds the metadata of a query.</summary>
-internal sealed record ReadOnlyTxnReply(TxnItem[]? Results, TxnError[]? Errors) : TxnReply(Results, Errors)
-{
-    public long Index { get; }
-    public long LastContact { get; init; }
-    public bool KnownLeader { get; init; }
-    public string ConsistencyLevel { get; } = "";
-}
-
-/// <summary>One result of a transaction.</summary>
+/// <summary>One result of a transaction that is a record of the catalog.</summary>
 [OmitEmpty]
-internal sealed record TxnItem(
-    KvPair? KV = null,
-    NodeInfo? Node = null,
-    NodeService? Service = null,
-    HealthCheck? Check = null
-);
+internal sealed record TxnItem(NodeInfo? Node = null, NodeService? Service = null, HealthCheck? Check = null);
 
 /// <summary>A failed operation. Clients compare the text with Consul's.</summary>
 internal sealed record TxnError(long OpIndex, string What)

@@ -52,7 +52,7 @@ internal sealed class ConsulStore(
         connection?.OnWaiting(true);
         try
         {
-            return await ForCaller(call).ExecuteAsync(command, call.Aborted);
+            return await ForCaller(call).ExecuteWithoutLoadingAsync(command, call.Aborted);
         }
         finally
         {
@@ -103,15 +103,14 @@ internal sealed class ConsulStore(
         var index = call.Number("index") ?? throw ConsulException.BadRequest("Invalid index");
         var wait = GetWaitTime(call);
         var consistency = GetConsistency(call);
-        if (index > 0 && !call.HasWaited)
+        if (index > 0)
         {
             var (watched, lastSeen) = await FindWatchAsync(call, index, consistency, query);
-            call.HasWaited = true;
             await WaitForChangeAsync(call, watched, lastSeen, wait);
         }
 
         var modeAfterWait = ExceedsMaxStale(call) ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
-        var result = Run(query, await ReadAsync(call, call.HasWaited ? modeAfterWait : consistency), index);
+        var result = Run(query, await ReadAsync(call, index > 0 ? modeAfterWait : consistency), index);
         SetQueryHeaders(call, result.Index, consistency);
         await result.WriteAsync();
     }

@@ -5,6 +5,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Json;
@@ -16,7 +17,7 @@ internal sealed class GatewayExchange(
     PipeWriter output,
     GatewayCall call,
     int maxMessageBytes
-)
+) : IUnaryExchange
 {
     // Eight hexadecimal digits and the end of the line.
     private const int ChunkHeadBytes = 10;
@@ -30,7 +31,7 @@ internal sealed class GatewayExchange(
     private bool _isBroken;
     private bool _writesChunks;
 
-    internal GatewayCall Call { get; } = call;
+    public HttpCallContext Call { get; } = call;
 
     /// <summary>Reads the next request; null at the end of the body.</summary>
     /// <exception cref="JsonShapeException">The request can't be parsed.</exception>
@@ -78,13 +79,20 @@ internal sealed class GatewayExchange(
         return size <= maxMessageBytes ? message : throw GatewayErrors.TooLarge(size, maxMessageBytes);
     }
 
-    /// <summary>Sends the reply to a unary call.</summary>
-    /// <exception cref="RpcException">The member has no memory for the reply.</exception>
-    internal Task ReplyAsync(IMessage reply)
+    public async ValueTask<IMessage> ReadRequestAsync(UnaryMethod method) =>
+        await ReadAsync(method.CreateRequest, Call.CancellationToken) ?? method.CreateRequest();
+
+    public ReplyStream OpenReply() => new(http, output, _account, Call.CancellationToken);
+
+    public ValueTask WriteAsync(EtcdReply reply, ReplyStream output)
     {
-        Buffer(reply, JsonWriter.Write);
-        _account.EndRead();
-        return SendAsync(StatusCodes.Status200OK, _reply);
+        if (!http.Response.HasStarted)
+        {
+            http.Response.ContentType = "application/json";
+        }
+
+        output.Values = reply.Values;
+        return reply.WriteJsonAsync(output);
     }
 
     /// <summary>Sends an error response.</summary>

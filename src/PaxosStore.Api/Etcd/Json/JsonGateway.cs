@@ -4,6 +4,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Options;
+using PaxosStore.Api.Etcd.Calls;
 
 namespace PaxosStore.Api.Etcd.Json;
 
@@ -13,12 +14,12 @@ internal sealed class JsonGateway
     private readonly FrozenDictionary<string, (string Name, GatewayMethod Method)> _routes;
     private readonly int _maxMessageBytes;
 
-    public JsonGateway(GatewayMethods methods, IOptions<EtcdApiOptions> options)
+    public JsonGateway(EtcdMethods methods, IOptions<EtcdApiOptions> options)
     {
         _maxMessageBytes = options.Value.MaxReceiveBytes;
         _routes = GatewayRoutes.All.ToFrozenDictionary(
             route => route.Key,
-            route => ("/" + route.Value, methods[route.Value]),
+            route => ("/" + route.Value, methods.Gateway["/" + route.Value]),
             StringComparer.Ordinal
         );
     }

@@ -22,7 +22,13 @@ internal static class JsonWriter
     internal static void Write(IBufferWriter<byte> to, IMessage message)
     {
         to.Write("{"u8);
-        var first = true;
+        WriteFields(to, message, hasFields: false);
+        to.Write("}"u8);
+    }
+
+    /// <summary>Adds the fields of a message to an open object, and returns whether that has any now.</summary>
+    internal static bool WriteFields(IBufferWriter<byte> to, IMessage message, bool hasFields)
+    {
         foreach (var field in JsonFields.Of(message.Descriptor).InOrder)
         {
             if (!IsSet(field.Descriptor, message))
@@ -30,12 +36,12 @@ internal static class JsonWriter
                 continue;
             }
 
-            if (!first)
+            if (hasFields)
             {
                 to.Write(","u8);
             }
 
-            first = false;
+            hasFields = true;
             to.Write(field.Label);
             var value = field.Descriptor.Accessor.GetValue(message);
             if (field.Descriptor.IsRepeated)
@@ -48,7 +54,7 @@ internal static class JsonWriter
             }
         }
 
-        to.Write("}"u8);
+        return hasFields;
     }
 
     /// <summary>Writes a string with the HTML-safe escaping that Go uses.</summary>

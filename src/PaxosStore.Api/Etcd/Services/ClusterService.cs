@@ -1,6 +1,6 @@
 using Etcdserverpb;
 using Grpc.Core;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
 

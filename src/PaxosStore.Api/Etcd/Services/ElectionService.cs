@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Recipes;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;

@@ -1,6 +1,6 @@
 using Grpc.Core;
 using Grpc.Health.V1;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 
 namespace PaxosStore.Api.Etcd.Services;
 

@@ -3,133 +3,164 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Admin;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Primitives;
+using KeyValue = PaxosStore.Kv.Primitives.KeyValue;
 
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>Implements etcd's KV service: reads, writes, transactions and compaction.</summary>
-internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> options) : KV.KVBase
+internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> options)
 {
+    private const string Name = "etcdserverpb.KV";
+
     private readonly EtcdApiOptions _limits = options.Value;
 
-    /// <inheritdoc/>
-    public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
+    /// <summary>Adds the methods. The generated binding would demand whole messages as their replies.</summary>
+    public void Bind(EtcdMethods methods)
+    {
+        methods.AddUnary<RangeRequest>(Name, "Range", RangeAsync);
+        methods.AddUnary<PutRequest>(Name, "Put", PutAsync);
+        methods.AddUnary<DeleteRangeRequest>(Name, "DeleteRange", DeleteRangeAsync);
+        methods.AddUnary<TxnRequest>(Name, "Txn", TxnAsync);
+        methods.AddUnary<CompactionRequest>(Name, "Compact", CompactAsync);
+        methods.AddMethod(
+            EtcdMethods.Describe<RangeRequest, RangeStreamResponse>(MethodType.ServerStreaming, Name, "RangeStream"),
+            RangeStreamAsync
+        );
+    }
+
+    private async ValueTask<EtcdReply> RangeAsync(RangeRequest request, ServerCallContext context)
     {
         RequestChecks.Check(request);
         var op = ToKv.ConvertOp(request);
         var view = await ReadAsync(op, request.Serializable, context);
-        var reply = FromKv.ToReply(await context.Store().Account.RangeAsync(view, op, context.CancellationToken));
-        reply.Header = headers.At(view);
-        return reply;
+        return FromKv.ToReply(await SelectAsync(view, op, context), headers.At(view));
     }
 
     /// <summary>
     /// Streams a range from one view in chunks, and keeps only one chunk in memory. The last chunk contains the header
     /// and the totals.
     /// </summary>
-    public override async Task RangeStream(
+    private async Task RangeStreamAsync(
         RangeRequest request,
-        IServerStreamWriter<RangeStreamResponse> responseStream,
+        IServerStreamWriter<RangeStreamResponse> replies,
         ServerCallContext context
     )
     {
         RequestChecks.Check(request);
         RequestChecks.CheckStream(request);
+        var account = context.Store().Account;
+        await account.AdmitAsync(context.Method, context.CancellationToken);
         var op = ToKv.ConvertOp(request);
         var view = await ReadAsync(op, request.Serializable, context);
         var header = headers.At(view);
-        var chunks = new RangeChunker(view, op, _limits.MaxRequestBytes);
-        var store = context.Store();
+        var (kvs, more, count) = await SelectAsync(view, op, context);
 
-        // Each chunk reads the latest view at the same revision, so a slow client keeps no old view in memory.
-        RangeResult ReadChunk(CallerStore caller, IReadBudget budget) => chunks.Read(caller.View.WithBudget(budget));
-        while (!chunks.IsAtEnd)
+        account.KeepRead();
+        using var pin = new ReplyPin(account.Connection, kvs.Select(kv => kv.Stored.Large).OfType<LargeValue>());
+        var next = 0;
+        do
         {
-            var chunk = await store.Account.ReadAsync(
-                store,
-                ReadChunk,
+            var chunk = await account.ReadAsync(
+                next,
+                (first, budget) => ReadChunk(kvs, first, budget),
                 context.CancellationToken,
-                ValueReads.GetUse(op)
+                ValueUse.PassesOn
             );
-            var reply = FromKv.ToReply(chunks.Advance(chunk));
-            reply.Header = chunks.IsAtEnd ? header : null;
-            await responseStream.WriteAsync(
-                new RangeStreamResponse { RangeResponse = reply },
-                context.CancellationToken
-            );
+            next += chunk.Kvs.Count;
+            if (next == kvs.Count)
+            {
+                chunk.Header = header;
+                chunk.More = more;
+                chunk.Count = count;
+            }
+
+            var writing = replies.WriteAsync(new() { RangeResponse = chunk }, context.CancellationToken);
+            await ReplyStream.WaitForClientAsync(writing, context.Http(), context.CancellationToken);
+        } while (next < kvs.Count);
+    }
+
+    private RangeResponse ReadChunk(IReadOnlyList<KeyValue> kvs, int first, IReadBudget budget)
+    {
+        var chunk = new RangeResponse();
+        var bytesLeft = Math.Min(_limits.MaxRequestBytes, ReplyStream.PieceBytes);
+        for (var i = first; i < kvs.Count && bytesLeft > 0; i++)
+        {
+            var kv = kvs[i];
+            bytesLeft -= RecordWire.GetSize(kv);
+            budget.Charge(IReadBudget.RecordBytes, 0);
+            chunk.Kvs.Add(FromKv.ToWire(kv.Load(budget)));
         }
+
+        return chunk;
     }
 
-    /// <inheritdoc/>
-    public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
+    private ValueTask<EtcdReply> PutAsync(PutRequest request, ServerCallContext context)
     {
         RequestChecks.Check(request);
-        var result = await WriteAsync(request, ToKv.ConvertOp(request), context);
-        var reply = FromKv.ToReply((PutResult)result.Op);
-        reply.Header = headers.At(result);
-        return reply;
+        return WriteAsync(request, ToKv.ConvertOp(request), context);
     }
 
-    /// <inheritdoc/>
-    public override async Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
+    private ValueTask<EtcdReply> DeleteRangeAsync(DeleteRangeRequest request, ServerCallContext context)
     {
         RequestChecks.Check(request);
-        var result = await WriteAsync(request, ToKv.ConvertOp(request), context);
-        var reply = FromKv.ToReply((DeleteRangeResult)result.Op);
-        reply.Header = headers.At(result);
-        return reply;
+        return WriteAsync(request, ToKv.ConvertOp(request), context);
     }
 
-    /// <inheritdoc/>
-    public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
+    private ValueTask<EtcdReply> TxnAsync(TxnRequest request, ServerCallContext context)
     {
         RequestChecks.Check(request, _limits.MaxTxnOps);
         var op = ToKv.ConvertOp(request);
-        TxnResult outcome;
-        ResponseHeader header;
-        if (op.IsReadOnly)
-        {
-            var view = await ReadAsync(op, AreAllSerializable(request), context);
-            outcome = await context.Store().Account.EvaluateAsync(view, op, context.CancellationToken);
-            header = headers.At(view);
-        }
-        else
-        {
-            var result = await WriteAsync(request, op.RemoveValueSorts(), context);
-            outcome = (TxnResult)op.FinishValueSorts(result.Op);
-            header = headers.At(result);
-        }
-
-        var reply = FromKv.ToReply(outcome, header.Revision);
-        reply.Header = header;
-        return reply;
+        return op.IsReadOnly
+            ? EvaluateAsync(op, AreAllSerializable(request), context)
+            : WriteAsync(request, op, context);
     }
 
-    /// <inheritdoc/>
-    public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
+    private async ValueTask<EtcdReply> EvaluateAsync(TxnOp op, bool serializable, ServerCallContext context)
+    {
+        var view = await ReadAsync(op, serializable, context);
+        var outcome = await context.Store().Account.EvaluateAsync(view, op, context.CancellationToken);
+        return FromKv.ToReply(outcome, headers.At(view));
+    }
+
+    private async ValueTask<EtcdReply> CompactAsync(CompactionRequest request, ServerCallContext context)
     {
         // The "physical" field, which asks to wait until the space is freed, is ignored. The member frees the space in
         // the background. Defragment waits for that work.
         var result = await context
             .Store()
             .ExecuteAsync(new CompactCommand(request.Revision), context.CancellationToken);
-        return new CompactionResponse { Header = headers.At(result) };
+        return new EtcdReply(new CompactionResponse { Header = headers.At(result) });
     }
 
-    private async ValueTask<WriteResult> WriteAsync(IMessage request, KvOp op, ServerCallContext context)
+    private async ValueTask<EtcdReply> WriteAsync(IMessage request, KvOp op, ServerCallContext context)
     {
         if (request.CalculateSize() > _limits.MaxRequestBytes)
         {
             throw EtcdErrors.RequestTooLarge;
         }
 
-        var command = RetryService.CommandFor(op, context);
-        return (WriteResult)await context.Store().ExecuteAsync(command, context.CancellationToken);
+        var command = RetryService.CommandFor(op.RemoveValueSorts(), context);
+        var result = op.SortsByValue()
+            ? await context.Store().ExecuteAsync(command, context.CancellationToken)
+            : await context.Store().ExecuteWithoutLoadingAsync(command, context.CancellationToken);
+        var outcome = op.FinishValueSorts(((WriteResult)result).Op);
+
+        // A client that repeats the number of a request for another one gets the first result.
+        var fits = (op, outcome) is (PutOp, PutResult) or (DeleteRangeOp, DeleteRangeResult) or (TxnOp, TxnResult);
+        return fits ? FromKv.ToReply(outcome, headers.At(result)) : throw EtcdErrors.BadRequestNumber;
     }
+
+    /// <summary>Only a sort by value loads values here.</summary>
+    private static ValueTask<KeySelection> SelectAsync(KvView view, RangeOp op, ServerCallContext context) =>
+        context
+            .Store()
+            .Account.FetchAsync((view, op), static (read, _) => read.view.Select(read.op), context.CancellationToken);
 
     private static ValueTask<KvView> ReadAsync(KvOp op, bool serializable, ServerCallContext context) =>
         context.Store().ReadKeysAsync(op, serializable, context.CancellationToken);

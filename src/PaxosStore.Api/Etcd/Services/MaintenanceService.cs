@@ -3,7 +3,7 @@ using System.Globalization;
 using Etcdserverpb;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -149,13 +149,19 @@ internal sealed class MaintenanceService(
     )
     {
         using var end = streams.Begin(context);
-        await context.Store().Account.BeginFullScanAsync(end.Token);
+        await context.Store().Account.Clock.TakeSlowTurnAsync(end.Token);
         using var backup = admin.OpenBackup();
         context.Store().RecordBackup();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(end.Token, backup.Cancelled);
         try
         {
-            await SnapshotStream.SendAsync(backup, StorageVersion, responseStream, stop.Token);
+            await SnapshotStream.SendAsync(
+                backup,
+                StorageVersion,
+                responseStream,
+                context.Store().Account.Clock,
+                stop.Token
+            );
         }
         catch (OperationCanceledException) when (backup.Cancelled.IsCancellationRequested)
         {
@@ -189,11 +195,11 @@ internal sealed class MaintenanceService(
     private async Task<(KvView View, T Result)> ScanLatestViewAsync<T>(ServerCallContext context, Func<KvView, T> scan)
     {
         var account = context.Store().Account;
-        await account.BeginFullScanAsync(context.CancellationToken);
+        await account.Clock.TakeSlowTurnAsync(context.CancellationToken);
         while (true)
         {
-            var view = store.View;
-            account.OnFullScan(view);
+            var view = account.Meter(store.View);
+            account.Charge(allocatedBytes: 0, view.Used.Bytes);
             try
             {
                 return (view, scan(view));

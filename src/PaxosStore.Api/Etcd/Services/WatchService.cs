@@ -1,11 +1,8 @@
 using System.Buffers;
-using System.Diagnostics.CodeAnalysis;
 using Etcdserverpb;
-using Google.Protobuf;
-using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Api.Etcd.Watching;
 using PaxosStore.Kv;
@@ -24,22 +21,17 @@ internal sealed class WatchService(
     StreamCancellation streams,
     GrpcMessages messages,
     TimeProvider time
-) : IBoundService
+)
 {
     private const int FlushBytes = 64 * 1024;
 
-    private Method<WatchRequest, WatchFrame> Method =>
-        new(
-            MethodType.DuplexStreaming,
-            "etcdserverpb.Watch",
-            "Watch",
-            Marshallers.Create((_, _) => throw new NotSupportedException(), Read),
-            Marshallers.Create<WatchFrame>(Write, _ => throw new NotSupportedException())
+    public void Bind(EtcdMethods methods) =>
+        methods.AddDuplex(
+            EtcdMethods.Describe<WatchRequest, WatchFrame>(MethodType.DuplexStreaming, "etcdserverpb.Watch", "Watch"),
+            WatchAsync,
+            Write,
+            WriteJson
         );
-
-    /// <inheritdoc/>
-    public void Bind(GatewayMethods gateway) =>
-        gateway.AddDuplex<WatchRequest, WatchFrame>(Method, () => new WatchRequest(), WatchAsync, WriteJson);
 
     private async Task WatchAsync(
         IAsyncStreamReader<WatchRequest> reader,
@@ -66,19 +58,6 @@ internal sealed class WatchService(
         }
     }
 
-    private WatchRequest Read(DeserializationContext context)
-    {
-        messages.ChargeRequest(context, static () => WatchRequest.Descriptor);
-        try
-        {
-            return WatchRequest.Parser.ParseFrom(context.PayloadAsReadOnlySequence());
-        }
-        catch (InvalidProtocolBufferException)
-        {
-            throw EtcdErrors.BadMessage;
-        }
-    }
-
     private void Write(WatchFrame frame, SerializationContext context)
     {
         var size = WatchFrameWriter.GetSize(frame);
@@ -94,22 +73,5 @@ internal sealed class WatchService(
         var bytes = new ArrayBufferWriter<byte>(WatchFrameWriter.GetSize(frame));
         WatchFrameWriter.Write(frame, bytes);
         JsonWriter.Write(to, WatchResponse.Parser.ParseFrom(bytes.WrittenSpan));
-    }
-
-    /// <summary>Registers the method with the gRPC server.</summary>
-    [SuppressMessage("Performance", "CA1812", Justification = "Created by the service container.")]
-    internal sealed class Binding(WatchService watch) : IServiceMethodProvider<WatchService>
-    {
-        public void OnServiceMethodDiscovery(ServiceMethodProviderContext<WatchService> context) =>
-            context.AddDuplexStreamingMethod(watch.Method, [], (service, reader, writer, call) =>
-            {
-                var body = call.GetHttpContext().Response.BodyWriter;
-                return service.WatchAsync(
-                    reader,
-                    writer,
-                    async cancellation => await body.FlushAsync(cancellation),
-                    call
-                );
-            });
     }
 }

@@ -1,6 +1,6 @@
-using System.Collections.Immutable;
 using Etcdserverpb;
 using Google.Protobuf;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv.Keys;
 using KeyValue = PaxosStore.Kv.Primitives.KeyValue;
 
@@ -9,80 +9,75 @@ namespace PaxosStore.Api.Etcd.Translation;
 /// <summary>Translates results of the store to etcd's replies. Keys and values are shared, never copied.</summary>
 internal static class FromKv
 {
-    internal static RangeResponse ToReply(RangeResult result)
-    {
-        var reply = new RangeResponse { More = result.More, Count = result.Count };
-        Add(reply.Kvs, result.Kvs);
-        return reply;
-    }
-
-    internal static PutResponse ToReply(PutResult result)
-    {
-        var reply = new PutResponse();
-        if (result.Previous is { } previous)
-        {
-            reply.PrevKv = ToWire(previous);
-        }
-
-        return reply;
-    }
-
-    internal static DeleteRangeResponse ToReply(DeleteRangeResult result)
-    {
-        var reply = new DeleteRangeResponse { Deleted = result.Deleted };
-        Add(reply.PrevKvs, result.Previous);
-        return reply;
-    }
-
     /// <summary>
-    /// Builds the reply to a transaction. Inner replies carry the old revision before the first change, and the new
+    /// Builds a reply. The inner replies of a transaction carry the old revision before the first change, and the new
     /// revision from then on. Nested transactions carry no revision.
     /// </summary>
-    /// <param name="result">The transaction's result.</param>
-    /// <param name="revision">The store's revision after the transaction.</param>
-    internal static TxnResponse ToReply(TxnResult result, long revision)
+    internal static EtcdReply ToReply(KvOpResult result, ResponseHeader header)
     {
-        var running = HasChanges(result) ? revision - 1 : revision;
-        return ToReply(result, ref running, revision);
+        var running = HasChanges(result) ? header.Revision - 1 : header.Revision;
+        return ToReply(result, header, ref running, final: header.Revision);
     }
 
-    private static TxnResponse ToReply(TxnResult result, ref long running, long final)
-    {
-        var reply = new TxnResponse { Header = new ResponseHeader(), Succeeded = result.Succeeded };
-        foreach (var op in result.Responses)
+    private static EtcdReply ToReply(KvOpResult result, ResponseHeader header, ref long running, long final) =>
+        result switch
         {
+            KeySelection range => ToReply(header, range.Kvs, range.More, range.Count),
+            RangeResult range => ToReply(header, range.Kvs, range.More, range.Count),
+            PutResult put => new EtcdReply(new PutResponse { Header = header })
+            {
+                Field = PutResponse.PrevKvFieldNumber,
+                Records = put.Previous is { } previous ? [previous] : [],
+            },
+            DeleteRangeResult delete => new EtcdReply(
+                new DeleteRangeResponse { Header = header, Deleted = delete.Deleted }
+            )
+            {
+                Field = DeleteRangeResponse.PrevKvsFieldNumber,
+                Records = delete.Previous.IsDefault ? [] : delete.Previous,
+            },
+            TxnResult txn => new EtcdReply(new TxnResponse { Header = header, Succeeded = txn.Succeeded })
+            {
+                Field = TxnResponse.ResponsesFieldNumber,
+                Children = ToInnerReplies(txn, ref running, final),
+            },
+            _ => throw new InvalidOperationException($"No reply for {result.GetType().Name}."),
+        };
+
+    private static EtcdReply ToReply(ResponseHeader header, IReadOnlyList<KeyValue> kvs, bool more, long count) =>
+        new(new RangeResponse { Header = header })
+        {
+            Field = RangeResponse.KvsFieldNumber,
+            Records = kvs,
+            Tail = new RangeResponse { More = more, Count = count },
+        };
+
+    private static EtcdReply[] ToInnerReplies(TxnResult txn, ref long running, long final)
+    {
+        var replies = new EtcdReply[txn.Responses.Length];
+        for (var i = 0; i < replies.Length; i++)
+        {
+            var op = txn.Responses[i];
             if (op is not TxnResult && HasChanges(op))
             {
                 running = final;
             }
 
-            reply.Responses.Add(Inner(op, ref running, final));
+            var header = new ResponseHeader { Revision = op is TxnResult ? 0 : running };
+            replies[i] = new EtcdReply(new ResponseOp())
+            {
+                Field = op switch
+                {
+                    PutResult => ResponseOp.ResponsePutFieldNumber,
+                    DeleteRangeResult => ResponseOp.ResponseDeleteRangeFieldNumber,
+                    TxnResult => ResponseOp.ResponseTxnFieldNumber,
+                    _ => ResponseOp.ResponseRangeFieldNumber,
+                },
+                Children = [ToReply(op, header, ref running, final)],
+            };
         }
 
-        return reply;
-    }
-
-    private static ResponseOp Inner(KvOpResult op, ref long running, long final)
-    {
-        switch (op)
-        {
-            case RangeResult range:
-                var ranged = ToReply(range);
-                ranged.Header = new ResponseHeader { Revision = running };
-                return new ResponseOp { ResponseRange = ranged };
-            case PutResult put:
-                var written = ToReply(put);
-                written.Header = new ResponseHeader { Revision = running };
-                return new ResponseOp { ResponsePut = written };
-            case DeleteRangeResult delete:
-                var deleted = ToReply(delete);
-                deleted.Header = new ResponseHeader { Revision = running };
-                return new ResponseOp { ResponseDeleteRange = deleted };
-            case TxnResult txn:
-                return new ResponseOp { ResponseTxn = ToReply(txn, ref running, final) };
-            default:
-                throw new InvalidOperationException($"No reply for {op.GetType().Name}.");
-        }
+        return replies;
     }
 
     private static bool HasChanges(KvOpResult op) =>
@@ -93,23 +88,6 @@ internal static class FromKv
             TxnResult txn => txn.Responses.Any(HasChanges),
             _ => false,
         };
-
-    private static void Add(
-        Google.Protobuf.Collections.RepeatedField<Mvccpb.KeyValue> target,
-        ImmutableArray<KeyValue> kvs
-    )
-    {
-        if (kvs.IsDefaultOrEmpty)
-        {
-            return;
-        }
-
-        target.Capacity = kvs.Length;
-        foreach (var kv in kvs)
-        {
-            target.Add(ToWire(kv));
-        }
-    }
 
     internal static Mvccpb.KeyValue ToWire(KeyValue kv) =>
         new()

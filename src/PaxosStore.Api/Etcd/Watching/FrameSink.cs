@@ -1,6 +1,5 @@
 using Grpc.Core;
-using PaxosStore.Api.Etcd.Callers;
-using PaxosStore.Api.Etcd.Json;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Etcd.Watching;

@@ -1,6 +1,8 @@
 using System.Buffers;
 using System.Text;
+using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv.Primitives;
+using static PaxosStore.Api.Etcd.Translation.ProtobufWriter;
 
 namespace PaxosStore.Api.Etcd.Watching;
 
@@ -25,12 +27,6 @@ internal static class WatchFrameWriter
     private const byte EventType = 1 << 3,
         EventKv = (2 << 3) | 2,
         EventPrevious = (3 << 3) | 2;
-    private const byte KvKey = (1 << 3) | 2,
-        KvCreate = 2 << 3,
-        KvMod = 3 << 3,
-        KvVersion = 4 << 3,
-        KvValue = (5 << 3) | 2,
-        KvLease = 6 << 3;
 
     /// <summary>Returns the encoded size of the frame.</summary>
     internal static int GetSize(WatchFrame frame)
@@ -49,8 +45,8 @@ internal static class WatchFrameWriter
     {
         var size =
             GetBytesFieldSize(GetHeaderSize(frame))
-            + Field((ulong)frame.WatchId)
-            + Field((ulong)frame.CompactRevision)
+            + GetFieldSize((ulong)frame.WatchId)
+            + GetFieldSize((ulong)frame.CompactRevision)
             + Flag(frame.Created)
             + Flag(frame.Canceled)
             + Flag(frame.Fragment);
@@ -66,7 +62,7 @@ internal static class WatchFrameWriter
     /// <summary>Writes the frame.</summary>
     internal static void Write(WatchFrame frame, IBufferWriter<byte> target)
     {
-        var cursor = new Cursor(target);
+        var cursor = new ProtobufWriter(target);
         WriteHead(ref cursor, frame);
         foreach (var item in frame.Events.Span)
         {
@@ -76,7 +72,7 @@ internal static class WatchFrameWriter
         cursor.Commit();
     }
 
-    private static void WriteHead(ref Cursor to, WatchFrame frame)
+    private static void WriteHead(ref ProtobufWriter to, WatchFrame frame)
     {
         to.Byte(FrameHeader);
         to.Varint((ulong)GetHeaderSize(frame));
@@ -96,128 +92,35 @@ internal static class WatchFrameWriter
         to.Field(FrameFragment, frame.Fragment ? 1u : 0u);
     }
 
-    private static void WriteEvent(ref Cursor to, KvEvent item, bool previous)
+    private static void WriteEvent(ref ProtobufWriter to, KvEvent item, bool previous)
     {
         to.Byte(FrameEvent);
         to.Varint((ulong)GetEventSize(item, previous));
         to.Field(EventType, item.IsDelete ? 1u : 0u);
-        WriteKv(ref to, EventKv, item.Kv);
+        RecordWire.Write(ref to, EventKv, item.Kv);
         if (previous && GetPrevious(item) is { } before)
         {
-            WriteKv(ref to, EventPrevious, before);
+            RecordWire.Write(ref to, EventPrevious, before);
         }
     }
 
-    private static void WriteKv(ref Cursor to, byte tag, KeyValue kv)
-    {
-        to.Byte(tag);
-        to.Varint((ulong)GetKvSize(kv));
-        to.Bytes(KvKey, kv.Key.Span);
-        to.Field(KvCreate, (ulong)kv.CreateRevision);
-        to.Field(KvMod, (ulong)kv.ModRevision);
-        to.Field(KvVersion, (ulong)kv.Version);
-        to.Bytes(KvValue, kv.Value.Span);
-        to.Field(KvLease, (ulong)kv.Lease);
-    }
-
     private static int GetHeaderSize(WatchFrame frame) =>
-        Field(frame.ClusterId) + Field(frame.MemberId) + Field((ulong)frame.Revision) + Field(frame.Term);
+        GetFieldSize(frame.ClusterId)
+        + GetFieldSize(frame.MemberId)
+        + GetFieldSize((ulong)frame.Revision)
+        + GetFieldSize(frame.Term);
 
     private static int GetEventSize(KvEvent item, bool previous)
     {
-        var size = Flag(item.IsDelete) + GetBytesFieldSize(GetKvSize(item.Kv));
-        return previous && GetPrevious(item) is { } before ? size + GetBytesFieldSize(GetKvSize(before)) : size;
+        var size = Flag(item.IsDelete) + GetBytesFieldSize(RecordWire.GetSize(item.Kv));
+        return previous && GetPrevious(item) is { } before
+            ? size + GetBytesFieldSize(RecordWire.GetSize(before))
+            : size;
     }
 
     // A put that creates the key has no previous version, even when the same transaction has deleted the key before.
     private static KeyValue? GetPrevious(KvEvent item) =>
         !item.IsDelete && item.Kv.CreateRevision == item.Kv.ModRevision ? null : item.Previous;
 
-    private static int GetKvSize(KeyValue kv) =>
-        (kv.Key.IsEmpty ? 0 : GetBytesFieldSize(kv.Key.Length))
-        + (kv.Value.IsEmpty ? 0 : GetBytesFieldSize(kv.Value.Length))
-        + Field((ulong)kv.CreateRevision)
-        + Field((ulong)kv.ModRevision)
-        + Field((ulong)kv.Version)
-        + Field((ulong)kv.Lease);
-
-    // Every tag here is one byte long. Zeros are not written.
-    private static int Field(ulong value) => value == 0 ? 0 : 1 + GetVarintSize(value);
-
     private static int Flag(bool value) => value ? 2 : 0;
-
-    private static int GetBytesFieldSize(int length) => 1 + GetVarintSize((ulong)length) + length;
-
-    private static int GetVarintSize(ulong value) => (System.Numerics.BitOperations.Log2(value | 1) / 7) + 1;
-
-    /// <summary>
-    /// Asks only for small buffers, because the shared array pool would keep large ones after the reply.
-    /// </summary>
-    private ref struct Cursor(IBufferWriter<byte> target)
-    {
-        private Span<byte> _span;
-        private int _position;
-
-        internal void Commit()
-        {
-            if (_position > 0)
-            {
-                target.Advance(_position);
-            }
-
-            _span = default;
-            _position = 0;
-        }
-
-        internal void Byte(byte value)
-        {
-            if (_position == _span.Length)
-            {
-                Commit();
-                _span = target.GetSpan();
-            }
-
-            _span[_position++] = value;
-        }
-
-        internal void Varint(ulong value)
-        {
-            for (; value >= 0x80; value >>= 7)
-            {
-                Byte((byte)(value | 0x80));
-            }
-
-            Byte((byte)value);
-        }
-
-        internal void Field(byte tag, ulong value)
-        {
-            if (value == 0)
-            {
-                return;
-            }
-
-            Byte(tag);
-            Varint(value);
-        }
-
-        internal void Bytes(byte tag, ReadOnlySpan<byte> value)
-        {
-            if (value.IsEmpty)
-            {
-                return;
-            }
-
-            Byte(tag);
-            Varint((ulong)value.Length);
-            if (value.TryCopyTo(_span[_position..]))
-            {
-                _position += value.Length;
-                return;
-            }
-
-            Commit();
-            target.Write(value);
-        }
-    }
 }

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Etcdserverpb;
 using Grpc.Core;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;

@@ -1,6 +1,6 @@
 using Grpc.Core;
 using PaxosStore.Api.Common;
-using PaxosStore.Api.Etcd.Callers;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Users;

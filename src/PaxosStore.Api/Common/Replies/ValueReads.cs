@@ -19,7 +19,7 @@ internal static class ValueReads
         CancellationToken cancellation
     ) => account.FetchAsync((view, op), static (read, _) => read.view.Range(read.op), cancellation, GetUse(op));
 
-    /// <summary>Evaluates a transaction that only reads, as part of a handler.</summary>
+    /// <summary>Evaluates a transaction that only reads, for a reply that is streamed.</summary>
     public static async ValueTask<TxnResult> EvaluateAsync(
         this RequestAccount account,
         KvView view,
@@ -35,14 +35,11 @@ internal static class ValueReads
                 await account.CompareAsync(plan, cancellation);
                 view = plan.AttachTo(view);
             }
-
-            // These steps may have left the thread for large reads.
-            await account.Scheduler.WaitIfLargeAsync();
         }
 
         return await account.FetchAsync(
             (view, txn),
-            static (read, _) => read.view.Evaluate(read.txn),
+            static (read, _) => read.view.Select(read.txn),
             cancellation,
             GetUse(txn)
         );
@@ -102,16 +99,8 @@ internal static class ValueReads
         CancellationToken cancellation
     )
     {
-        var steps = 0;
-        for (; !plan.IsDone; steps++)
+        while (!plan.IsDone)
         {
-            // Each step alone is a small read. Without turns, one transaction could compare gigabytes of cached values
-            // on a thread of the pool, also after its client has left.
-            if (steps > 0)
-            {
-                await account.Scheduler.WaitForTurnAsync(cancellation);
-            }
-
             var values = await account.ReadAsync(
                 plan,
                 static (plan, budget) => plan.LoadNext(ComparedBytesPerRead, budget),
@@ -122,10 +111,5 @@ internal static class ValueReads
         }
 
         account.EndRead();
-        if (steps > 1)
-        {
-            // The rest of the request must not occupy the queue's thread.
-            await Task.Yield();
-        }
     }
 }

@@ -15,24 +15,48 @@ internal sealed class ColdValues
     // A get of one key may wait in the disk's queue behind one such read for each thread.
     private const int MaxStepBytes = 256 << 10;
 
-    private readonly Dictionary<LargeValue, byte[]> _buffers = [];
+    private readonly Dictionary<LargeValue, Memory<byte>> _buffers = [];
+    private readonly List<(LargeValue Value, Memory<byte> Buffer)> _repeated = [];
     private List<LargeValue> _missing = [];
 
     /// <summary>Gets whether a buffer still lacks its bytes.</summary>
     public bool HasMissing => _missing.Count > 0;
 
     /// <summary>Returns the buffer of a value that was added, or null.</summary>
-    public byte[]? Find(LargeValue value) => _buffers.GetValueOrDefault(value);
+    public Memory<byte>? Find(LargeValue value) =>
+        _buffers.TryGetValue(value, out var buffer) ? buffer : default(Memory<byte>?);
 
-    public void Add(LargeValue value, byte[] buffer)
+    /// <summary>Fills a buffer from the page cache, or else adds it to the cold values, which may be null so far.</summary>
+    public static void CopyOrAdd(ref ColdValues? cold, LargeValue value, Memory<byte> buffer)
     {
-        _buffers.Add(value, buffer);
-        _missing.Add(value);
+        // After one miss, the cache is not asked again. Linux begins to read at each miss, so a list would fill the
+        // queue of the disk with its values, ahead of every other request.
+        if (cold is not { HasMissing: true } && value.TryCopyCached(buffer.Span))
+        {
+            return;
+        }
+
+        cold ??= new ColdValues();
+        if (cold._buffers.TryAdd(value, buffer))
+        {
+            cold._missing.Add(value);
+        }
+        else
+        {
+            cold._repeated.Add((value, buffer));
+        }
     }
 
     /// <summary>Fills all buffers. It waits for the repair of damaged values, and holds no thread meanwhile.</summary>
     /// <exception cref="KvException">A value has been freed, or was not repaired in time.</exception>
-    public async Task FetchAsync(ClientAccounts member, string caller, CancellationToken cancellation)
+    public async Task FetchAsync(ClientAccounts member, ConnectionAccount connection, CancellationToken cancellation)
+    {
+        using var pin = new ReplyPin(connection, _missing);
+        await ReadOrRepairAsync(member, connection.Caller, cancellation);
+        _repeated.ForEach(copy => _buffers[copy.Value].CopyTo(copy.Buffer));
+    }
+
+    private async Task ReadOrRepairAsync(ClientAccounts member, string caller, CancellationToken cancellation)
     {
         await ReadMissingAsync(member.DiskThreads, caller, cancellation);
         if (!HasMissing)
@@ -79,7 +103,7 @@ internal sealed class ColdValues
 
         foreach (var value in step.Values)
         {
-            if (!value.TryCopyTo(_buffers[value]))
+            if (!value.TryCopyTo(_buffers[value].Span))
             {
                 damaged.Enqueue(value);
             }

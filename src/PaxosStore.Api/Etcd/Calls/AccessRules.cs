@@ -1,6 +1,6 @@
 using System.Collections.Frozen;
 
-namespace PaxosStore.Api.Etcd.Callers;
+namespace PaxosStore.Api.Etcd.Calls;
 
 /// <summary>The access rules of all methods.</summary>
 internal static class AccessRules
@@ -75,7 +75,7 @@ internal static class AccessRules
             .. Service("paxosstorepb.History", AccessRule.ByContent, "Changes", "Versions", "List", "Revert"),
             .. Service("paxosstorepb.History", AccessRule.Root, "Erase"),
             .. Service("paxosstorepb.Load", AccessRule.LocalRoot, "Top"),
-            // A request without names passes no rule; see CallInterceptor.
+            // A request without names passes no rule; see CallPath.
             .. Service("paxosstorepb.Report", AccessRule.LocalRoot, "Health"),
             .. Service("v3lockpb.Lock", AccessRule.ByContent, "Lock", "Unlock"),
             .. Service(

@@ -1,7 +1,7 @@
 using System.Buffers;
 using Grpc.Core;
 
-namespace PaxosStore.Api.Etcd;
+namespace PaxosStore.Api.Etcd.Calls;
 
 /// <summary>A payload of no bytes, which protobuf parses as a message with default values.</summary>
 internal sealed class EmptyPayload : DeserializationContext

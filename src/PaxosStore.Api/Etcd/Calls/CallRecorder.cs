@@ -7,7 +7,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Etcd.Callers;
+namespace PaxosStore.Api.Etcd.Calls;
 
 /// <summary>Reports finished calls to the <see cref="RequestMonitor"/>.</summary>
 internal static class CallRecorder
@@ -23,14 +23,14 @@ internal static class CallRecorder
     /// <param name="context">The call.</param>
     /// <param name="method">Its short name.</param>
     /// <param name="request">The request, or null for a stream of them.</param>
-    /// <param name="reply">The reply of a unary call.</param>
+    /// <param name="replyBytes">The size of the reply of a unary call.</param>
     /// <param name="error">The error, or null.</param>
     /// <param name="time">The duration, or null if the call waits for changes.</param>
     internal static void Record(
         ServerCallContext context,
         string method,
         IMessage? request,
-        IMessage? reply,
+        long replyBytes,
         RpcException? error,
         TimeSpan? time
     )
@@ -40,7 +40,7 @@ internal static class CallRecorder
             return;
         }
 
-        var bytes = (long)(request?.CalculateSize() ?? 0) + (reply?.CalculateSize() ?? 0);
+        var bytes = (request?.CalculateSize() ?? 0) + replyBytes;
         var key = FindKeys(request, static (_, _) => true)?.Start ?? default;
         var hasFailed = error is { StatusCode: not StatusCode.Cancelled };
         store.Monitor.Record(store.Client, method, key.Span, RequestCounts.Of(bytes, time, hasFailed));

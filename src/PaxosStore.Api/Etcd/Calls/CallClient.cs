@@ -1,21 +1,17 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Http.Features;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Etcd.Callers;
+namespace PaxosStore.Api.Etcd.Calls;
 
 /// <summary>Extension methods that get the client's credentials, options and store from a call context.</summary>
 internal static class CallClient
 {
-    /// <summary>
-    /// Checks that the client may make a call. Afterwards <see cref="Store"/> returns the store for that client.
-    /// </summary>
-    /// <exception cref="KvException">The client may not make the call.</exception>
-    internal static ValueTask AdmitAsync(this Authenticator authenticator, ServerCallContext context, bool isLong)
+    /// <summary>Creates the store for the call's client, which <see cref="Store"/> returns afterwards.</summary>
+    internal static CallerStore OpenStore(this Authenticator authenticator, ServerCallContext context, bool isLong)
     {
         var caller = authenticator.For(
             ChangeSource.Etcd,
@@ -24,27 +20,36 @@ internal static class CallClient
             RequestAccount.Of(context.Http()),
             context.CancellationToken
         );
+        if (context is HttpCallContext own)
+        {
+            return own.Store = caller;
+        }
+
         context.Http().Features.Set(caller);
-        return caller.AdmitAsync(AccessRules.GetRule(context.Method));
+        return caller;
     }
 
     /// <summary>Returns the HTTP request of the call.</summary>
     internal static HttpContext Http(this ServerCallContext context) =>
-        context is GatewayCall gateway ? gateway.Http : context.GetHttpContext();
+        context is HttpCallContext own ? own.Http : context.GetHttpContext();
 
     /// <summary>Returns the store for the call's client.</summary>
     internal static CallerStore Store(this ServerCallContext context) =>
-        context.Http().Features.GetRequiredFeature<CallerStore>();
+        context.FindStore() ?? throw new InvalidOperationException("The call has not been authenticated.");
 
     /// <summary>Returns the store for the call's client, or null if the call ended before its admission.</summary>
     internal static CallerStore? FindStore(this ServerCallContext context) =>
-        context.Http().Features.Get<CallerStore>();
+        context is HttpCallContext own ? own.Store : context.Http().Features.Get<CallerStore>();
 
     /// <summary>Returns whether the client asked for the call to fail when there is no leader.</summary>
     internal static bool RequiresLeader(this ServerCallContext context) => GetHeader(context, "hasleader") == "true";
 
     /// <summary>Returns the metadata that identifies a write across retries, or null.</summary>
     internal static string? RequestNumber(this ServerCallContext context) => GetHeader(context, "paxosstore-request");
+
+    /// <summary>Returns the version that Go's client announces, such as <c>3.5</c>, or null.</summary>
+    internal static string? ClientApiVersion(this ServerCallContext context) =>
+        GetHeader(context, "client-api-version");
 
     /// <summary>Adds the store's incarnation to the reply's metadata, if the client asked and there is one.</summary>
     internal static void ReportIncarnation(this ServerCallContext context, IKvStore store)
@@ -134,5 +139,5 @@ internal static class CallClient
     /// first.
     /// </summary>
     private static string? GetHeader(ServerCallContext context, string name) =>
-        context is GatewayCall ? context.RequestHeaders.GetValue(name) : context.GetHttpContext().Request.Headers[name];
+        context is GatewayCall ? context.RequestHeaders.GetValue(name) : context.Http().Request.Headers[name];
 }

@@ -1,0 +1,210 @@
+using System.Buffers;
+using System.Buffers.Text;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// Sends a reply of any size through one small buffer. Its writer adds records, and calls <see cref="FlushAsync"/>
+/// whenever the buffer <see cref="IsFull"/>. A large value only leaves a gap, which is filled from its file just before
+/// the piece is sent. Nothing is sent before the first piece is complete, so a small reply can still become an error.
+/// </summary>
+/// <param name="http">The request.</param>
+/// <param name="output">The body of the response, or the messages of a WebSocket.</param>
+/// <param name="account">The account that pays for the buffer.</param>
+/// <param name="cancellation">Signals that the client has left.</param>
+internal sealed class ReplyStream(
+    HttpContext http,
+    PipeWriter output,
+    RequestAccount account,
+    CancellationToken cancellation
+) : IBufferWriter<byte>, IDisposable
+{
+    /// <summary>The size from which the buffer is full. The last record of a piece may be of any size.</summary>
+    public const int PieceBytes = 256 << 10;
+
+    /// <summary>The time after which a reply ends whose client takes none of it.</summary>
+    public static readonly TimeSpan MaxStall = TimeSpan.FromMinutes(1);
+
+    // The web server copies what it gets, and nobody is charged for that copy.
+    private const int WriteBytes = 64 << 10;
+
+    private byte[] _buffer = [];
+    private int _used;
+    private List<Gap>? _gaps;
+    private ReplyPin? _pin;
+    private bool _isComplete;
+
+    /// <summary>Gets or sets all values that the reply will contain; see <see cref="ReplyPin"/>.</summary>
+    public IEnumerable<StoredValue> Values { get; set; } = [];
+
+    /// <summary>Gets the number of bytes that were written.</summary>
+    public long Length { get; private set; }
+
+    public bool IsFull => _used >= PieceBytes;
+
+    /// <summary>Gets whether the client has got a part of the reply, so that no error can take its place.</summary>
+    public bool HasStarted { get; private set; }
+
+    /// <summary>Waits for a write, and breaks off the reply if that takes <see cref="MaxStall"/>.</summary>
+    /// <exception cref="OperationCanceledException">The client has left, or has stopped reading.</exception>
+    public static async Task WaitForClientAsync(Task writing, HttpContext http, CancellationToken cancellation)
+    {
+        var connection = RequestAccount.Of(http).Connection;
+        try
+        {
+            await writing.WaitAsync(MaxStall, connection.Time, cancellation);
+        }
+        catch (TimeoutException)
+        {
+            connection.Refusals.ReplyNotRead(connection.Remote, MaxStall.TotalSeconds);
+            http.Abort();
+            throw new ConnectionAbortedException("The client has stopped reading.");
+        }
+    }
+
+    public void Advance(int count)
+    {
+        _used += count;
+        Length += count;
+    }
+
+    /// <exception cref="KvException">The member has no memory for the buffer.</exception>
+    public Memory<byte> GetMemory(int sizeHint = 0)
+    {
+        var needed = _used + Math.Max(sizeHint, 1);
+        if (needed > _buffer.Length)
+        {
+            var size = Math.Max(needed + (needed / 4), Math.Min(2 * _buffer.Length, PieceBytes));
+            account.ChargeReply(size - _buffer.Length);
+            var larger = GC.AllocateUninitializedArray<byte>(size);
+            _buffer.AsSpan(0, _used).CopyTo(larger);
+            _buffer = larger;
+        }
+
+        return _buffer.AsMemory(_used);
+    }
+
+    public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
+
+    /// <summary>Adds the bytes of a value, or their base64 without quotes.</summary>
+    public void WriteValue(StoredValue value, bool asBase64 = false)
+    {
+        var length = asBase64 ? Base64.GetMaxEncodedToUtf8Length(value.Length) : value.Length;
+        var target = GetSpan(length);
+        if (value.Large is { } large)
+        {
+            (_gaps ??= []).Add(new Gap(large, _used, asBase64));
+        }
+        else if (asBase64)
+        {
+            Base64.EncodeToUtf8(value.Read().Span, target, out _, out _);
+        }
+        else
+        {
+            value.Read().Span.CopyTo(target);
+        }
+
+        Advance(length);
+    }
+
+    /// <summary>Sends a piece at the client's pace, and waits for the request's next turn.</summary>
+    /// <exception cref="KvException">A value can't be read.</exception>
+    /// <exception cref="OperationCanceledException">The client has left, or has stopped reading.</exception>
+    public async ValueTask FlushAsync()
+    {
+        _pin ??= new ReplyPin(account.Connection, Values.Select(value => value.Large).OfType<LargeValue>());
+        await LoadAsync();
+        await SendAsync();
+        await account.Clock.TakeTurnAsync(cancellation);
+    }
+
+    /// <summary>Fills the gaps. Values that are not in the page cache are read side by side.</summary>
+    /// <exception cref="KvException">A value can't be read.</exception>
+    public ValueTask LoadAsync() => _gaps is { Count: > 0 } gaps ? FillAsync(gaps) : default;
+
+    /// <summary>Sends the last piece.</summary>
+    /// <param name="announcesLength">Whether a reply of one piece gets a <c>Content-Length</c>.</param>
+    /// <exception cref="KvException">A value can't be read.</exception>
+    /// <exception cref="OperationCanceledException">The client has left, or has stopped reading.</exception>
+    public async ValueTask CompleteAsync(bool announcesLength = true)
+    {
+        await LoadAsync();
+        if (announcesLength && !http.Response.HasStarted)
+        {
+            http.Response.ContentLength = _used;
+        }
+
+        await SendAsync();
+        _isComplete = true;
+    }
+
+    /// <summary>Breaks off an unfinished reply, so that its client can't take a part for the whole.</summary>
+    public void Dispose()
+    {
+        _pin?.Dispose();
+        account.EndReply();
+        if (HasStarted && !_isComplete)
+        {
+            http.Abort();
+        }
+    }
+
+    private async ValueTask FillAsync(List<Gap> gaps)
+    {
+        ColdValues? cold = null;
+        foreach (var gap in gaps)
+        {
+            ColdValues.CopyOrAdd(ref cold, gap.Value, _buffer.AsMemory(gap.Offset, gap.Value.Length));
+        }
+
+        if (cold is not null)
+        {
+            await account.FetchAsync(cold, cancellation);
+        }
+
+        foreach (var gap in gaps)
+        {
+            if (gap.AsBase64)
+            {
+                Base64.EncodeToUtf8InPlace(_buffer.AsSpan(gap.Offset), gap.Value.Length, out _);
+            }
+        }
+
+        gaps.Clear();
+    }
+
+    private async ValueTask SendAsync()
+    {
+        account.Charge(allocatedBytes: 0, _used);
+        if (!http.Response.HasStarted)
+        {
+            await http.Response.StartAsync(cancellation);
+        }
+
+        HasStarted = true;
+        account.BeginSending();
+        for (var offset = 0; offset < _used; offset += WriteBytes)
+        {
+            output.Write(_buffer.AsSpan(offset, Math.Min(WriteBytes, _used - offset)));
+
+            // A reply that is too small to be charged leaves in one packet with its headers and trailers.
+            if (account.IsSending)
+            {
+                var flush = output.FlushAsync(cancellation).AsTask();
+                await WaitForClientAsync(flush, http, cancellation);
+                if ((await flush).IsCompleted)
+                {
+                    throw new ConnectionAbortedException("The client has left.");
+                }
+            }
+        }
+
+        _used = 0;
+    }
+
+    private readonly record struct Gap(LargeValue Value, int Offset, bool AsBase64);
+}

@@ -1,0 +1,77 @@
+using System.Buffers;
+using System.Collections;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Consul;
+
+namespace PaxosStore.Api.Consul.Http;
+
+/// <summary>Writes Consul's JSON to a streamed reply.</summary>
+internal sealed class JsonReply(Utf8JsonWriter json, ReplyStream body)
+{
+    public Utf8JsonWriter Json => json;
+
+    /// <summary>Writes a model by its contract, and a list item by item.</summary>
+    public ValueTask WriteAsync<T>(T value)
+    {
+        var contract = ConsulJson.Contract<T>();
+        if (contract is { Kind: JsonTypeInfoKind.Enumerable, ElementType: { } type } && value is IEnumerable items)
+        {
+            var itemContract = contract.Options.GetTypeInfo(type);
+            return WriteArrayAsync(items.Cast<object?>(), item => JsonSerializer.Serialize(json, item, itemContract));
+        }
+
+        JsonSerializer.Serialize(json, value, contract);
+        return default;
+    }
+
+    public async ValueTask WriteArrayAsync<T>(IEnumerable<T> items, Action<T> write)
+    {
+        json.WriteStartArray();
+        foreach (var item in items)
+        {
+            json.Flush();
+            if (body.IsFull)
+            {
+                await body.FlushAsync();
+            }
+
+            write(item);
+        }
+
+        json.WriteEndArray();
+    }
+
+    /// <summary>Writes a key with its lock. Its value is null if it is empty, or the operation does not return it.</summary>
+    public void WriteKey(ConsulEntry entry)
+    {
+        json.WriteStartObject();
+        json.WriteNumber("LockIndex"u8, entry.LockIndex);
+        json.WriteString("Key"u8, Encoding.UTF8.GetString(entry.Key.Span));
+        json.WriteNumber("Flags"u8, entry.Flags);
+        json.WritePropertyName("Value"u8);
+        if (entry.Stored is { Length: > 0 } value)
+        {
+            // The JSON writer takes the opening quote for the whole value. The rest goes past it.
+            json.WriteRawValue("\""u8, skipInputValidation: true);
+            json.Flush();
+            body.WriteValue(value, asBase64: true);
+            body.Write("\""u8);
+        }
+        else
+        {
+            json.WriteNullValue();
+        }
+
+        if (entry.Session != 0)
+        {
+            json.WriteString("Session"u8, ConsulIds.FormatSession(entry.Session));
+        }
+
+        json.WriteNumber("CreateIndex"u8, entry.CreateRevision);
+        json.WriteNumber("ModifyIndex"u8, entry.ModRevision);
+        json.WriteEndObject();
+    }
+}

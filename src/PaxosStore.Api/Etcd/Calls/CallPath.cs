@@ -1,0 +1,172 @@
+using System.Diagnostics;
+using Etcdserverpb;
+using Google.Protobuf;
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Api.Etcd.Calls;
+
+/// <summary>The encoding of a unary call: gRPC, or the JSON of the gateway.</summary>
+internal interface IUnaryExchange
+{
+    HttpCallContext Call { get; }
+
+    /// <exception cref="RpcException">The request is malformed or too large.</exception>
+    ValueTask<IMessage> ReadRequestAsync(UnaryMethod method);
+
+    ReplyStream OpenReply();
+
+    /// <summary>Encodes a reply. All pieces but the last leave meanwhile.</summary>
+    ValueTask WriteAsync(EtcdReply reply, ReplyStream output);
+}
+
+/// <summary>
+/// The path of every call of the etcd API: read, authenticate, admit, run, record and write. A handler runs once.
+/// </summary>
+internal sealed class CallPath(
+    IKvStore store,
+    RecentStatus recent,
+    Authenticator authenticator,
+    IOptions<EtcdApiOptions> options,
+    RefusalLog refusals,
+    ILogger<CallPath> logger
+)
+{
+    /// <summary>Serves a unary call.</summary>
+    /// <exception cref="RpcException">The error for the client, which has got nothing else.</exception>
+    /// <exception cref="OperationCanceledException">The reply was broken off, or the client has left.</exception>
+    public async Task ServeAsync(UnaryMethod method, IUnaryExchange exchange)
+    {
+        var call = exchange.Call;
+        call.Account.Clock.Operation = method.FullName;
+        var request = await exchange.ReadRequestAsync(method);
+
+        using var record = new CallRecord(method, call, request);
+        using var output = exchange.OpenReply();
+        try
+        {
+            await AuthenticateAsync(method, request, call);
+            await call.Account.AdmitAsync(GetOperation(method, request), call.CancellationToken);
+            var reply = await method.Handler(request, call);
+            await exchange.WriteAsync(reply, output);
+            await output.LoadAsync();
+        }
+        catch (Exception e)
+        {
+            var error = Translate(e, method, call);
+            record.End(output.Length, error);
+            throw output.HasStarted ? new OperationCanceledException("The reply is incomplete.", e) : error;
+        }
+
+        record.End(output.Length, error: null);
+        await output.CompleteAsync(announcesLength: exchange is not GrpcExchange);
+    }
+
+    /// <summary>Serves a call with a stream. Each read of its handler takes a turn of its own.</summary>
+    /// <param name="method">The method.</param>
+    /// <param name="request">The request, or null if the client sends a stream of them.</param>
+    /// <param name="call">The call.</param>
+    /// <param name="handler">Runs the handler.</param>
+    /// <exception cref="RpcException">The error for the client.</exception>
+    public async Task ServeStreamAsync(EtcdMethod method, IMessage? request, ServerCallContext call, Func<Task> handler)
+    {
+        RequestAccount.Of(call.Http()).Clock.Operation = method.FullName;
+        using var record = new CallRecord(method, call, request);
+        try
+        {
+            await AuthenticateAsync(method, request, call);
+            await handler();
+        }
+        catch (Exception e)
+        {
+            var error = Translate(e, method, call);
+            record.End(replyBytes: 0, error);
+            throw error;
+        }
+
+        record.End(replyBytes: 0, error: null);
+    }
+
+    /// <summary>A get has the method of a list, but must not wait behind the lists of its own caller.</summary>
+    private static string GetOperation(EtcdMethod method, IMessage request) =>
+        request is RangeRequest { RangeEnd.IsEmpty: true } ? "get" : method.FullName;
+
+    /// <summary>Checks that this member can serve the call, and that the caller passes the method's rule.</summary>
+    private ValueTask AuthenticateAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
+    {
+        // An operator needs this answer most from a member that can serve nothing else. /metrics tells as much.
+        if (request is Paxosstorepb.HealthRequest { WithNames: false })
+        {
+            return default;
+        }
+
+        var isRefusedByLearners = method.IsUnary
+            ? request is not (StatusRequest or RangeRequest { Serializable: true })
+            : request is not SnapshotRequest;
+        if (isRefusedByLearners && recent.Value.AwaitsPromotion)
+        {
+            throw EtcdErrors.NotForLearner(options.Value.IsAtLeast36);
+        }
+
+        // Go's client copies this flag from a watch to its sign-in, and does not survive an error there.
+        var isEarlySignIn = request is AuthenticateRequest && !store.HasState;
+        if (call.RequiresLeader() && (!store.HasState || store.Status.LeaderId == 0) && !isEarlySignIn)
+        {
+            throw EtcdErrors.NoLeader;
+        }
+
+        // As in etcd, the health service only tells that the process runs.
+        return request is Grpc.Health.V1.HealthCheckRequest
+            ? default
+            : authenticator.OpenStore(call, isLong: !method.IsUnary || method.IsLockOrElection).AdmitAsync(method.Rule);
+    }
+
+    private RpcException Translate(Exception exception, EtcdMethod method, ServerCallContext call)
+    {
+        switch (exception)
+        {
+            case RpcException error:
+                return error;
+
+            // A duplex call reads only from its client, so the client has reset the stream. This is not a server error.
+            case IOException when method.Contract.Type == MethodType.DuplexStreaming:
+                return EtcdErrors.Map(exception, call) ?? EtcdErrors.RequestCanceled;
+            case KvException { Code: KvErrorCode.UserEmpty or KvErrorCode.AuthFailed or KvErrorCode.AuthOldRevision }
+                when method.Contract.Name == "LeaseKeepAlive":
+                refusals.KeepAliveRefused(call.Peer);
+                break;
+        }
+
+        if (EtcdErrors.Map(exception, call) is { } mapped)
+        {
+            return method.IsLockOrElection ? EtcdErrors.ForLockOrElection(mapped) : mapped;
+        }
+
+        logger.RequestFailed(method.FullName, exception);
+        return EtcdErrors.Unexpected;
+    }
+
+    /// <summary>Reports one call to the metrics, the trace and the <see cref="RequestMonitor"/>.</summary>
+    private readonly struct CallRecord(EtcdMethod method, ServerCallContext call, IMessage? request) : IDisposable
+    {
+        private readonly Activity? _activity = ApiDiagnostics.StartRequest("etcd", method.FullName, call.Http());
+        private readonly long _startedAt = method.Counters.Start(call.ClientApiVersion());
+
+        public void End(long replyBytes, RpcException? error)
+        {
+            TimeSpan? time = method.Waits ? null : Stopwatch.GetElapsedTime(_startedAt);
+            method.Counters.End(error?.StatusCode ?? StatusCode.OK, time);
+            if (error is not null)
+            {
+                _activity?.SetStatus(ActivityStatusCode.Error, Metrics.GrpcMetrics.GetGoName(error.StatusCode));
+            }
+
+            CallRecorder.Record(call, method.Contract.Name, request, replyBytes, error, method.IsUnary ? time : null);
+        }
+
+        public void Dispose() => _activity?.Dispose();
+    }
+}

@@ -1,0 +1,29 @@
+namespace PaxosStore.Diagnostics;
+
+/// <summary>What a member lacked when it refused a request or closed a connection.</summary>
+public enum RefusalCause
+{
+    /// <summary>The memory for clients was used up.</summary>
+    Memory,
+
+    /// <summary>The member had too many connections.</summary>
+    Connections,
+
+    /// <summary>A shared queue or table was full.</summary>
+    Capacity,
+
+    /// <summary>The quota, the memory for keys or the disks were full.</summary>
+    Space,
+
+    /// <summary>A client took so long to read its reply that the member needed the memory or the files back.</summary>
+    Stalled,
+}
+
+/// <summary>The recent refusals of a member that have one cause.</summary>
+/// <param name="Cause">The cause.</param>
+/// <param name="Count">Their number since the last pause of <see cref="ReportedFor"/>.</param>
+public sealed record Refusals(RefusalCause Cause, long Count)
+{
+    /// <summary>Gets how long a member reports a cause after its last refusal.</summary>
+    public static TimeSpan ReportedFor => TimeSpan.FromMinutes(2);
+}

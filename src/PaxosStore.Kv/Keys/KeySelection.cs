@@ -1,0 +1,53 @@
+using System.Collections;
+using System.Collections.Immutable;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv.Keys;
+
+/// <summary>
+/// The result of a range for a reply that is streamed. It takes one reference for each key, and no compaction changes
+/// it. It creates a record at each access, and leaves large values in their files. It is thread-safe.
+/// </summary>
+/// <param name="Kvs">The keys after filters, sort and limit.</param>
+/// <param name="More">Whether the limit cut off keys.</param>
+/// <param name="Count">Number of live keys in the range at that revision, before filters and limit.</param>
+public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long Count) : KvOpResult
+{
+    /// <summary>The memory for each key, in a list that may have doubled its capacity.</summary>
+    public const int BytesPerKey = 16;
+
+    internal override KvOpResult Load(IReadBudget budget) => ToResult(budget, valueBudget: budget);
+
+    internal override void Write(ByteWriter writer) => ToResult(budget: null, valueBudget: null).Write(writer);
+
+    /// <summary>Creates all records.</summary>
+    /// <param name="budget">Pays for the records, or null.</param>
+    /// <param name="valueBudget">Loads the large values, or null to leave them in their files.</param>
+    internal RangeResult ToResult(IReadBudget? budget, IReadBudget? valueBudget)
+    {
+        budget?.Charge((long)Kvs.Count * IReadBudget.RecordBytes, 0);
+        var kvs = ImmutableArray.CreateBuilder<KeyValue>(Kvs.Count);
+        for (var i = 0; i < Kvs.Count; i++)
+        {
+            var kv = Kvs[i];
+            budget?.Charge(0, (long)kv.Key.Length + kv.Stored.Length);
+            kvs.Add(valueBudget is null ? kv : kv.Load(valueBudget));
+        }
+
+        return new RangeResult(kvs.MoveToImmutable(), More, Count);
+    }
+
+    /// <summary>Shows the first versions of a list as records.</summary>
+    internal sealed class Records(List<KeyVersion> versions, int count, bool keysOnly) : IReadOnlyList<KeyValue>
+    {
+        public int Count => count;
+
+        public KeyValue this[int index] => versions[index].ToKeyValue(budget: null, keysOnly);
+
+        public IEnumerator<KeyValue> GetEnumerator() => Enumerable.Range(0, count).Select(i => this[i]).GetEnumerator();
+
+        IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+    }
+}
