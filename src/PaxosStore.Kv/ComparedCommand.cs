@@ -74,23 +74,34 @@ public sealed record ComparedCommand(
         return result;
     }
 
-    /// <summary>Returns null if a compaction or a restore has taken the revision away since.</summary>
+    /// <summary>Returns null if the revision belongs to another history, as after a restore.</summary>
     private KnownOrders? FindKnownOrders(KvState state)
     {
         var reader = state.Store.Reader;
-        if (HistoryId != state.Cluster.HistoryId || Revision <= 0 || reader.Check(Revision) != KvErrorCode.None)
+        if (HistoryId != state.Cluster.HistoryId || Revision > reader.Revision)
         {
             return null;
         }
 
         var known = new KnownOrders();
         var comparisons = Command.FindValueComparisons(state.Auth.Apis).ToList();
-        foreach (var (index, range, orders) in Ranges.Where(range => (uint)range.Index < comparisons.Count))
+        foreach (var compared in Ranges.Where(range => (uint)range.Index < comparisons.Count))
         {
-            var comparison = comparisons[index] with { Range = range };
-            state.Budget.Record(KeyTree.Count(reader.Root, range.ToInternal(), Revision));
+            var comparison = comparisons[compared.Index] with { Range = compared.Range };
+            state.Budget.Record(KeyTree.Count(reader.Root, compared.Range.ToInternal(), MvccReader.LatestRevision));
             state.Budget.RecordBytes(comparison.Operand.Length);
-            ComparedRange.AddOrders(known, comparison, comparison.FindVersions(reader, Revision), orders.Span);
+            foreach (var version in comparison.FindVersions(reader))
+            {
+                // The hash identifies only a value that was compared. A later write may have forged it.
+                if (
+                    version.LiveAt(Revision)?.Value.Large is { } large
+                    && large == version.Value.Large
+                    && compared.FindOrder(large.Hash) is { } order
+                )
+                {
+                    known.Add(large, comparison.Operand, order);
+                }
+            }
         }
 
         return known;
@@ -100,29 +111,21 @@ public sealed record ComparedCommand(
 /// <summary>The outcomes of one comparison of a <see cref="ComparedCommand"/>.</summary>
 /// <param name="Index">The position among the command's comparisons of values.</param>
 /// <param name="Range">The keys. The command alone does not tell them, because Consul's root can move.</param>
-/// <param name="Orders">
-/// One signed byte for each large value that the comparison needed, in the order of the keys: -1 if the value is less
-/// than the operand, 0 if it is equal, and 1 if it is greater.
+/// <param name="Hashes">
+/// The hashes of the large values that the comparison needed, in ascending order. A position among the keys would not
+/// identify a value, because a key can be deleted and compacted before the command is applied.
 /// </param>
-public sealed record ComparedRange(int Index, KeyRange Range, ReadOnlyMemory<byte> Orders)
+/// <param name="Orders">
+/// One signed byte for each hash: -1 if the value is less than the operand, 0 if it is equal, and 1 if it is greater.
+/// </param>
+public sealed record ComparedRange(int Index, KeyRange Range, ImmutableArray<ulong> Hashes, ReadOnlyMemory<byte> Orders)
 {
-    internal static ComparedRange Read(ref ByteReader reader) => new(reader.Int(), reader.Range(), reader.Bytes());
+    internal static ComparedRange Read(ref ByteReader reader) =>
+        new(reader.Int(), reader.Range(), reader.List(static (ref r) => r.Fixed64()), reader.Bytes());
 
-    internal static void AddOrders(
-        KnownOrders known,
-        ValueComparison comparison,
-        List<KeyVersion> versions,
-        ReadOnlySpan<byte> orders
-    )
-    {
-        for (var i = 0; i < Math.Min(versions.Count, orders.Length); i++)
-        {
-            if (versions[i].Value.Large is { } large)
-            {
-                known.Add(large, comparison.Operand, (sbyte)orders[i]);
-            }
-        }
-    }
+    internal int? FindOrder(ulong hash) =>
+        Hashes.BinarySearch(hash) is >= 0 and var at && at < Orders.Length ? (sbyte)Orders.Span[at] : null;
 
-    internal void Write(ByteWriter writer) => writer.Signed(Index).Range(Range).Bytes(Orders.Span);
+    internal void Write(ByteWriter writer) =>
+        writer.Signed(Index).Range(Range).List(Hashes, static (w, hash) => w.Fixed64(hash)).Bytes(Orders.Span);
 }

@@ -54,9 +54,8 @@ public sealed class ComparisonPlan
     /// </summary>
     /// <param name="view">The state, with the budget that pays for the plan.</param>
     /// <param name="command">The command.</param>
-    /// <param name="isLogged">Whether the command will go through the log, which limits what it may compare.</param>
     /// <exception cref="KvException"><see cref="KvErrorCode.TooCostly"/>.</exception>
-    public static ComparisonPlan? Create(KvView view, KvCommand command, bool isLogged)
+    public static ComparisonPlan? Create(KvView view, KvCommand command)
     {
         var parts = new List<Part>();
         var (visits, bytes) = (0L, 0L);
@@ -74,10 +73,10 @@ public sealed class ComparisonPlan
             }
 
             visits += view.Reader.CostOf(new RangeOp(comparison.Range));
-            var versions = comparison.FindVersions(view.Reader, MvccReader.LatestRevision);
+            var versions = comparison.FindVersions(view.Reader);
             view.Reader.Budget?.Charge((long)versions.Count * StepBytes, 0);
             bytes += versions.Sum(version => (long)version.Value.Length);
-            if (isLogged && bytes > Transaction.MaxComparedBytes)
+            if (bytes > Transaction.MaxComparedBytes)
             {
                 throw new KvException(KvErrorCode.TooCostly);
             }
@@ -116,23 +115,42 @@ public sealed class ComparisonPlan
     }
 
     /// <summary>Returns the planned command with the outcomes, for the log.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.TooCostly"/>: a value has a forged hash.</exception>
     public ComparedCommand AttachTo(KvCommand command) =>
-        new(
-            command,
-            _historyId,
-            _revision,
-            [.. _parts.Select(part => new ComparedRange(part.Index, part.Comparison.Range, part.Orders))]
-        );
+        new(command, _historyId, _revision, [.. _parts.Select(part => part.ToRange())]);
 
     /// <summary>Returns the planned view with the outcomes, for a transaction that only reads.</summary>
     public KvView AttachTo(KvView view)
     {
         var known = new KnownOrders();
-        _parts.ForEach(part => ComparedRange.AddOrders(known, part.Comparison, part.Versions, part.Orders));
+        foreach (var step in _steps)
+        {
+            if (GetValue(step).Large is { } large)
+            {
+                known.Add(large, step.Part.Comparison.Operand, (sbyte)step.Part.Orders[step.Index]);
+            }
+        }
+
         return view.WithKnownOrders(known);
     }
 
     private static StoredValue GetValue((Part Part, int Index) step) => step.Part.Versions[step.Index].Value;
 
-    private sealed record Part(int Index, ValueComparison Comparison, List<KeyVersion> Versions, byte[] Orders);
+    private sealed record Part(int Index, ValueComparison Comparison, List<KeyVersion> Versions, byte[] Orders)
+    {
+        public ComparedRange ToRange()
+        {
+            var orders = new SortedDictionary<ulong, byte>();
+            foreach (var (version, order) in Versions.Zip(Orders))
+            {
+                // The log can't tell two values with one hash apart, so every member would have to read them.
+                if (!orders.TryAdd(version.Value.Hash, order) && orders[version.Value.Hash] != order)
+                {
+                    throw new KvException(KvErrorCode.TooCostly);
+                }
+            }
+
+            return new ComparedRange(Index, Comparison.Range, [.. orders.Keys], orders.Values.ToArray());
+        }
+    }
 }

@@ -28,7 +28,7 @@ public partial class ApplyCostTests
             machine.RunAll(Many<KvCommand>(n, i => new WriteCommand(new PutOp(Bytes.Of($"k{i}"), new byte[300]))));
             var all = new Comparison(Bytes.AllKeys, CompareTarget.Value, CompareResult.Equal, 0, new byte[300]);
             var command = new WriteCommand(new TxnOp([all], [], []));
-            return ComparisonPlan.Create(machine.View, command, isLogged: true)!.AttachTo(command);
+            return ComparisonPlan.Create(machine.View, command)!.AttachTo(command);
         },
         ["revoke"] = After(AddLease, new LeaseRevokeCommand(1)),
         ["compact"] = After(AddLease, new CompactCommand(2)),

@@ -113,12 +113,12 @@ public class GoldenBytesTests
         ("340300000000000000", new ForgetMemberCommand(3)),
         ("350300000000000000", new RecordPromotionCommand(3)),
         (
-            "4008060300000000000000040102016B000101",
+            "4008060300000000000000040102016B000105000000000000000101",
             new ComparedCommand(
                 new RegisterClientCommand(3),
                 3,
                 2,
-                [new(1, KeyRange.SingleKey(Bytes.Of("k")), new byte[] { 1 })]
+                [new(1, KeyRange.SingleKey(Bytes.Of("k")), [5], new byte[] { 1 })]
             )
         ),
         ("0806", new RegisterClientCommand(3)),

@@ -58,6 +58,9 @@ public sealed record RangeOp(KeyRange Range) : KvOp
     /// <summary>Upper bound of create revision, 0 = none.</summary>
     public long MaxCreateRevision { get; init; }
 
+    /// <summary>Whether the client's member sorts the result by value; see <see cref="ValueSorts"/>.</summary>
+    internal bool IsSortedLater { get; init; }
+
     internal override bool Writes => false;
 
     internal static RangeOp Read(ref ByteReader reader)
@@ -69,11 +72,12 @@ public sealed record RangeOp(KeyRange Range) : KvOp
             Order = reader.Enum<SortOrder>(),
             Target = reader.Enum<SortTarget>(),
         };
-        var flags = reader.Flags(2);
+        var flags = reader.Flags(3);
         return op with
         {
             KeysOnly = (flags & 1) != 0,
             CountOnly = (flags & 2) != 0,
+            IsSortedLater = (flags & 4) != 0,
             MinModRevision = reader.Signed(),
             MaxModRevision = reader.Signed(),
             MinCreateRevision = reader.Signed(),
@@ -89,7 +93,7 @@ public sealed record RangeOp(KeyRange Range) : KvOp
             .Signed(Revision)
             .Byte((byte)Order)
             .Byte((byte)Target)
-            .Flags(KeysOnly, CountOnly)
+            .Flags(KeysOnly, CountOnly, IsSortedLater)
             .Signed(MinModRevision)
             .Signed(MaxModRevision)
             .Signed(MinCreateRevision)

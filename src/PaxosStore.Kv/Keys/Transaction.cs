@@ -11,8 +11,8 @@ namespace PaxosStore.Kv.Keys;
 internal sealed class Transaction
 {
     /// <summary>
-    /// The large values that a transaction in the log may compare. The log carries an outcome for each of them, and
-    /// every member reads those that have changed since.
+    /// The large values that a transaction may compare, and that one in the log may sort by. Without a limit, a request
+    /// of a few bytes could read the whole store once for each of its comparisons.
     /// </summary>
     public const long MaxComparedBytes = 32 << 20;
 
@@ -62,7 +62,8 @@ internal sealed class Transaction
     public bool TryCharge(RangeOp scan)
     {
         IsTooCostly |= !Reads.TryAdd(scan);
-        return !IsTooCostly && (scan is not { Target: SortTarget.Value, CountOnly: false } || TryChargeValues(scan));
+        var isSorted = scan.IsSortedLater || scan.SortsByValue();
+        return !IsTooCostly && (!isSorted || TryChargeValues(scan));
     }
 
     /// <summary>Charges a stored value that a put writes again. A snapshot holds a copy for each version.</summary>

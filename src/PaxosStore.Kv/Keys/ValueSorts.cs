@@ -7,6 +7,10 @@ namespace PaxosStore.Kv.Keys;
 /// Takes the sorts by value out of a transaction that writes. A sort changes no state, but every member would read all
 /// its values while it applies the log. So the log gets a plain range, and the client's member sorts the result.
 /// </summary>
+/// <remarks>
+/// That member loads all candidates, even for a reply of one key. So they count against
+/// <see cref="Transaction.MaxComparedBytes"/>. Otherwise a large sort would fail after its writes have been applied.
+/// </remarks>
 public static class ValueSorts
 {
     private static readonly Comparer<ReadOnlyMemory<byte>> ByBytes = Comparer<ReadOnlyMemory<byte>>.Create(
@@ -29,7 +33,14 @@ public static class ValueSorts
                 Success = [.. txn.Success.Select(RemoveValueSorts)],
                 Failure = [.. txn.Failure.Select(RemoveValueSorts)],
             },
-            _ => (RangeOp)op with { Target = SortTarget.Key, Order = SortOrder.None, Limit = 0, KeysOnly = false },
+            _ => (RangeOp)op with
+            {
+                Target = SortTarget.Key,
+                Order = SortOrder.None,
+                Limit = 0,
+                KeysOnly = false,
+                IsSortedLater = true,
+            },
         };
 
     /// <summary>Turns the loaded result of <see cref="RemoveValueSorts"/> into that of the original.</summary>

@@ -12,13 +12,10 @@ internal readonly record struct ValueComparison(KeyRange Range, StoredValue Oper
     /// <summary>Gets false if no large value can be read for this comparison, because the lengths decide it.</summary>
     public bool MayNeedDisk => !IsEquality || Operand.Length >= LargeValue.MinBytes;
 
-    /// <summary>
-    /// Returns the versions at a revision whose large values the comparison would read, in the order of their keys. The
-    /// list is equal on all members.
-    /// </summary>
-    public List<KeyVersion> FindVersions(MvccReader reader, long revision)
+    /// <summary>Returns the live versions whose large values the comparison would read.</summary>
+    public List<KeyVersion> FindVersions(MvccReader reader)
     {
-        var versions = reader.LiveAt(Range.ToInternal(), revision);
+        var versions = reader.Live(Range);
         var (isEquality, length, hash) = (IsEquality, Operand.Length, IsEquality ? Operand.Hash : 0);
         versions.RemoveAll(version =>
             !version.IsLarge || (isEquality && (version.Value.Length != length || version.Value.Hash != hash))

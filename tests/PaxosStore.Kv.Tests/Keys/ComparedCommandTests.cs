@@ -83,16 +83,43 @@ public sealed class ComparedCommandTests
     }
 
     [Fact]
-    public void The_limit_for_compared_values_covers_all_branches_of_a_write_but_no_read()
+    public void A_compaction_between_the_comparison_and_the_log_makes_no_member_read_a_value()
+    {
+        var compared = Compare(new WriteCommand(If(Bytes.AllKeys, CompareResult.Greater, 'a')));
+        _machine.Run(new WriteCommand(new DeleteRangeOp(KeyA)));
+        _machine.Run(new CompactCommand(_machine.View.Revision));
+
+        Assert.Equal(0, CountReads(_machine, compared, out var result));
+        Assert.True(((TxnResult)((WriteResult)result).Op).Succeeded);
+    }
+
+    [Fact]
+    public void A_sort_by_too_many_values_is_refused_before_its_transaction_writes()
+    {
+        _machine.Put("a", new string('a', 1 << 20));
+        var sort = new RangeOp(KeyA) { Target = SortTarget.Value, KeysOnly = true };
+        var txn = new TxnOp([], [new PutOp(Bytes.Of("x"), default), .. Enumerable.Repeat(sort, 33)], []);
+        var revision = _machine.View.Revision;
+
+        var result = _machine.Run(new WriteCommand(txn.RemoveValueSorts()));
+
+        Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(result).Code);
+        Assert.Equal(revision, _machine.View.Revision);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_limit_for_compared_values_covers_all_branches_of_a_write_and_of_a_read(bool writes)
     {
         _machine.Put("a", new string('a', 1 << 20));
         var branch = If(KeyA, CompareResult.Less, 'b');
+        branch = writes ? branch : branch with { Success = [] };
         var command = new WriteCommand(new TxnOp([], [], [.. Enumerable.Repeat(branch, 33)]));
 
-        var error = Assert.Throws<KvException>(() => ComparisonPlan.Create(_machine.View, command, isLogged: true));
+        var error = Assert.Throws<KvException>(() => ComparisonPlan.Create(_machine.View, command));
 
         Assert.Equal(KvErrorCode.TooCostly, error.Code);
-        Assert.NotNull(ComparisonPlan.Create(_machine.View, command, isLogged: false));
     }
 
     [Fact]
@@ -181,7 +208,7 @@ public sealed class ComparedCommandTests
 
     private KvCommand Compare(KvCommand command)
     {
-        if (ComparisonPlan.Create(_machine.View, command, isLogged: true) is not { } plan)
+        if (ComparisonPlan.Create(_machine.View, command) is not { } plan)
         {
             return command;
         }

@@ -30,7 +30,7 @@ internal static class ValueReads
         var command = new WriteCommand(txn);
         if (ComparisonPlan.MayBeNeeded(view, command))
         {
-            if (await account.PlanAsync(view, command, isLogged: false, cancellation) is { } plan)
+            if (await account.PlanAsync(view, command, cancellation) is { } plan)
             {
                 await account.CompareAsync(plan, cancellation);
                 view = plan.AttachTo(view);
@@ -57,7 +57,7 @@ internal static class ValueReads
         CancellationToken cancellation
     )
     {
-        if (await account.PlanAsync(store.View, command, isLogged: true, cancellation) is not { } plan)
+        if (await account.PlanAsync(store.View, command, cancellation) is not { } plan)
         {
             return command;
         }
@@ -83,13 +83,12 @@ internal static class ValueReads
         this RequestAccount account,
         KvView view,
         KvCommand command,
-        bool isLogged,
         CancellationToken cancellation
     )
     {
         var plan = await account.ReadAsync(
-            (view, command, isLogged),
-            static (read, budget) => ComparisonPlan.Create(read.view.WithBudget(budget), read.command, read.isLogged),
+            (view, command),
+            static (read, budget) => ComparisonPlan.Create(read.view.WithBudget(budget), read.command),
             cancellation
         );
         account.EndRead();
@@ -105,7 +104,7 @@ internal static class ValueReads
         var steps = 0;
         for (; !plan.IsDone; steps++)
         {
-            // Each step alone is a small read. Without turns, one transaction could compare gigabytes of cached values
+            // Each step alone is a small read. Without turns, one transaction could compare 32 MiB of cached values
             // on a thread of the pool, also after its client has left.
             if (steps > 0)
             {
