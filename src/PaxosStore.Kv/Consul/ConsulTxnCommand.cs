@@ -98,7 +98,7 @@ public sealed record ConsulEntry(
     internal static ConsulEntry Read(ref ByteReader reader) =>
         new(
             Key: reader.Bytes(),
-            Stored: reader.Flag() ? new StoredValue(reader.Bytes()) : default(StoredValue?),
+            Stored: reader.Flag() ? reader.Value() : default(StoredValue?),
             Flags: reader.Unsigned(),
             LockIndex: reader.Signed(),
             Session: reader.Signed(),

@@ -50,7 +50,8 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
             }
 
             var encoded = reader.Bytes().ToArray();
-            client = client.Remember(number, encoded.Length == 0 ? null : ByteCodec.Decode(encoded, readResult));
+            var result = encoded.Length == 0 ? null : ByteCodec.Decode(encoded, readResult, reader.Detached);
+            client = client.Remember(number, result);
             previous = number;
         }
 
@@ -63,7 +64,7 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
         writer.Signed(ForgottenThrough).Unsigned((uint)Results.Count);
         foreach (var (number, result) in Results)
         {
-            writer.Signed(number).Bytes(result is null ? [] : ByteCodec.Encode(result.Write));
+            writer.Signed(number).Bytes(result is null ? [] : ByteCodec.Encode(result.Write, writer.Detached));
         }
     }
 

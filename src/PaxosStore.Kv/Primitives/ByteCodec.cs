@@ -12,18 +12,18 @@ internal static class ByteCodec
     private const int InitialCapacity = 64;
 
     /// <summary>Encodes a message whose body is produced by <paramref name="write"/>.</summary>
-    public static byte[] Encode(Action<ByteWriter> write)
+    public static byte[] Encode(Action<ByteWriter> write, List<LargeValue>? detached = null)
     {
-        var writer = new ByteWriter(InitialCapacity).Byte(FormatVersion);
+        var writer = new ByteWriter(InitialCapacity) { Detached = detached }.Byte(FormatVersion);
         write(writer);
         return writer.ToArray();
     }
 
-    /// <summary>Decodes the output of <see cref="Encode(Action{ByteWriter})"/>.</summary>
+    /// <summary>Decodes the output of <see cref="Encode"/>.</summary>
     /// <exception cref="FormatException">The input is malformed.</exception>
-    public static T Decode<T>(ReadOnlyMemory<byte> bytes, ByteReader.Item<T> read)
+    public static T Decode<T>(ReadOnlyMemory<byte> bytes, ByteReader.Item<T> read, List<LargeValue>? detached = null)
     {
-        var reader = new ByteReader(bytes);
+        var reader = new ByteReader(bytes) { Detached = detached };
         if (reader.Byte() != FormatVersion)
         {
             throw ByteReader.Malformed("format version is unknown");

@@ -21,6 +21,9 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
     /// <summary>The longest list to decode. A decoded item takes many times its encoded size.</summary>
     public int MaxItems { get; init; } = int.MaxValue;
 
+    /// <summary>Receives the values that were written with <see cref="ByteWriter.Detached"/>; or null.</summary>
+    public List<LargeValue>? Detached { get; set; }
+
     public readonly int Remaining => _span.Length - _position;
 
     public byte Byte()
@@ -204,6 +207,24 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
         var bytes = _input.Slice(_position, length);
         _position += length;
         return bytes;
+    }
+
+    public StoredValue Value()
+    {
+        if (Detached is null || !Flag())
+        {
+            return Bytes();
+        }
+
+        Detached.Add(Reference());
+        return new StoredValue(Detached[^1]);
+    }
+
+    /// <summary>Reads the length and the hash of a large value. It has no location yet.</summary>
+    public LargeValue Reference()
+    {
+        var value = new LargeValue(Int(), Fixed64());
+        return value.Length >= LargeValue.MinBytes ? value : throw new FormatException("a small value is detached");
     }
 
     /// <summary>Reads everything up to the end.</summary>

@@ -26,6 +26,9 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
     /// <summary>Receives each large value that is written; or null.</summary>
     public List<LargeValue>? LargeValues { get; init; }
 
+    /// <summary>If it is set, it receives each large value, of which only the length and hash are written.</summary>
+    public List<LargeValue>? Detached { get; set; }
+
     /// <summary>The number of items in the longest list that has been written.</summary>
     public int LongestList { get; private set; }
 
@@ -126,9 +129,20 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
     /// <summary>Writes a value as <see cref="Bytes"/> does. A writer that only counts reads no large value.</summary>
     public ByteWriter Value(StoredValue value)
     {
+        if (Detached is not null)
+        {
+            Flag(value.Large is not null);
+        }
+
         if (value.Large is not { } large)
         {
             return Bytes(value.Read().Span);
+        }
+
+        if (Detached is not null)
+        {
+            Detached.Add(large);
+            return Reference(large);
         }
 
         LargeValues?.Add(large);
@@ -144,6 +158,9 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
         _length += large.Length;
         return this;
     }
+
+    /// <summary>Writes the length and the hash of a large value.</summary>
+    public ByteWriter Reference(LargeValue value) => Signed(value.Length).Fixed64(value.Hash);
 
     public ByteWriter Text(string value)
     {

@@ -27,7 +27,7 @@ public sealed record KeyValue(
         Stored.Large is null ? this : this with { Stored = Stored.Read(budget) };
 
     internal static KeyValue Read(ref ByteReader reader) =>
-        new(reader.Bytes(), reader.Bytes(), reader.Signed(), reader.Signed(), reader.Signed(), reader.Signed());
+        new(reader.Bytes(), reader.Value(), reader.Signed(), reader.Signed(), reader.Signed(), reader.Signed());
 
     internal static KeyValue? ReadOptional(ref ByteReader reader) => reader.Flag() ? Read(ref reader) : null;
 

@@ -45,7 +45,8 @@ public static class KvSnapshot
     }
 
     /// <summary>
-    /// Streams a detached snapshot, which reads no large value.
+    /// Streams a detached snapshot, which reads no large value, not even one in the result for a retry. Otherwise one
+    /// value without a good copy would fail every snapshot, and the journal could not be truncated.
     /// </summary>
     /// <param name="view">The state.</param>
     /// <param name="chunkBytes">The size of all chunks but the last.</param>
@@ -139,13 +140,13 @@ public static class KvSnapshot
         ).ToBytes();
 
         var writer = new ByteWriter(1024);
-        foreach (var tail in EnumerateRecords(view, writer))
+        foreach (var tail in EnumerateRecords(view, writer, detached))
         {
             if (detached is not null && tail.Large is { } large)
             {
                 detached.Add(large);
                 writer.PatchByte(LengthBytes, (byte)(writer.Written[LengthBytes] | (byte)SnapshotTag.Detached));
-                SnapshotRecord.WriteDetached(writer, large);
+                writer.Reference(large);
                 yield return Frame(writer, tail: 0);
                 continue;
             }
@@ -168,7 +169,7 @@ public static class KvSnapshot
     /// <summary>
     /// Writes the fields of each record to <paramref name="writer"/> and yields the record's trailing value, if any.
     /// </summary>
-    private static IEnumerable<StoredValue> EnumerateRecords(KvView view, ByteWriter writer)
+    private static IEnumerable<StoredValue> EnumerateRecords(KvView view, ByteWriter writer, List<LargeValue>? detached)
     {
         Begin(writer, SnapshotTag.Counters);
         SnapshotRecord.WriteCounters(writer, view);
@@ -212,7 +213,7 @@ public static class KvSnapshot
             yield return default;
             foreach (var (number, result) in session.Results())
             {
-                Begin(writer, SnapshotTag.Result);
+                Begin(writer, SnapshotTag.Result, result.NeedsLoading() ? detached : null);
                 writer.Signed(number);
                 result.Write(writer);
                 yield return default;
@@ -250,7 +251,8 @@ public static class KvSnapshot
 
         foreach (var client in view.RetryClients.Values)
         {
-            Begin(writer, SnapshotTag.RetryClient);
+            var hasLargeValues = client.Results.Values.Any(result => result?.NeedsLoading() == true);
+            Begin(writer, SnapshotTag.RetryClient, hasLargeValues ? detached : null);
             client.Write(writer);
             yield return default;
         }
@@ -295,11 +297,12 @@ public static class KvSnapshot
         }
     }
 
-    private static void Begin(ByteWriter writer, SnapshotTag tag)
+    private static void Begin(ByteWriter writer, SnapshotTag tag, List<LargeValue>? detached = null)
     {
         writer.Clear();
         writer.Fixed32(0);
-        writer.Byte((byte)tag);
+        writer.Byte((byte)(detached is null ? tag : tag | SnapshotTag.Detached));
+        writer.Detached = detached;
     }
 
     private static ReadOnlyMemory<byte> Frame(ByteWriter writer, int tail)

@@ -74,8 +74,8 @@ internal enum SnapshotTag : byte
     Author = 19,
 
     /// <summary>
-    /// A flag for Base, Put and RestorePiece: the record ends with the length and the hash of a large value, in place
-    /// of its bytes.
+    /// A flag for Base, Put, Result, RetryClient and RestorePiece: the record has the length and the hash of each large
+    /// value, in place of its bytes.
     /// </summary>
     Detached = 64,
 
@@ -209,22 +209,9 @@ internal static class SnapshotRecord
         };
     }
 
-    public static void WriteDetached(ByteWriter writer, LargeValue value) =>
-        writer.Signed(value.Length).Fixed64(value.Hash);
-
     /// <summary>Reads the value at the end of a record. A detached one has no location yet.</summary>
-    public static StoredValue ReadValue(ref ByteReader reader, bool isDetached)
-    {
-        if (!isDetached)
-        {
-            return reader.Rest();
-        }
-
-        var value = new LargeValue(reader.Int(), reader.Fixed64());
-        return value.Length >= LargeValue.MinBytes
-            ? new(value)
-            : throw new FormatException("a small value is detached");
-    }
+    public static StoredValue ReadValue(ref ByteReader reader, bool isDetached) =>
+        isDetached ? new StoredValue(reader.Reference()) : reader.Rest();
 
     /// <summary>Writes an author, and adds a new one to the <paramref name="numbers"/> of those before it.</summary>
     public static void WriteAuthor(ByteWriter writer, Author? author, Dictionary<Author, int> numbers)

@@ -60,7 +60,12 @@ internal sealed class StateBuilder(
                 || (
                     detached is not null
                     && !withSpace
-                    && tag is SnapshotTag.Base or SnapshotTag.Put or SnapshotTag.RestorePiece
+                    && tag
+                        is SnapshotTag.Base
+                            or SnapshotTag.Put
+                            or SnapshotTag.Result
+                            or SnapshotTag.RetryClient
+                            or SnapshotTag.RestorePiece
                 ),
             "a record lacks its value"
         );
@@ -76,6 +81,7 @@ internal sealed class StateBuilder(
         Require(offer is null || !BelongsToCluster(tag), "a restore holds the records of a running cluster");
         Require(_last != SnapshotTag.Author || tag is SnapshotTag.Put or SnapshotTag.Delete, "an author has no event");
         _last = tag;
+        reader.Detached = isDetached ? detached : null;
         switch (tag)
         {
             case SnapshotTag.Counters:
@@ -311,7 +317,7 @@ internal sealed class StateBuilder(
         _number = number;
 
         // Copy the bytes, because the decoded result keeps slices of them.
-        var own = new ByteReader(reader.Rest().ToArray());
+        var own = new ByteReader(reader.Rest().ToArray()) { Detached = reader.Detached };
         var result = CommandTable.ReadResult(ref own);
         _session.CacheResult(number, result, result.Measure());
         own.End();

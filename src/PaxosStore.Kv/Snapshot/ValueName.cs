@@ -153,7 +153,7 @@ public sealed record ValueName(
         return found;
     }
 
-    /// <summary>A result from a snapshot holds its values in memory, so members agree only on its encoding.</summary>
+    /// <summary>A result from a backup holds its values in memory, so members agree only on its encoding.</summary>
     private ReadOnlyMemory<byte> FindIn(KvResult result) =>
         FindIn([ByteCodec.Encode(result.Load(NoRepair.Instance).Write)]);
 
