@@ -91,7 +91,10 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
             throw new IOException($"it needs {expectedBytes} bytes of free disk space, and a reserve");
         }
 
-        var writer = new SnapshotWriter(this, GetFileName(slot) + Part, GetFileName(slot), expectedBytes);
+        // All attempts use one name. Otherwise a directory that allows no rename and no delete would keep a file of
+        // each attempt, until the disk is full.
+        var part = Path.Combine(directory, "next" + Suffix + Part);
+        var writer = new SnapshotWriter(this, part, GetFileName(slot), expectedBytes);
         disk?.Record(usage => usage with { NewSnapshotBytes = expectedBytes });
         return writer;
     }
