@@ -35,8 +35,6 @@ internal sealed partial class SnapshotKeeper : IDisposable
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private volatile SnapshotManifest? _kept;
     private long _coveredRepairs;
-    private bool _hasSparedGarbage;
-    private long? _blockedCopyBytes;
     private bool _mayHaveUnusedFiles = true;
     private bool _isDeleting;
     private TimeSpan _nextDeleteAt;
@@ -110,22 +108,13 @@ internal sealed partial class SnapshotKeeper : IDisposable
             RequestSnapshot();
         }
 
-        if (_hasSparedGarbage && !_host.HasQueuedHistory && _state.Pins.Count == 0)
+        if (!_host.HasQueuedHistory && _state.Pins.Count == 0)
         {
-            _hasSparedGarbage = false;
             _policy.OnReadersEnded();
-            RequestIfErased();
-        }
-
-        var usage = RecordState();
-        if (StoragePolicy.GetMaxCopy(usage) >= _blockedCopyBytes && !_policy.IsRunning)
-        {
-            _blockedCopyBytes = null;
-            _policy.Request(SnapshotKind.Thorough);
         }
 
         // The log before the snapshot serves only peers that lag, and the next snapshot may need its space.
-        if (_kept is { } kept && StoragePolicy.IsUnderPressure(usage))
+        if (_kept is { } kept && StoragePolicy.IsUnderPressure(RecordState()))
         {
             Truncate(kept.Base);
         }
@@ -242,34 +231,20 @@ internal sealed partial class SnapshotKeeper : IDisposable
 
     private void End(Job job, long freedBytes)
     {
-        _policy.OnSnapshotEnded(job.Written is not null, freedBytes, _host.Now);
-        _hasSparedGarbage = job.Collection.HasSparedFiles;
-        _blockedCopyBytes = job.Collection.HasMoreToCopy ? null : job.Collection.BlockedBytes;
-        Status = Status with { CopyError = job.CopyError ?? (_blockedCopyBytes is null ? null : NoSpaceForCopy) };
-        if (job.Written is null)
+        var outcome = new SnapshotOutcome(IsWritten: job.Written is not null, freedBytes)
         {
-            return;
-        }
-
-        if (job.Collection.HasMoreToCopy)
-        {
-            Defragment();
-        }
-        else if (job.Collection.IsThorough)
+            HasCopyFailed = job.CopyError is not null,
+            HasMoreToCopy = job.Collection.HasMoreToCopy,
+            BlockedBytes = job.Collection.BlockedBytes,
+            HasSparedFiles = job.Collection.HasSparedFiles,
+            HasErasedFiles = HasErasedFiles(),
+        };
+        _policy.OnSnapshotEnded(outcome, _host.Now);
+        var isBlocked = outcome is { BlockedBytes: not null, HasMoreToCopy: false };
+        Status = Status with { CopyError = job.CopyError ?? (isBlocked ? NoSpaceForCopy : null) };
+        if (job.Collection.IsThorough && outcome is { IsWritten: true, HasMoreToCopy: false })
         {
             Status = Status with { DefragmentedAt = job.StartedAt };
-        }
-
-        // Garbage can wait for the next snapshot, but a repaired value is durable only once it has been copied.
-        if (job.CopyError is not null && Values.All.Any(file => file is { IsRetired: false, Damage: not null }))
-        {
-            RequestSnapshot();
-        }
-
-        // Another collection would fare no better until the backup has ended, or the copy fits.
-        if (!_hasSparedGarbage && _blockedCopyBytes is null)
-        {
-            RequestIfErased();
         }
     }
 
@@ -277,10 +252,17 @@ internal sealed partial class SnapshotKeeper : IDisposable
     /// The files show whether an erasure is complete, so it goes on after an error and after a restart. No collection
     /// can empty a file while one of its values can't be repaired, and the end of that asks for a snapshot itself.
     /// </summary>
-    private void RequestIfErased()
+    private bool HasErasedFiles()
     {
         var erasedAtSlot = _state.View.Cluster.ErasedAtSlot;
-        if (Values.All.Any(file => !file.IsRetired && file.ErasedAtSlot != erasedAtSlot && !Values.AwaitsRepair(file)))
+        return Values.All.Any(file =>
+            !file.IsRetired && file.ErasedAtSlot != erasedAtSlot && !Values.AwaitsRepair(file)
+        );
+    }
+
+    private void RequestIfErased()
+    {
+        if (HasErasedFiles())
         {
             _policy.Request(SnapshotKind.Thorough);
         }

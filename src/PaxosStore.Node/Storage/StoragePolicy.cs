@@ -38,6 +38,7 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     private const int PauseInDurations = 4;
 
     private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan CopyRetryDelay = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan MaxTimeBetweenPieces = TimeSpan.FromMinutes(1);
 
     // The journal's old file can go only if the snapshot covers all votes in it. They are chosen within this time.
@@ -55,6 +56,8 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     private SnapshotKind _requested;
     private bool _isUrgent;
     private TimeSpan _pauseEnd;
+    private SnapshotOutcome _last = new(IsWritten: true);
+    private SnapshotKind _lastKind;
     private (SnapshotKind Kind, TimeSpan At, long ErasedSlot, long GarbageBytes)? _running;
 
     private long _truncatedSlot = journalBase;
@@ -166,8 +169,16 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// <summary>Records that the journal begins after a slot.</summary>
     public void OnTruncated(long slot) => _truncatedSlot = Math.Max(_truncatedSlot, slot);
 
-    /// <summary>Records that the readers have ended for which the last collection left garbage.</summary>
-    public void OnReadersEnded() => _leftGarbageBytes = 0;
+    /// <summary>Records that no backup runs and no history is queued, so that the spared files can go.</summary>
+    public void OnReadersEnded()
+    {
+        if (_last.HasSparedFiles)
+        {
+            // Those files may also hold the space that a blocked copy waits for.
+            _last = _last with { HasSparedFiles = false, BlockedBytes = _last.BlockedBytes is null ? null : 0 };
+            _leftGarbageBytes = 0;
+        }
+    }
 
     /// <summary>Asks for a snapshot that begins after this call.</summary>
     /// <param name="kind">The least kind that it must have.</param>
@@ -193,10 +204,12 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
         }
 
         var isRequested = _requested != SnapshotKind.None && (_isUrgent || now >= _pauseEnd);
+        var isRepeated = IsRepeatDue(disk, now);
         var mustErase = MustErase(appliedSlot);
         var isUnderPressure = IsUnderPressure(disk);
         var isDue =
             isRequested
+            || isRepeated
             || mustErase
             || ((IsWorthItsCost(disk) || (isUnderPressure && RelievesPressure(disk))) && !IsBeingFetched(disk, now));
         if (!isDue)
@@ -204,7 +217,11 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
             return SnapshotKind.None;
         }
 
-        var isThorough = isUnderPressure || mustErase || _requested == SnapshotKind.Thorough;
+        var isThorough =
+            isUnderPressure
+            || mustErase
+            || _requested == SnapshotKind.Thorough
+            || (isRepeated && _lastKind == SnapshotKind.Thorough);
         return isThorough ? SnapshotKind.Thorough : SnapshotKind.Regular;
     }
 
@@ -222,24 +239,17 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     }
 
     /// <summary>Records the end of a snapshot, after the files that it freed are deleted.</summary>
-    /// <param name="isWritten">
-    /// Whether it is durable. A failed one is repeated, because a journal without space no longer grows.
-    /// </param>
-    /// <param name="freedBytes">The garbage that it has freed.</param>
-    /// <param name="now">The time.</param>
-    public void OnSnapshotEnded(bool isWritten, long freedBytes, TimeSpan now)
+    public void OnSnapshotEnded(SnapshotOutcome outcome, TimeSpan now)
     {
         var (kind, startedAt, erasedSlot, garbageBytes) = _running!.Value;
         _running = null;
-        _leftGarbageBytes = Math.Max(0, garbageBytes - freedBytes);
+        _last = outcome;
+        _lastKind = kind;
+        _leftGarbageBytes = Math.Max(0, garbageBytes - outcome.FreedBytes);
         _pauseEnd = now + TimeSpan.FromTicks(Math.Max(MinPause.Ticks, PauseInDurations * (now - startedAt).Ticks));
-        if (isWritten)
+        if (outcome.IsWritten)
         {
             _cleanSlot = Math.Max(_cleanSlot, erasedSlot);
-        }
-        else
-        {
-            Request(kind);
         }
     }
 
@@ -332,6 +342,22 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// <summary>Returns the bytes of the value files and of the snapshot that the state no longer needs.</summary>
     private static long GetGarbage(DiskUsage disk) =>
         Math.Max(0, disk.ValueBytes - disk.LargeBytes) + Math.Max(0, disk.SnapshotBytes - disk.StateBytes);
+
+    /// <summary>A run that has left work undone is repeated as soon as another one can fare better.</summary>
+    /// <remarks>
+    /// Nothing else would start that run on an idle member, or on one whose journal has no space to grow. An earlier
+    /// run would only write the same snapshot again and again.
+    /// </remarks>
+    private bool IsRepeatDue(DiskUsage disk, TimeSpan now) =>
+        _last switch
+        {
+            { IsWritten: false } => now >= _pauseEnd,
+            { HasMoreToCopy: true } => true,
+            { HasCopyFailed: true } => now >= _pauseEnd + CopyRetryDelay && !IsBeingFetched(disk, now),
+            { BlockedBytes: { } bytes } => now >= _pauseEnd && GetMaxCopy(disk) >= bytes,
+            { HasErasedFiles: true } => now >= _pauseEnd && !_last.HasSparedFiles,
+            _ => false,
+        };
 
     private bool IsErasureDue(long appliedSlot) => _erasedSlot > _cleanSlot && appliedSlot >= _erasureDueSlot;
 

@@ -161,7 +161,7 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
     }
 
     [Fact]
-    public void Copies_that_fail_are_reported_and_not_repeated_at_once()
+    public void A_failed_copy_of_garbage_is_reported_until_an_idle_member_has_repeated_it_after_a_pause()
     {
         Put(64);
         for (var key = 0; key < 64; key++)
@@ -175,11 +175,45 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
         _canWrite = false;
         Apply(new CompactCommand(_state.View.Revision));
         Run();
-        var kept = _keeper.Kept;
+        Assert.NotNull(_keeper.Status.CopyError);
+
+        _canWrite = true;
         Run();
 
-        Assert.Same(kept, _keeper.Kept);
-        Assert.NotNull(_keeper.Status.CopyError);
+        Assert.Null(_keeper.Status.CopyError);
+        Assert.InRange(_values.Bytes, 16 * MB, 40 * MB);
+    }
+
+    [Fact]
+    public void A_lost_value_in_a_result_for_a_retry_fails_no_snapshot()
+    {
+        Apply(new RegisterClientCommand(1));
+        Apply(new WriteCommand(new PutOp(Commands.Bytes("k"), new byte[1_000])));
+        Apply(new NumberedWriteCommand(1, 1, 1, new DeleteRangeOp(Commands.Prefix("k")) { PreviousKvs = true }));
+        var digest = _state.View.ComputeDigest();
+        _values.Appender.Flush();
+        _values.All[0].Handle!.Write(0, [1]);
+
+        Snapshot();
+
+        Assert.Null(_keeper.Status.Error);
+        _values.All[0].Handle!.Write(0, [0]);
+        var loaded = new SnapshotFiles(PathOf("snapshots"), _values, NullLogger.Instance).Load(_keeper.Kept!);
+        Assert.Equal(digest, loaded.View.ComputeDigest());
+    }
+
+    [Fact]
+    public void Unfinished_snapshots_that_can_not_be_deleted_do_not_pile_up()
+    {
+        var files = new SnapshotFiles(PathOf("snapshots"), _values, NullLogger.Instance)
+        {
+            Disk = new AppendOnlyDisk(),
+        };
+
+        files.Create(slot: 1, MB).Dispose();
+        files.Create(slot: 2, MB).Dispose();
+
+        Assert.Equal(MB, files.MeasureAllExcept(kept: null));
     }
 
     [Fact]
@@ -309,5 +343,22 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
             Assert.True(++steps < 100, "the work does not end");
             next.Then(Record.Exception(next.Work));
         }
+    }
+
+    private sealed class AppendOnlyDisk : ISnapshotDisk
+    {
+        private readonly SnapshotDisk _disk = new();
+
+        public string[] List(string directory, string suffix) => _disk.List(directory, suffix);
+
+        public Stream Open(string path) => _disk.Open(path);
+
+        public Stream Create(string path, long bytes) => _disk.Create(path, bytes);
+
+        public void Flush(Stream file) => _disk.Flush(file);
+
+        public void Rename(string from, string to) => throw new UnauthorizedAccessException();
+
+        public void Delete(string path) => throw new UnauthorizedAccessException();
     }
 }

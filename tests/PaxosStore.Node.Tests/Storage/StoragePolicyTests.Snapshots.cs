@@ -7,6 +7,7 @@ namespace PaxosStore.Node.Tests.Storage;
 public sealed partial class StoragePolicyTests
 {
     private static readonly DiskUsage Ample = new(0, 1L << 40);
+    private static readonly SnapshotOutcome Written = new(IsWritten: true);
 
     private StoragePolicy _policy = new(maxSlots: 1_000_000);
     private TimeSpan _now = TimeSpan.FromHours(1);
@@ -72,7 +73,7 @@ public sealed partial class StoragePolicyTests
         _policy.OnSnapshotStarted(SnapshotKind.Regular, Ample, _slot, _now);
         _policy.OnApplied(17 * MB);
         Assert.Equal(SnapshotKind.None, Decide(Ample));
-        _policy.OnSnapshotEnded(isWritten: true, freedBytes: 0, _now);
+        _policy.OnSnapshotEnded(Written, _now);
         Assert.Equal(SnapshotKind.Regular, Decide(Ample));
     }
 
@@ -114,7 +115,7 @@ public sealed partial class StoragePolicyTests
     public void Garbage_that_a_collection_has_left_starts_the_next_one_only_when_its_readers_have_ended()
     {
         var disk = Ample with { ValueBytes = 150 * MB };
-        Take(disk);
+        Take(disk, Written with { HasSparedFiles = true });
         Assert.Equal(SnapshotKind.None, Decide(disk));
         _policy.OnReadersEnded();
         Assert.Equal(SnapshotKind.Regular, Decide(disk));
@@ -124,7 +125,7 @@ public sealed partial class StoragePolicyTests
     public void Garbage_that_arises_during_a_collection_starts_the_next_one()
     {
         var disk = Ample with { ValueBytes = 150 * MB };
-        Take(disk, freedBytes: 150 * MB);
+        Take(disk, Written with { FreedBytes = 150 * MB });
         Assert.Equal(SnapshotKind.Regular, Decide(disk));
     }
 
@@ -141,10 +142,24 @@ public sealed partial class StoragePolicyTests
     {
         var failing = Ample with { IsSnapshotFailing = true };
         _policy.OnSnapshotStarted(SnapshotKind.Thorough, Ample, _slot, _now);
-        _policy.OnSnapshotEnded(isWritten: false, freedBytes: 0, _now);
+        _policy.OnSnapshotEnded(new(IsWritten: false), _now);
         Assert.Equal(SnapshotKind.None, Decide(failing));
         _now += TimeSpan.FromSeconds(1);
         Assert.Equal(SnapshotKind.Thorough, Decide(failing));
+    }
+
+    [Fact]
+    public void A_failed_copy_is_repeated_after_a_longer_pause_but_ends_no_transfer()
+    {
+        var disk = Ample with { LargeBytes = MB };
+        _policy.Request(SnapshotKind.Thorough);
+        Take(disk, Written with { HasCopyFailed = true });
+        _now += TimeSpan.FromSeconds(10);
+        Assert.Equal(SnapshotKind.None, Decide(disk));
+        _now += TimeSpan.FromSeconds(1);
+        Assert.Equal(SnapshotKind.Thorough, Decide(disk));
+        _policy.OnPieceServed(_now);
+        Assert.Equal(SnapshotKind.None, Decide(disk));
     }
 
     [Fact]
@@ -206,11 +221,11 @@ public sealed partial class StoragePolicyTests
 
     private SnapshotKind Decide(DiskUsage disk) => _policy.Decide(disk, _slot, _now);
 
-    private SnapshotKind Take(DiskUsage disk, long freedBytes = 0)
+    private SnapshotKind Take(DiskUsage disk, SnapshotOutcome? outcome = null)
     {
         var kind = Decide(disk);
         _policy.OnSnapshotStarted(kind, disk, _slot, _now);
-        _policy.OnSnapshotEnded(isWritten: true, freedBytes, _now);
+        _policy.OnSnapshotEnded(outcome ?? Written, _now);
         return kind;
     }
 }

@@ -123,7 +123,7 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
 
             pin.Dispose();
             _writing = null;
-            _policy.OnSnapshotEnded(isWritten: true, freedBytes: 0, TimeSpan.Zero);
+            _policy.OnSnapshotEnded(new(IsWritten: true), TimeSpan.Zero);
             _snapshotBytes = written.Count;
             return Tampering.WithSnapshot(defects.SystemDefect, [.. written]);
         };

@@ -163,7 +163,7 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
         sim.Counters.SnapshotsFailed += isWritten ? 0 : 1;
         disk.IsFailing = !isWritten;
         var now = node.Elapsed(sim.Now) * TimeScale;
-        disk.Policy.OnSnapshotEnded(isWritten || Defect == DiskDefect.SnapshotNotRetried, freedBytes: 0, now);
+        disk.Policy.OnSnapshotEnded(new(isWritten || Defect == DiskDefect.SnapshotNotRetried), now);
         return isWritten;
     }
 
