@@ -71,6 +71,7 @@ internal static class Hints
                 "a migration has not ended, or has retired the cluster; 'paxosctl doctor' says what to do",
             KvErrorCode.StoreInUse =>
                 "etcd moves only into a new cluster: stop all members, then empty their directories",
+            KvErrorCode.HistoryThinned => "specify a narrower prefix, a later revision or a backup",
             KvErrorCode.HistoryGap =>
                 "it copies what a peer has within seconds, so try again, or specify another member with --endpoints",
             KvErrorCode.RestoreOpensAccess => "to accept that, add --allow-open-access",

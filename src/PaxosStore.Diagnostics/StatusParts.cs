@@ -102,6 +102,9 @@ public readonly record struct StorageStatus
     /// <summary>Gets why the last write of a history file has failed, or null.</summary>
     public string? HistoryError { get; init; }
 
+    /// <summary>Gets what the history files have lost before the end of their retention, or null.</summary>
+    public string? ShortHistory { get; init; }
+
     /// <summary>Gets why the last write to a value file has failed, or null.</summary>
     public string? ValueError { get; init; }
 

@@ -315,6 +315,10 @@ internal static class EtcdErrors
             ),
             KvErrorCode.EntryChanged => CreateError(StatusCode.FailedPrecondition, "an entry has changed"),
             KvErrorCode.EntryInvalid => CreateError(StatusCode.InvalidArgument, "an entry has an invalid path or ACL"),
+            KvErrorCode.HistoryThinned => CreateError(
+                StatusCode.FailedPrecondition,
+                "the full history has dropped an old value of its largest author"
+            ),
             KvErrorCode.HistoryGap => CreateError(
                 StatusCode.FailedPrecondition,
                 "the history of this member has a gap"

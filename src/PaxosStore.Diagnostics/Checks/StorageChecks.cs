@@ -120,6 +120,17 @@ internal static class StorageChecks
             );
         }
 
+        // The finding about a short disk says the same.
+        if (storage is { ShortHistory: not null, MissingBytes: 0 })
+        {
+            yield return Problem(
+                $"the history of {member.Name} is shorter than configured: {storage.ShortHistory}",
+                "Only a backup can undo those changes. Find the busiest client with 'paxosctl top'. If the load is "
+                    + "normal, give the history more space, or lower --history-retention.",
+                member
+            );
+        }
+
         if (storage.ValueError is not null)
         {
             yield return Problem(

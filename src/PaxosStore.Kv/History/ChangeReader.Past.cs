@@ -96,7 +96,8 @@ public sealed partial class ChangeReader
             return MayRead(outline);
         }
 
-        return MayReadZnode(outline.Key, Files.ReadReplaced(block, past, outline.Key), view.CompactRevision, ids);
+        return !past.HasLostValue(block)
+            && MayReadZnode(outline.Key, Files.ReadReplaced(block, past, outline.Key), view.CompactRevision, ids);
     }
 
     /// <summary>Enumerates the compacted versions, and then those that were live at the start of the history.</summary>
@@ -104,6 +105,9 @@ public sealed partial class ChangeReader
     {
         // The version that each key had before the events that have been read.
         var older = new Dictionary<byte[], KeyVersion?>(KeyEquality.Instance);
+
+        // The versions of a key end at the first value that the files have lost.
+        var ended = new HashSet<byte[]>(KeyEquality.Instance);
         var wanted = new RevisionRange(Reach.Start, view.CompactRevision);
         if (!filter.IsPrefix && Find(filter.Space!.Value, filter.Name, view.CompactRevision) is { } live)
         {
@@ -113,13 +117,19 @@ public sealed partial class ChangeReader
         foreach (var (block, past) in FindPast(filter, () => wanted))
         {
             var outline = past.ToOutline();
-            if (EntryNames.Of(outline) is not { } name || !filter.Matches(name.Span))
+            if (EntryNames.Of(outline) is not { } name || !filter.Matches(name.Span) || ended.Contains(outline.Key))
             {
                 continue;
             }
 
+            var isLost = past.HasLostValue(block);
+            if (isLost)
+            {
+                ended.Add(outline.Key);
+            }
+
             view.Reader.Budget?.Charge(IReadBudget.RecordBytes + past.Key.Length + past.ReplacedBytes, 0);
-            var replaced = outline.Previous = Files.ReadReplaced(block, past, outline.Key);
+            var replaced = outline.Previous = isLost ? null : Files.ReadReplaced(block, past, outline.Key);
             var version = past.IsDelete ? outline : older.GetValueOrDefault(outline.Key) ?? FindKept(outline.Key);
             older[outline.Key] = replaced;
             if (!filter.IsPrefix && replaced is not null)

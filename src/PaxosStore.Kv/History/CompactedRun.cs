@@ -118,8 +118,11 @@ public sealed class CompactedRun : IHistoryRun
         var first = _events[start];
         var (minKey, maxKey) = (first.Key, first.Key);
         var (minUnixMs, maxUnixMs) = (first.UnixMs, first.UnixMs);
+        var valueBytes = new Dictionary<string, int>();
         foreach (var next in _events.AsSpan(start..end))
         {
+            var author = MainAuthor.NameOf(next.Author);
+            valueBytes[author] = valueBytes.GetValueOrDefault(author) + GetValue(next).Length;
             minKey = next.Key.AsSpan().SequenceCompareTo(minKey) < 0 ? next.Key : minKey;
             maxKey = next.Key.AsSpan().SequenceCompareTo(maxKey) > 0 ? next.Key : maxKey;
             minUnixMs = Math.Min(minUnixMs, next.UnixMs);
@@ -127,8 +130,12 @@ public sealed class CompactedRun : IHistoryRun
         }
 
         var keys = new KeyRange(Clip(minKey), KeyRange.After(Clip(maxKey).Span));
+        var main = valueBytes.MaxBy(author => author.Value);
         var lastRevision = _events[end - 1].Revision;
-        return new BlockSummary(revisions, first.Revision, lastRevision, minUnixMs, maxUnixMs, keys, _logTime);
+        return new BlockSummary(revisions, first.Revision, lastRevision, minUnixMs, maxUnixMs, keys, _logTime)
+        {
+            MainAuthor = new MainAuthor(main.Key, main.Value, IsAlone: valueBytes.Count == 1),
+        };
 
         static ReadOnlyMemory<byte> Clip(byte[] key) => key.AsMemory(0, Math.Min(key.Length, MaxSummaryKeyBytes));
     }

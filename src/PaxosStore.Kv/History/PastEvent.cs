@@ -33,6 +33,15 @@ internal struct PastEvent
     /// <summary>Returns whether the event has replaced the version that its key had at an earlier revision.</summary>
     public readonly bool HasReplacedVersionAt(long revision) => HasReplaced && _modRevision <= revision;
 
+    /// <summary>Returns whether a block lacks the value that this event of it has replaced.</summary>
+    public readonly bool HasLostValue(HistoryBlock block) =>
+        _valueLength > 0
+        && block.Summary.MainAuthor is { HasLostValues: true } main
+        && main.Name == MainAuthor.NameOf(Author);
+
+    /// <summary>Overwrites the replaced value with zeros, among the values of the block.</summary>
+    public readonly void ClearValue(Span<byte> values) => values.Slice(_valueOffset, _valueLength).Clear();
+
     /// <summary>Returns the value that a block keeps for an event. Nothing reverts the catalog.</summary>
     public static StoredValue GetKeptValue(KeyVersion? replaced) =>
         replaced is null or { Space: KeySpace.Catalog } ? default : replaced.Value;

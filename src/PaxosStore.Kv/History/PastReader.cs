@@ -85,8 +85,14 @@ internal sealed class PastReader
         PastEvent.ReadAll(Charge(block.ReadEvents()), revisions, selects);
 
     /// <summary>Returns the version that an event of a block has replaced, or null if it created the key.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.HistoryThinned"/>.</exception>
     public KeyVersion? ReadReplaced(HistoryBlock block, in PastEvent past, byte[] key)
     {
+        if (past.HasLostValue(block))
+        {
+            throw new KvException(KvErrorCode.HistoryThinned);
+        }
+
         if (past.ReplacedBytes > 0 && _values.Block != block)
         {
             _values = (block, Charge(block.ReadValues()));

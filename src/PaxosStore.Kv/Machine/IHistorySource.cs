@@ -87,9 +87,24 @@ public readonly record struct BlockSummary(
     TimeSpan LogTime
 )
 {
+    /// <summary>Gets the author with the most replaced values, or null if the block has no event.</summary>
+    public MainAuthor? MainAuthor { get; init; }
+
     /// <summary>Returns whether the block may have an event for a range of internal keys.</summary>
     internal bool MayHave(in KeyRange range) =>
         Keys.Contains(range.Start.Span) || (!range.IsSingle && range.Contains(Keys.Start.Span));
+}
+
+/// <summary>The author whose changes have replaced the most bytes in a <see cref="HistoryBlock"/>.</summary>
+/// <param name="Name">The user, or the address of a client without a name.</param>
+/// <param name="ValueBytes">The size of the values that its changes have replaced.</param>
+/// <param name="IsAlone">Whether it has made all changes of the block.</param>
+/// <param name="HasLostValues">Whether the block has zeros in place of those values, to save space.</param>
+public sealed record MainAuthor(string Name, int ValueBytes, bool IsAlone, bool HasLostValues = false)
+{
+    /// <summary>A user is one author through all its addresses and APIs.</summary>
+    internal static string NameOf(Author? author) =>
+        author?.User is { Length: > 0 } user ? user : author?.Address ?? "";
 }
 
 /// <summary>

@@ -204,6 +204,9 @@ public enum KvErrorCode
     /// <summary>This member's history files lack some of the revisions that a read needs.</summary>
     HistoryGap = 123,
 
+    /// <summary>This member's history files were full, and have dropped an old value that a read needs.</summary>
+    HistoryThinned = 126,
+
     // Availability errors.
     /// <summary>A request queue is full. The request had no effect and can be retried later.</summary>
     Overloaded = 50,

@@ -106,6 +106,7 @@ public sealed class KvException : Exception
             KvErrorCode.Standby => "The store is on standby until a migration ends.",
             KvErrorCode.EntryChanged => "An entry has changed since it was read.",
             KvErrorCode.EntryInvalid => "An entry has an invalid path or ACL.",
+            KvErrorCode.HistoryThinned => "The full history has dropped an old value. Use a backup.",
             KvErrorCode.HistoryGap => "The history of this member has a gap. Another member may have it.",
             KvErrorCode.Overloaded => "The member is overloaded. Retry later.",
             KvErrorCode.NoLeader => "The cluster has no leader.",

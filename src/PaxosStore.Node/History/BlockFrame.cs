@@ -50,7 +50,7 @@ internal readonly record struct BlockSection(long Offset, int Bytes, int RawByte
 internal readonly record struct BlockFrame(long Offset, BlockSummary Summary, BlockSection Events, BlockSection Values)
 {
     private const int PrefixBytes = 8;
-    private const int MaxHeaderBytes = 512;
+    private const int MaxHeaderBytes = 1024;
     private const int Quality = 1;
     private const int WindowBits = 20;
 
@@ -118,7 +118,12 @@ internal readonly record struct BlockFrame(long Offset, BlockSummary Summary, Bl
             MaxUnixMs: reader.ReadInt64(),
             new KeyRange(reader.ReadBytes(reader.ReadByte()), reader.ReadBytes(reader.ReadByte())),
             new TimeSpan(reader.ReadInt64())
-        );
+        )
+        {
+            MainAuthor = reader.ReadBoolean()
+                ? new MainAuthor(reader.ReadString(), reader.ReadInt32(), reader.ReadBoolean(), reader.ReadBoolean())
+                : null,
+        };
         var frame = Place(offset, PrefixBytes + length, summary, ReadSection(), ReadSection());
         return frame is { Events: { Bytes: >= 0, RawBytes: >= 0 }, Values: { Bytes: >= 0, RawBytes: >= 0 } }
             ? frame
@@ -173,6 +178,15 @@ internal readonly record struct BlockFrame(long Offset, BlockSummary Summary, Bl
         }
 
         writer.Write(summary.LogTime.Ticks);
+        writer.Write(summary.MainAuthor is not null);
+        if (summary.MainAuthor is { } author)
+        {
+            writer.Write(author.Name);
+            writer.Write(author.ValueBytes);
+            writer.Write(author.IsAlone);
+            writer.Write(author.HasLostValues);
+        }
+
         foreach (var section in (ReadOnlySpan<BlockSection>)[events, values])
         {
             writer.Write(section.Bytes);

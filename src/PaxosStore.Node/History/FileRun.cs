@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
@@ -22,18 +23,30 @@ internal sealed record FileRun(
     /// <inheritdoc cref="ClusterMetadata.HistoryId"/>
     public ulong HistoryId { get; } = HistoryFiles.ParseName(Name).HistoryId;
 
+    /// <summary>Gets the approximate space of the values of each block's <see cref="MainAuthor"/>, by name.</summary>
+    public ImmutableSortedDictionary<string, long> ValueBytes { get; private init; } =
+        ImmutableSortedDictionary.Create<string, long>(StringComparer.Ordinal);
+
+    /// <summary>Gets whether a block has lost the values of its main author.</summary>
+    public bool IsThinned { get; private init; }
+
+    private bool HasSharedBlock { get; init; }
+
     /// <summary>Returns the run that a block begins.</summary>
     public static FileRun From(HistoryFiles files, string name, BlockFrame first) =>
-        new(files, name, first.Offset, first.End, first.Summary.Revisions, first.Summary.LogTime);
+        new FileRun(files, name, first.Offset, first.End, first.Summary.Revisions, first.Summary.LogTime).Add(first);
 
     /// <summary>Returns this run with the block that follows it in the file.</summary>
     public FileRun Add(BlockFrame next) =>
-        this with
+        AddAuthor(next) with
         {
             End = next.End,
             Revisions = Revisions with { Through = next.Summary.Revisions.Through },
             LogTime = next.Summary.LogTime,
         };
+
+    /// <summary>Returns whether one author has made all changes.</summary>
+    public bool IsOnlyOf(string author) => !HasSharedBlock && ValueBytes.Keys.All(name => name == author);
 
     public IReadOnlyList<HistoryBlock> ReadBlocks() =>
         Read(file =>
@@ -41,6 +54,24 @@ internal sealed record FileRun(
             var blocks = BlockFrame.ReadAll(file, Offset, End).Select(frame => new Block(this, frame)).ToList();
             return blocks is [.., var last] && last.End == End ? blocks : null;
         });
+
+    private FileRun AddAuthor(BlockFrame block)
+    {
+        if (block.Summary.MainAuthor is not { } main)
+        {
+            return this;
+        }
+
+        var bytes = main.HasLostValues
+            ? 0
+            : (long)block.Values.Bytes * main.ValueBytes / Math.Max(1, block.Values.RawBytes);
+        return this with
+        {
+            ValueBytes = ValueBytes.SetItem(main.Name, ValueBytes.GetValueOrDefault(main.Name) + bytes),
+            IsThinned = IsThinned || main.HasLostValues,
+            HasSharedBlock = HasSharedBlock || !main.IsAlone,
+        };
+    }
 
     /// <summary>Reads from the file. A result of null means damage.</summary>
     private T Read<T>(Func<Stream, T?> read)

@@ -11,7 +11,7 @@ namespace PaxosStore.Node.History;
 /// </summary>
 /// <param name="disk">The files.</param>
 /// <param name="createId">Returns a random number for the name of a file.</param>
-internal sealed class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : IDisposable
+internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> createId) : IDisposable
 {
     private const string Suffix = ".history";
 

@@ -47,6 +47,9 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     // The member does not copy again what its limits have erased.
     private (ulong HistoryId, long Through) _erased;
 
+    // The newest run that was deleted before its time, and whether the disk or the size limit was the reason.
+    private (FileRun Run, bool IsForDisk)? _lost;
+
     // The last compaction, which the member's view may not show yet.
     private (ulong HistoryId, long Through) _newest;
     private volatile string? _writeError;
@@ -87,6 +90,13 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
 
     /// <inheritdoc cref="StorageStatus.HistoryError"/>
     public string? Error => _writeError ?? _maintenanceError;
+
+    /// <inheritdoc cref="StorageStatus.ShortHistory"/>
+    public string? Shortfall
+    {
+        get => Volatile.Read(ref field);
+        private set => Volatile.Write(ref field, value);
+    }
 
     /// <summary>Gets whether compactions wait for the files.</summary>
     public bool HasQueuedRuns => !Volatile.Read(ref _queued).IsEmpty;
@@ -350,8 +360,29 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
 
         RecordSize();
+        Shortfall = DescribeShortfall(view, hasRoom);
         IsCopying = _copier.IsCopying;
         ExpectsOlderRuns = mayCopy ? IsCopying : _host.MaxBytes > 0 && peers.Count > 0;
+    }
+
+    private string? DescribeShortfall(KvView view, bool hasRoom)
+    {
+        var id = view.Cluster.HistoryId;
+        var expiredAt = view.LogTime - _host.Retention;
+        if (
+            _lost is var (lost, isForDisk)
+            && lost.HistoryId == id
+            && lost.LogTime > expiredAt
+            && !(isForDisk && hasRoom)
+        )
+        {
+            var limit = isForDisk ? "the free disk space" : "--history-max-bytes";
+            return $"the changes through revision {lost.Revisions.Through} did not fit into {limit}";
+        }
+
+        return _files.GetRuns(id).Where(run => run.IsThinned).Max(run => (long?)run.Revisions.Through) is { } through
+            ? $"the largest author's old values through revision {through} did not fit into --history-max-bytes"
+            : null;
     }
 
     private List<RevisionRange> FindGaps(KvView view)
@@ -368,17 +399,48 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         var id = view.Cluster.HistoryId;
         var unseen = _newest.Through > view.CompactRevision ? _newest.HistoryId : id;
         var expiredAt = view.LogTime - _host.Retention;
+        var maxBytes = Math.Max(0, _host.MaxBytes);
 
         // A file that can't be deleted must not keep the others on a disk that is short of space.
-        var error = Cleanup.ForEach<Action>([ApplyLimits, FreeSpace], step => step());
+        var error = Cleanup.ForEach<Action>([ShrinkFairly, () => ApplyLimits(maxBytes), FreeSpace], step => step());
         RecordSize();
         if (error is not null)
         {
             throw new IOException(error.Message, error);
         }
 
-        void ApplyLimits() => _files.Erase(IsCurrent, expiredAt, Math.Max(0, _host.MaxBytes), run =>
+        void ShrinkFairly()
+        {
+            if (_files.Bytes > maxBytes)
             {
+                // The expired files may free enough.
+                ApplyLimits(long.MaxValue);
+            }
+
+            while (maxBytes > 0 && _files.Bytes > maxBytes)
+            {
+                if (_files.TryThin(id, maxBytes, freeBytes: -MeasureExcess()) is not { } author)
+                {
+                    ApplyLimits(_files.Bytes - 1);
+                }
+                else if (_logThrottle.ShouldLog(nameof(LogThinned)))
+                {
+                    LogThinned(_log, author);
+                }
+            }
+        }
+
+        void RecordLoss(FileRun run, bool isForDisk)
+        {
+            if (maxBytes > 0 && run.HistoryId == id && run.LogTime > expiredAt)
+            {
+                _lost = (run, isForDisk);
+            }
+        }
+
+        void ApplyLimits(long bytes) => _files.Erase(IsCurrent, expiredAt, bytes, run =>
+            {
+                RecordLoss(run, isForDisk: false);
                 if (run.HistoryId == id)
                 {
                     _erased = (id, Math.Max(run.Revisions.Through, _erased.HistoryId == id ? _erased.Through : 0));
@@ -391,6 +453,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             {
                 _files.Erase(IsCurrent, expiredAt, _files.Bytes - excess, run =>
                 {
+                    RecordLoss(run, isForDisk: true);
                     if (_logThrottle.ShouldLog(nameof(LogGaveWay)))
                     {
                         LogGaveWay(_log, run.Revisions.Through);
@@ -464,4 +527,12 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         "the disk is short of space, so the member has erased its history files through revision={Revision}"
     )]
     private static partial void LogGaveWay(ILogger log, long revision);
+
+    [LoggerMessage(
+        271,
+        LogLevel.Warning,
+        "the history files are full, so the oldest changes of their largest author={Author} can no longer be undone; "
+            + "stop that client, or raise --history-max-bytes"
+    )]
+    private static partial void LogThinned(ILogger log, string author);
 }

@@ -333,8 +333,8 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
         118,
         LogLevel.Information,
         "the history gave way to newer data before its retention ended: compacted to revision={Revision} "
-            + "data={DataBytes} quota={QuotaBytes} memory={MemoryBytes}; undo is not affected. To let watches reach "
-            + "further back, raise --quota-backend-bytes or the memory limit on all members"
+            + "data={DataBytes} quota={QuotaBytes} memory={MemoryBytes}; undo now depends on the history files. To "
+            + "let watches reach further back, raise --quota-backend-bytes or the memory limit on all members"
     )]
     private static partial void LogEarlyCompaction(
         ILogger log,

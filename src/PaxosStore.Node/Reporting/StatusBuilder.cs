@@ -147,6 +147,7 @@ internal sealed class StatusBuilder(
             SnapshotError = facts.Snapshots.Error,
             CleanupError = facts.Snapshots.DeleteError ?? facts.Snapshots.CopyError ?? facts.JournalDeleteError,
             HistoryError = history.Error,
+            ShortHistory = history.Shortfall,
             ValueError = values.Error,
             Flushes = sample.Flushes,
         };

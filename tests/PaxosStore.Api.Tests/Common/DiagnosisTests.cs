@@ -374,6 +374,7 @@ public sealed class DiagnosisTests
     [InlineData("damage", "member n2 can't repair 2 of its values: it fails its checksum")]
     [InlineData("repairs", "member n2 has repaired 20 of its values")]
     [InlineData("short", "the disk of n2 has only")]
+    [InlineData("history", "the history of n2 is shorter than configured: it is full")]
     [InlineData("refusal", "the store refuses new data")]
     public void Failed_snapshots_and_short_or_failing_disks_are_problems(string fault, string message)
     {
@@ -384,6 +385,7 @@ public sealed class DiagnosisTests
             SnapshotError = fault == "snapshot" ? "access denied" : null,
             MissingBytes = fault == "short" ? 1 << 20 : 0,
             RefusesData = fault == "refusal",
+            ShortHistory = fault is "history" or "short" ? "it is full" : null,
             DamagedValues = fault == "damage" ? 2 : 0,
             ValueDamage = "it fails its checksum",
             RepairedValues = fault == "repairs" ? 20 : 19,
