@@ -138,6 +138,12 @@ public sealed partial record AuthState
     internal bool MayReadAny(Caller? caller, in KeyRange range) =>
         IsRoot(caller) || GrantsOf(caller!.Value).AllowsReadingAny(range);
 
+    /// <summary>
+    /// Returns whether the grants of a valid caller cover two internal keys and all keys between them.
+    /// </summary>
+    internal bool GrantsAll(Caller caller, Access access, byte[] first, byte[] last) =>
+        GrantsOf(caller).AllowsAll(access, first, last);
+
     /// <summary>Checks that the caller may view a user. Users may always view themselves.</summary>
     public KvErrorCode CheckUserGet(Caller? caller, string user)
     {

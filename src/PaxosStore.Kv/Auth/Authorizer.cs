@@ -63,10 +63,7 @@ internal readonly struct Authorizer(AuthState auth, ImmutableSortedDictionary<lo
     /// </summary>
     private bool AllowsAll(ImmutableSortedSet<byte[]> keys, int first, int last, Access access)
     {
-        var (lowest, highest) = (keys[first], keys[last]);
-        ReadOnlyMemory<byte> end = (byte[])[.. highest.AsSpan(1), 0];
-        var range = new KeyRange(lowest.AsMemory(1), end) { Space = (KeySpace)lowest[0] };
-        if (lowest[0] == highest[0] && Check(access, range) == KvErrorCode.None)
+        if (auth.GrantsAll(caller!.Value, access, keys[first], keys[last]))
         {
             return true;
         }

@@ -21,6 +21,18 @@ internal readonly record struct Interval(byte[] Start, byte[] End)
     }
 }
 
+/// <summary>A key that can be compared with the bounds of an <see cref="Interval"/> without a copy.</summary>
+internal readonly record struct SpacedKey(KeySpace Space, ReadOnlyMemory<byte> Name)
+{
+    public static SpacedKey Of(byte[] internalKey) => new((KeySpace)internalKey[0], internalKey.AsMemory(1));
+
+    /// <summary>Orders this key and an internal key. An empty array comes before all keys.</summary>
+    public int CompareWith(byte[] bound) =>
+        bound.Length == 0 ? 1
+        : (byte)Space != bound[0] ? (byte)Space - bound[0]
+        : Name.Span.SequenceCompareTo(bound.AsSpan(1));
+}
+
 /// <summary>The keys that one role may read and write, as ordered, disjoint intervals.</summary>
 internal sealed class Grants
 {
@@ -62,15 +74,15 @@ internal sealed class Grants
     /// <paramref name="isInclusive"/>. Returns an empty array if there is none.
     /// </summary>
     /// <param name="access">Either read or write.</param>
-    public byte[] FindEnd(Access access, byte[] key, bool isInclusive)
+    public byte[] FindEnd(Access access, SpacedKey key, bool isInclusive)
     {
         var intervals = access == Access.Read ? _read : _write;
         var (low, high) = (0, intervals.Length);
         while (low < high)
         {
             var middle = (low + high) / 2;
-            var order = ByteOrder.Instance.Compare(intervals[middle].Start, key);
-            (low, high) = order < 0 || (order == 0 && isInclusive) ? (middle + 1, high) : (low, middle);
+            var order = key.CompareWith(intervals[middle].Start);
+            (low, high) = order > 0 || (order == 0 && isInclusive) ? (middle + 1, high) : (low, middle);
         }
 
         return low == 0 ? [] : intervals[low - 1].End;
@@ -107,41 +119,65 @@ internal readonly struct GrantUnion(
     Grants? other
 )
 {
+    /// <summary>As in etcd, an empty range is allowed if the union has it inside, with start and end swapped.</summary>
     public bool Allows(Access access, in KeyRange range)
     {
-        var keys = Interval.Of(range);
-        return (!access.HasFlag(Access.Read) || Covers(Access.Read, keys))
-            && (!access.HasFlag(Access.Write) || Covers(Access.Write, keys));
+        var (start, end) = GetBounds(range);
+        var isEmpty = range.End is { IsEmpty: false } && start.Name.Span.SequenceCompareTo(end.Name.Span) >= 0;
+        return isEmpty
+            ? Covers(access, end, start, mayStartAtFrom: false, includesTo: true)
+            : Covers(access, start, end, mayStartAtFrom: true, includesTo: range.IsSingle);
     }
+
+    /// <summary>Returns whether two internal keys and all keys between them are allowed.</summary>
+    public bool AllowsAll(Access access, byte[] first, byte[] last) =>
+        Covers(access, SpacedKey.Of(first), SpacedKey.Of(last), mayStartAtFrom: true, includesTo: true);
 
     /// <summary>Returns whether at least one key of a non-empty range is readable.</summary>
     public bool AllowsReadingAny(in KeyRange range)
     {
-        var keys = Interval.Of(range);
-        return ByteOrder.Instance.Compare(FindEnd(Access.Read, keys.End, isInclusive: false), keys.Start) > 0;
+        var (start, end) = GetBounds(range);
+        return start.CompareWith(FindEnd(Access.Read, end, isInclusive: range.IsSingle)) < 0;
     }
 
-    /// <summary>As in etcd, an empty range is covered if the union has it inside, with start and end swapped.</summary>
-    private bool Covers(Access access, Interval keys)
+    private static (SpacedKey Start, SpacedKey End) GetBounds(in KeyRange range) =>
+        (
+            new(range.Space, range.Start),
+            range.End is { IsEmpty: true } ? new(range.Space + 1, default) : new(range.Space, range.End ?? range.Start)
+        );
+
+    /// <summary>
+    /// It copies no key, and compares a key only with grants, which an administrator sets. Otherwise a renewal of a few
+    /// bytes would cost every member as much as the longest key of its lease.
+    /// </summary>
+    private bool Covers(Access access, SpacedKey from, SpacedKey to, bool mayStartAtFrom, bool includesTo)
     {
-        var (from, goal) = keys.IsEmpty ? (keys.End, (byte[])[.. keys.Start, 0]) : (keys.Start, keys.End);
-        var reached = FindEnd(access, from, isInclusive: !keys.IsEmpty);
-        while (ByteOrder.Instance.Compare(reached, goal) < 0)
+        foreach (var needed in (ReadOnlySpan<Access>)[Access.Read, Access.Write])
         {
-            // Another role may go on where this one ends.
-            var next = FindEnd(access, reached, isInclusive: true);
-            if (ByteOrder.Instance.Compare(reached, from) < 0 || ByteOrder.Instance.Compare(next, reached) <= 0)
+            if ((access & needed) == 0)
             {
-                return false;
+                continue;
             }
 
-            reached = next;
+            var reached = FindEnd(needed, from, mayStartAtFrom);
+            while (includesTo ? to.CompareWith(reached) >= 0 : to.CompareWith(reached) > 0)
+            {
+                // Another role may go on where this one ends.
+                var next =
+                    from.CompareWith(reached) > 0 ? [] : FindEnd(needed, SpacedKey.Of(reached), isInclusive: true);
+                if (ByteOrder.Instance.Compare(next, reached) <= 0)
+                {
+                    return false;
+                }
+
+                reached = next;
+            }
         }
 
         return true;
     }
 
-    private byte[] FindEnd(Access access, byte[] key, bool isInclusive)
+    private byte[] FindEnd(Access access, SpacedKey key, bool isInclusive)
     {
         var furthest = other?.FindEnd(access, key, isInclusive) ?? [];
         foreach (var name in names)

@@ -179,6 +179,23 @@ public class AuthTests
     }
 
     [Fact]
+    public void A_renewal_and_a_check_of_a_key_copy_no_key()
+    {
+        var machine = CreateWithAuth(("ann", Access.Write, Bytes.Range("a", "b")));
+        var key = new string('a', 1 << 20);
+        var range = KeyRange.SingleKey(Bytes.Of(key));
+        machine.Run(new LeaseGrantCommand(5, 60) { Caller = As("ann") });
+        Assert.Equal(KvErrorCode.None, ErrorOf(machine, Put(key, As("ann"), lease: 5)));
+        var before = GC.GetAllocatedBytesForCurrentThread();
+
+        var kept = (LeaseKeepAliveResult)machine.Run(new LeaseKeepAliveCommand([5]) { Caller = As("ann") });
+        var error = machine.View.Auth.Check(As("ann"), Access.Write, range);
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, key.Length / 2);
+        Assert.Equal((60L, KvErrorCode.None), (kept.TtlSeconds[0], error));
+    }
+
+    [Fact]
     public void Using_a_lease_requires_write_access_to_its_keys()
     {
         var machine = CreateWithAuth(
