@@ -271,7 +271,7 @@ public sealed class CatalogView(KvView view)
             return mark.ModRevision;
         }
 
-        // A marker is deleted with its last record. Use its tombstone or, after compaction, the compact revision.
+        // A marker is deleted with its last record. Use its tombstone or, after compaction, a bound for that.
         return topic.Subject is null ? 0 : view.LastChange(topic.Range);
     }
 

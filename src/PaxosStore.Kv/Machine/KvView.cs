@@ -36,6 +36,7 @@ public sealed class KvView
         NextLeaseDeadline = Restore is null || leaseDeadline < Restore.Deadline ? leaseDeadline : Restore.Deadline;
         History = store.History.View;
         Authors = store.Authors.ById;
+        DroppedDeletesTable = store.DroppedDeletes.Table;
         HistorySource = state.HistorySource;
         EarlyCompactRevision = store.EarlyCompactRevision;
         WallClockUnixMs = store.WallClockUnixMs;
@@ -156,6 +157,9 @@ public sealed class KvView
     /// <inheritdoc cref="AuthorTable.ById"/>
     internal ImmutableDictionary<int, Author> Authors { get; }
 
+    /// <inheritdoc cref="DroppedDeletes.Table"/>
+    internal ImmutableSortedDictionary<int, long> DroppedDeletesTable { get; }
+
     /// <inheritdoc cref="KvState.HistorySource"/>
     internal IHistorySource? HistorySource { get; }
 
@@ -199,11 +203,14 @@ public sealed class KvView
     }
 
     /// <summary>
-    /// Returns the revision of the last change in <paramref name="range"/>, or 0 if there is none. The result is at
-    /// least the compact revision, because compaction discards deletions.
+    /// Returns the revision of the last change in <paramref name="range"/>, or 0 if there is none. A compacted
+    /// deletion near the range may count too; see <see cref="DroppedDeletes"/>.
     /// </summary>
-    public long LastChange(in KeyRange range) =>
-        Math.Max(KeyTree.GetMaxModRevision(Root, range.ToInternal()), Math.Max(0, CompactRevision));
+    public long LastChange(in KeyRange range)
+    {
+        var keys = range.ToInternal();
+        return Math.Max(KeyTree.GetMaxModRevision(Root, keys), DroppedDeletes.FindNewest(DroppedDeletesTable, keys));
+    }
 
     /// <summary>Returns the number of live keys in a key space.</summary>
     public long CountKeys(KeySpace space) =>

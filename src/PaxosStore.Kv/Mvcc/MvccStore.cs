@@ -53,6 +53,8 @@ internal sealed class MvccStore
 
     public TrimMark Trim { get; } = new();
 
+    public DroppedDeletes DroppedDeletes { get; } = new();
+
     public AuthorTable Authors { get; private set; } = new();
 
     /// <summary>The author of the next changes, or null if it is unknown.</summary>
@@ -300,6 +302,10 @@ internal sealed class MvccStore
             _supersededVersions -= SupersededBy(version);
             Authors.Release(version);
             _otherUnits++;
+            if (version.IsTombstone)
+            {
+                DroppedDeletes.Add(version);
+            }
         }
 
         CompactedBytes += (before - Superseded).MemoryBytes;
@@ -419,6 +425,7 @@ internal sealed class MvccStore
     {
         Revision += revisionBump;
         CompactRevision = Revision;
+        DroppedDeletes.AddAll(Revision);
         _supersededVersions = default;
         LastTombstoneBytes = MeasureLastTombstones();
         Authors = new AuthorTable();

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Snapshot;
@@ -173,6 +174,7 @@ public static class KvSnapshot
     {
         Begin(writer, SnapshotTag.Counters);
         SnapshotRecord.WriteCounters(writer, view);
+        DroppedDeletes.Write(writer, view.DroppedDeletesTable);
         yield return default;
         foreach (var lease in view.Leases.Values)
         {

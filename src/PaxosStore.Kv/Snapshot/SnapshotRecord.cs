@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Snapshot;
 /// </summary>
 internal enum SnapshotTag : byte
 {
-    /// <summary>State counters and record counts. This record appears once, at the start.</summary>
+    /// <summary>State counters, record counts and <see cref="DroppedDeletes"/>. It is the first record.</summary>
     Counters = 1,
 
     /// <summary>A lease without its keys.</summary>

@@ -86,6 +86,7 @@ internal sealed class StateBuilder(
         {
             case SnapshotTag.Counters:
                 _counters = SnapshotRecord.ReadCounters(ref reader);
+                _state.Store.DroppedDeletes.Read(ref reader, header.CompactRevision);
                 break;
             case SnapshotTag.Lease:
                 Take(SnapshotRecord.ReadLease(ref reader));
