@@ -11,7 +11,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Node.Tests.History;
 
-/// <summary>Who loses what when the history files reach their size limit. Each user writes the key of its name.</summary>
+/// <summary>Who loses what when the history files are full. Each user writes the key of its name.</summary>
 public sealed class FullHistoryTests : IHistoryHost, IDisposable
 {
     private const int ValueBytes = 20_000;

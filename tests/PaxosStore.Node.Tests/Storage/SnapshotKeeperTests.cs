@@ -175,9 +175,12 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
         _canWrite = false;
         Apply(new CompactCommand(_state.View.Revision));
         Run();
+        _canWrite = true;
+        Run();
         Assert.NotNull(_keeper.Status.CopyError);
 
-        _canWrite = true;
+        // The failed run has taken a minute, so the pause takes four.
+        Now += TimeSpan.FromMinutes(3);
         Run();
 
         Assert.Null(_keeper.Status.CopyError);
