@@ -30,7 +30,7 @@ internal static class ValueReads
         var command = new WriteCommand(txn);
         if (ComparisonPlan.MayBeNeeded(view, command))
         {
-            if (await account.PlanAsync(view, command, isLogged: false, cancellation) is { } plan)
+            if (await account.PlanAsync(view, command, cancellation) is { } plan)
             {
                 await account.CompareAsync(plan, cancellation);
                 view = plan.AttachTo(view);
@@ -54,7 +54,7 @@ internal static class ValueReads
         CancellationToken cancellation
     )
     {
-        if (await account.PlanAsync(store.View, command, isLogged: true, cancellation) is not { } plan)
+        if (await account.PlanAsync(store.View, command, cancellation) is not { } plan)
         {
             return command;
         }
@@ -80,13 +80,12 @@ internal static class ValueReads
         this RequestAccount account,
         KvView view,
         KvCommand command,
-        bool isLogged,
         CancellationToken cancellation
     )
     {
         var plan = await account.ReadAsync(
-            (view, command, isLogged),
-            static (read, budget) => ComparisonPlan.Create(read.view.WithBudget(budget), read.command, read.isLogged),
+            (view, command),
+            static (read, budget) => ComparisonPlan.Create(read.view.WithBudget(budget), read.command),
             cancellation
         );
         account.EndRead();
