@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Text;
 using System.Collections;
 using System.Globalization;
+using System.Numerics;
 using System.Text;
 using System.Text.Json;
 using Google.Protobuf;
@@ -15,9 +16,10 @@ namespace PaxosStore.Api.Etcd.Json;
 internal sealed class JsonShapeException(string message) : Exception(message);
 
 /// <summary>
-/// Parses messages as etcd's gateway does. It accepts proto or camelCase field names, quoted or unquoted numbers, enum
-/// names or numbers, and standard base64 for bytes. It ignores unknown fields and <c>null</c> values. If a field
-/// appears more than once, the last value wins.
+/// Parses messages by protobuf's JSON mapping, with the error texts of etcd's gateway. It accepts proto or camelCase
+/// field names, quoted or unquoted integers in any notation, enum names or numbers, and both alphabets of base64 with
+/// or without padding. It ignores unknown fields and <c>null</c> values. If a field appears more than once, the last
+/// value wins.
 /// </summary>
 internal static class JsonReader
 {
@@ -163,30 +165,12 @@ internal static class JsonReader
             }
         }
 
-        object? number = field.Descriptor.FieldType switch
+        var number = field.Descriptor.FieldType switch
         {
-            FieldType.Int64 => long.TryParse(
-                text,
-                NumberStyles.AllowLeadingSign,
-                CultureInfo.InvariantCulture,
-                out var n
-            )
-                ? n
-                : null,
-            FieldType.UInt64 => ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var n)
-                ? n
-                : null,
-            FieldType.Int32 or FieldType.Enum => int.TryParse(
-                text,
-                NumberStyles.AllowLeadingSign,
-                CultureInfo.InvariantCulture,
-                out var n
-            )
-                ? n
-                : null,
-            FieldType.UInt32 => uint.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var n)
-                ? n
-                : null,
+            FieldType.Int64 => ParseInteger<long>(text),
+            FieldType.UInt64 => ParseInteger<ulong>(text),
+            FieldType.Int32 or FieldType.Enum => ParseInteger<int>(text),
+            FieldType.UInt32 => ParseInteger<uint>(text),
             _ => throw new NotSupportedException(
                 $"The JSON gateway does not read fields of the type of {field.Descriptor.FullName}."
             ),
@@ -197,6 +181,13 @@ internal static class JsonReader
             );
     }
 
+    /// <summary>
+    /// Accepts <c>30.0</c> and <c>3e1</c>, but no fraction. A detour through a double would round the ID of a lease.
+    /// </summary>
+    private static object? ParseInteger<T>(string text)
+        where T : struct, IBinaryInteger<T> =>
+        T.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var number) ? number : null;
+
     // Returning an int is enough: the protobuf accessor unboxes it as the enum type.
     private static int ParseEnum(string name, JsonField field) =>
         field.Descriptor.EnumType.FindValueByName(name)?.Number
@@ -204,8 +195,12 @@ internal static class JsonReader
 
     private static ByteString FromBase64(string text)
     {
-        var bytes = new byte[Base64.GetMaxDecodedFromUtf8Length(text.Length)];
-        if (Convert.TryFromBase64String(text, bytes, out var written) && !text.AsSpan().ContainsAny(" \t"))
+        // Text in the standard form is not copied.
+        var digits = text.Length - text.AsSpan().Count('\n') - text.AsSpan().Count('\r');
+        var padding = text.Contains('=', StringComparison.Ordinal) ? 0 : (4 - (digits % 4)) % 4;
+        var standard = text.Replace('-', '+').Replace('_', '/').PadRight(text.Length + padding, '=');
+        var bytes = new byte[Base64.GetMaxDecodedFromUtf8Length(standard.Length)];
+        if (Convert.TryFromBase64String(standard, bytes, out var written) && !text.AsSpan().ContainsAny(" \t"))
         {
             return UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(0, written));
         }
@@ -215,7 +210,7 @@ internal static class JsonReader
     }
 
     private static readonly SearchValues<char> Base64Text = SearchValues.Create(
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=\r\n"
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/-_=\r\n"
     );
 
     private static string QuoteFirstChar(string text) => text[0] == '\'' ? "'\\''" : $"'{text[0]}'";
