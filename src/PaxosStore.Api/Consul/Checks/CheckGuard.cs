@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using PaxosStore.Kv;
 
 namespace PaxosStore.Api.Consul.Checks;
@@ -30,6 +31,21 @@ internal sealed class CheckGuard(IKvStore store, ConsulOptions options) : IProbe
         "168.63.129.16/32",
     ]);
     private static readonly IPNetwork[] LocalHost = Parse("127.0.0.0/8", "0.0.0.0/8", "::/127");
+
+    // IPv6 networks whose addresses a translator or a tunnel turns into IPv4, and the bytes that hold that address.
+    private static readonly (IPNetwork Network, int[] Bytes)[] Embeddings =
+    [
+        // IPv4-compatible (RFC 4291), IPv4-translated (RFC 2765), 6to4 (RFC 3056), and NAT64 (RFC 6052).
+        (IPNetwork.Parse("::/96"), [12, 13, 14, 15]),
+        (IPNetwork.Parse("::ffff:0:0:0/96"), [12, 13, 14, 15]),
+        (IPNetwork.Parse("2002::/16"), [2, 3, 4, 5]),
+        (IPNetwork.Parse("64:ff9b::/96"), [12, 13, 14, 15]),
+        // A local NAT64 (RFC 8215) has a prefix of 96, 64, 56 or 48 bits.
+        (IPNetwork.Parse("64:ff9b:1::/48"), [12, 13, 14, 15]),
+        (IPNetwork.Parse("64:ff9b:1::/48"), [9, 10, 11, 12]),
+        (IPNetwork.Parse("64:ff9b:1::/48"), [7, 9, 10, 11]),
+        (IPNetwork.Parse("64:ff9b:1::/48"), [6, 7, 9, 10]),
+    ];
 
     public async Task<IPAddress[]> ResolveAsync(DnsEndPoint target, string nodeAddress, CancellationToken cancellation)
     {
@@ -72,10 +88,26 @@ internal sealed class CheckGuard(IKvStore store, ConsulOptions options) : IProbe
         }
 
         var isLocalCluster = peers.TrueForAll(peer => peer.IsLoopback);
-        return Contains(LocalHost, address) && !isLocalCluster ? "the address is the server's own loopback" : null;
+        return MayReach(LocalHost, address) && !isLocalCluster ? "the address is the server's own loopback" : null;
     }
 
-    internal static bool IsCloudMetadata(IPAddress address) => Contains(CloudMetadata, address);
+    internal static bool IsCloudMetadata(IPAddress address) => MayReach(CloudMetadata, address);
+
+    /// <summary>
+    /// Also tests the IPv4 address inside an IPv6 address. Behind NAT64, a check of <c>64:ff9b::a9fe:a9fe</c> would
+    /// otherwise return the credentials at 169.254.169.254.
+    /// </summary>
+    private static bool MayReach(IPNetwork[] networks, IPAddress address)
+    {
+        // A prefix of the wrong length reads zeros from a harmless address, and no translator forwards to 0.0.0.0/8.
+        var bytes = address.GetAddressBytes();
+        return Embeddings
+            .Where(form => address.AddressFamily == AddressFamily.InterNetworkV6 && form.Network.Contains(address))
+            .Where(form => bytes[form.Bytes[0]] != 0)
+            .Select(form => new IPAddress(Array.ConvertAll(form.Bytes, index => bytes[index])))
+            .Append(address)
+            .Any(reached => Contains(networks, reached));
+    }
 
     private static bool Contains(IEnumerable<IPNetwork> networks, IPAddress address) =>
         networks.Any(network => network.Contains(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address));
