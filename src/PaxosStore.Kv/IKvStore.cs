@@ -116,8 +116,17 @@ public sealed record StoreStatus(
     /// <summary>Whether the member is a read replica; see <see cref="MemberInfo.IsReplica"/>.</summary>
     public bool IsReplica { get; init; }
 
-    /// <summary>Whether the member awaits promotion. The etcd API refuses most calls on such a member.</summary>
+    /// <summary>Whether the member has taken the place of a voter that lost its data directory.</summary>
+    public bool IsReplacement { get; init; }
+
+    /// <summary>Whether the member awaits promotion.</summary>
     public bool AwaitsPromotion => IsNonVoting && !IsReplica;
+
+    /// <summary>
+    /// Whether the etcd API refuses most calls, as a learner of etcd does. A replacement serves them: its address is
+    /// among the endpoints of running clients, and not every client tries another member after that refusal.
+    /// </summary>
+    public bool RefusesAsLearner => AwaitsPromotion && !IsReplacement;
 
     /// <summary>The slot that this member has been applying for a minute or more; null if there is none.</summary>
     public long? StuckSlot { get; init; }

@@ -39,9 +39,9 @@ internal sealed class CallInterceptor(
             kind == MethodType.Unary
                 ? request is not (StatusRequest or RangeRequest { Serializable: true })
                 : request is not SnapshotRequest;
-        if (isRefusedByLearners && recent.Value.AwaitsPromotion)
+        if (isRefusedByLearners && recent.Value.RefusesAsLearner)
         {
-            throw EtcdErrors.NotForLearner(options.Value.IsAtLeast36);
+            throw EtcdErrors.NotForLearner(context.IsClientAtLeast36() ?? options.Value.IsAtLeast36);
         }
 
         // Go's client copies this flag from a watch to its sign-in, and does not survive an error there.

@@ -170,8 +170,8 @@ internal static class EtcdErrors
     internal const string StatusStandby = "etcdserver: the store is on standby until a migration ends";
 
     /// <summary>
-    /// Returns the error for requests that a non-voting member does not serve. The code depends on the reported etcd
-    /// version.
+    /// Returns the error for requests that a non-voting member does not serve. Go's client tries another member only
+    /// for the code that its own version of etcd uses.
     /// </summary>
     internal static RpcException NotForLearner(bool atLeast36) =>
         CreateError(atLeast36 ? StatusCode.FailedPrecondition : StatusCode.Unavailable, "rpc not supported for learner")

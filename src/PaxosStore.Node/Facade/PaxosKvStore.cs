@@ -112,6 +112,7 @@ internal sealed class PaxosKvStore : IKvStore
             )
             {
                 IsReplica = configuration.Find(_context.Self)?.IsReplica == true,
+                IsReplacement = configuration.Find(_context.Self)?.Replaces is not null,
                 IsDatabaseDown = facts.IsDatabaseDown,
                 RefusesData = facts.QuorumDiskLevel >= DiskLevel.RefusesData,
                 StuckSlot = _context.Watchdog.FindStuckSlot(_context.Elapsed),

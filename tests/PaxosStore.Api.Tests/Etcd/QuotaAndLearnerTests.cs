@@ -98,6 +98,32 @@ public sealed class QuotaAndLearnerTests
     }
 
     [Theory]
+    [InlineData("3.5.33", "3.6", StatusCode.FailedPrecondition)]
+    [InlineData("3.6.1", "3.5", StatusCode.Unavailable)]
+    [InlineData("3.5.33", "unknown", StatusCode.Unavailable)]
+    public async Task A_learner_refuses_with_the_code_that_its_client_retries(string own, string client, StatusCode code)
+    {
+        await using var api = await ApiHost.StartAsync(options => options.ReportedVersion = own);
+        api.Store.IsNonVoting = true;
+
+        var put = api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }, [new("client-api-version", client)]);
+
+        await AssertRpcErrorAsync(code, NotForLearner, put);
+    }
+
+    [Fact]
+    public async Task A_member_that_replaces_itself_serves_clients_but_holds_up_a_rolling_restart()
+    {
+        await using var api = await ApiHost.StartAsync(store: new() { IsNonVoting = true, IsReplacement = true });
+        using var http = new HttpClient();
+
+        await api.Client.PutAsync("k");
+
+        using var ready = await http.GetAsync(api.Endpoint + "/readyz");
+        Assert.False(ready.IsSuccessStatusCode);
+    }
+
+    [Theory]
     [InlineData("3.5.33", StatusCode.Unavailable)]
     [InlineData("3.6.1", StatusCode.FailedPrecondition)]
     public async Task A_learner_serves_only_status_serializable_reads_and_snapshots(string version, StatusCode code)

@@ -43,6 +43,10 @@ internal static class CallClient
     /// <summary>Returns whether the client asked for the call to fail when there is no leader.</summary>
     internal static bool RequiresLeader(this ServerCallContext context) => GetHeader(context, "hasleader") == "true";
 
+    /// <summary>Returns whether the client is of etcd 3.6 or later, or null if it does not tell.</summary>
+    internal static bool? IsClientAtLeast36(this ServerCallContext context) =>
+        Version.TryParse(GetHeader(context, "client-api-version"), out var version) ? version >= new Version(3, 6) : null;
+
     /// <summary>Returns the metadata that identifies a write across retries, or null.</summary>
     internal static string? RequestNumber(this ServerCallContext context) => GetHeader(context, "paxosstore-request");
 
