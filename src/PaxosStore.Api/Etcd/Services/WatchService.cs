@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using System.Diagnostics.Metrics;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.AspNetCore.Server.Model;
@@ -23,10 +24,13 @@ internal sealed class WatchService(
     IOptions<EtcdApiOptions> options,
     StreamCancellation streams,
     GrpcMessages messages,
+    IMeterFactory meters,
     TimeProvider time
 ) : IBoundService
 {
     private const int FlushBytes = 64 * 1024;
+
+    private readonly WatcherCount _watchers = new(meters);
 
     private Method<WatchRequest, WatchFrame> Method =>
         new(
@@ -53,7 +57,8 @@ internal sealed class WatchService(
         var sink = new FrameSink(writer, flush, FlushBytes, context.Store(), isJson: context is GatewayCall);
         try
         {
-            await new WatchStream(store, context.Store(), headers, options.Value, sink).RunAsync(reader, time, end);
+            var stream = new WatchStream(store, context.Store(), headers, options.Value, sink, _watchers);
+            await stream.RunAsync(reader, time, end);
         }
         catch (RpcException e) when (e.Status.Detail == EtcdErrors.FromStore(KvErrorCode.Overloaded).Status.Detail)
         {

@@ -23,7 +23,8 @@ internal sealed class WatchStream(
     CallerStore caller,
     ReplyHeaders headers,
     EtcdApiOptions options,
-    FrameSink sink
+    FrameSink sink,
+    WatcherCount watcherCount
 )
 {
     // The account covers only a few decoded requests of a stream.
@@ -87,6 +88,7 @@ internal sealed class WatchStream(
         {
             end.Cancel();
             await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            watcherCount.Add(-_watchers.Count);
             foreach (var watcher in _watchers.Values)
             {
                 watcher.Dispose();
@@ -200,6 +202,7 @@ internal sealed class WatchStream(
         };
         var watcher = new StreamWatcher(id, request, spec.Range, caller.Watch(spec), Enqueue);
         _watchers.Add(id, watcher);
+        watcherCount.Add(1);
         await sink.WriteAsync(CreateFrame(id, watcher.CreatedRevision) with { Created = true }, cancellation);
         watcher.MarkReady();
     }
@@ -237,6 +240,7 @@ internal sealed class WatchStream(
     private void Close(StreamWatcher watcher, bool reservesId = false)
     {
         _watchers.Remove(watcher.Id);
+        watcherCount.Add(-1);
         watcher.Dispose();
         caller.Account.Release(watcher.KeyBytes + (reservesId ? 0 : StreamWatcher.OverheadBytes));
         if (reservesId)

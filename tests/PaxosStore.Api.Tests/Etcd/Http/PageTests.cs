@@ -1,3 +1,5 @@
+using PaxosStore.Testing.Processes;
+using Etcdserverpb;
 using System.Globalization;
 using Google.Protobuf;
 using Grpc.Core;
@@ -34,6 +36,26 @@ public sealed class PageTests : IAsyncLifetime
     [InlineData("/readyz/linearizable_read?verbose=1", "[+]linearizable_read ok\nok\n")]
     public async Task Probes_succeed_on_a_healthy_member(string path, string text) =>
         Assert.Equal(new JsonAnswer(200, "text/plain; charset=utf-8", text), await _http.GetAsync(path));
+
+    [Fact]
+    public async Task The_watchers_are_counted_until_they_are_cancelled_or_their_stream_ends()
+    {
+        const string Name = "etcd_debugging_mvcc_watcher_total";
+        var create = new WatchRequest { CreateRequest = new() { Key = Bytes("k") } };
+        Assert.Equal(0, (await MetricsAsync())[Name]);
+        using (var stream = _api.Client.Watch.Watch())
+        {
+            foreach (var request in new[] { create, create, create, new() { CancelRequest = new() { WatchId = 1 } } })
+            {
+                await stream.RequestStream.WriteAsync(request);
+                Assert.True(await stream.ResponseStream.MoveNext());
+            }
+
+            Assert.Equal(2, (await MetricsAsync())[Name]);
+        }
+
+        await Poll.UntilAsync("no watcher is left", async () => (await MetricsAsync())[Name] == 0);
+    }
 
     [Fact]
     public async Task A_stuck_slot_fails_livez()
