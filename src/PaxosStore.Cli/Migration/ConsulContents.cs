@@ -201,9 +201,9 @@ internal sealed class ConsulContents(ConsulHttp server)
         foreach (var service in own)
         {
             var id = $"{name}/{Text(service, "ID")}";
-            if (Pick(service, "Kind", "SocketPath", "Ports").Count > 0 || PickAll(service["Connect"]).Count > 0)
+            if (Pick(service, "Kind", "SocketPath").Count > 0 || PickAll(service["Connect"]).Count > 0)
             {
-                Omissions.Add($"the service {id}, because it needs the service mesh, a socket or several ports");
+                Omissions.Add($"the service {id}, because it needs the service mesh or a socket");
                 continue;
             }
 
@@ -215,7 +215,8 @@ internal sealed class ConsulContents(ConsulHttp server)
                 "Address",
                 "TaggedAddresses",
                 "Meta",
-                "Port",
+                // Only some of Consul's replies repeat the default of the list as Port, so it can't be compared.
+                service["Ports"] is JsonArray { Count: > 0 } ? "Ports" : "Port",
                 "Weights",
                 "EnableTagOverride",
                 "Locality"

@@ -109,10 +109,14 @@ public sealed record CatalogService(
     /// <summary>Gets the region and the zone, if the client has named them.</summary>
     public Texts Locality { get; init; } = Texts.Empty;
 
+    /// <summary>Gets the named ports, if the client has listed any. <see cref="Port"/> is the default one.</summary>
+    public ImmutableArray<NamedPort> Ports { get; init; } = [];
+
     internal override string NodeName => Node;
 
-    internal static CatalogService Read(ref ByteReader reader) =>
-        new(
+    internal static CatalogService Read(ref ByteReader reader)
+    {
+        var service = new CatalogService(
             Node: reader.Text(),
             Id: reader.Text(),
             Name: reader.Text(),
@@ -123,13 +127,19 @@ public sealed record CatalogService(
             Meta: reader.NamedTexts(),
             PassingWeight: reader.Signed(),
             WarningWeight: reader.Signed(),
-            EnableTagOverride: reader.Flag()
-        )
+            EnableTagOverride: false
+        );
+        var flags = reader.Flags(2);
+        return service with
         {
+            EnableTagOverride = (flags & 1) != 0,
             Locality = reader.NamedTexts(),
+            Ports = (flags & 2) != 0 ? ReadPorts(ref reader) : [],
         };
+    }
 
-    internal override void Write(ByteWriter writer) =>
+    internal override void Write(ByteWriter writer)
+    {
         writer
             .Text(Node)
             .Text(Id)
@@ -141,9 +151,26 @@ public sealed record CatalogService(
             .Texts(Meta)
             .Signed(PassingWeight)
             .Signed(WarningWeight)
-            .Flag(EnableTagOverride)
+            .Flags(EnableTagOverride, !Ports.IsEmpty)
             .Texts(Locality);
+        if (!Ports.IsEmpty)
+        {
+            writer.List(Ports, static (writer, port) => writer.Text(port.Name).Signed(port.Port));
+        }
+    }
+
+    /// <summary>An empty list would be a second encoding of a service without ports.</summary>
+    private static ImmutableArray<NamedPort> ReadPorts(ref ByteReader reader)
+    {
+        var ports = reader.List(static (ref reader) => new NamedPort(reader.Text(), reader.Signed()));
+        return ports.IsEmpty ? throw ByteReader.Malformed("list of ports is empty") : ports;
+    }
 }
+
+/// <summary>One of several ports of a service.</summary>
+/// <param name="Name">The name, by which DNS finds the port.</param>
+/// <param name="Port">The number.</param>
+public sealed record NamedPort(string Name, long Port);
 
 /// <summary>The status of a health check, ordered from best to worst.</summary>
 public enum CheckStatus : byte

@@ -48,6 +48,24 @@ public class ConsulDnsTests : ConsulTestBase
     }
 
     [Fact]
+    public async Task A_service_with_several_ports_reads_back_and_DNS_finds_each_port()
+    {
+        const string Ports = """[{"Name":"RPC","Port":90,"Default":false},{"Name":"web","Port":80,"Default":true}]""";
+        await Client.OkAsync($$"""PUT agent/service/register {"Name":"s","Address":"a.test","Ports":{{Ports}}}""");
+
+        var service = (await Client.OkAsync("GET health/service/s")).Json[0]!["Service"]!;
+        Assert.Equal((80, Ports), ((int)service["Port"]!, service["Ports"]!.ToJsonString()));
+        Assert.Equal(Ports, (await Client.OkAsync("GET agent/service/s")).Json["Ports"]!.ToJsonString());
+        Assert.Equal(Ports, (await Client.OkAsync("GET catalog/service/s")).Json[0]!["ServicePorts"]!.ToJsonString());
+        Assert.Equal(["s.service.consul. 0 IN SRV 1 1 80 a.test."], await AskAsync("s.service.consul", RecordType.Srv));
+        Assert.Equal(
+            ["s.service.rpc.port.consul. 0 IN SRV 1 1 90 a.test."],
+            await AskAsync("s.service.rpc.port.consul", RecordType.Srv)
+        );
+        Assert.Empty(await AskAsync("s.service.other.port.consul", RecordType.Srv));
+    }
+
+    [Fact]
     public async Task An_SRV_record_names_the_host_of_the_service_and_not_its_node()
     {
         await Client.OkAsync(DnsProbe.Instance("db", "ext", "10.0.0.1", "db.example.test"));

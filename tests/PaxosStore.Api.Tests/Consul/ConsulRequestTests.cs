@@ -39,7 +39,10 @@ public class ConsulRequestTests : ConsulTestBase
     [InlineData("""{"Name":"t","Check":{"TTL":"5"}}""", "invalid duration \"5\"")]
     [InlineData("""{"Name":"t","Checks":[null]}""", "null is not allowed")]
     [InlineData("""{"Name":"t","Check":{"Script":"s","Interval":"1s"}}""", "\"Script\" is not supported")]
-    [InlineData("""{"Name":"t","Ports":[{"name":"a","port":1}]}""", "\"Ports\" is not supported")]
+    [InlineData("""{"Name":"t","Ports":[{"name":"a","port":1}]}""", "exactly one must be the Default")]
+    [InlineData("""{"Name":"t","Ports":[{"port":1,"default":true}]}""", "each needs a Name")]
+    [InlineData("""{"Name":"t","Ports":[{"name":"a","port":1},{"name":"b","port":1}]}""", "must be unique")]
+    [InlineData("""{"Name":"t","Port":2,"Ports":[{"name":"a","port":1,"default":true}]}""", "either Port or Ports")]
     public async Task An_unsupported_or_invalid_field_is_rejected_with_a_specific_error(string body, string error)
     {
         await Client.FailsAsync(Register + body, 400, error);

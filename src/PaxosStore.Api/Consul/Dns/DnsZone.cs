@@ -92,7 +92,7 @@ internal sealed class DnsZone(
             negativeCachingTTL: 0
         );
 
-    private ZoneRecords? Lookup(DnsQuestion question, string[] labels)
+    private ZoneRecords? Lookup(DnsQuestion question, string[] labels, string? port = null)
     {
         // In the form of RFC 2782, _name._protocol, the protocol is a tag unless it is "tcp".
         if (labels is [['_', ..], ['_', ..]] && question.RecordType == RecordType.Srv)
@@ -102,9 +102,10 @@ internal sealed class DnsZone(
 
         return labels switch
         {
-            [['_', .. var name], "_tcp", "service"] => LookupService(question, name, tag: ""),
-            [['_', .. var name], ['_', .. var tag], "service"] => LookupService(question, name, tag),
-            [.. var tag, var name, "service"] => LookupService(question, name, string.Join('.', tag)),
+            [['_', .. var name], "_tcp", "service"] => LookupService(question, name, tag: "", port),
+            [['_', .. var name], ['_', .. var tag], "service"] => LookupService(question, name, tag, port),
+            [.. var tag, var name, "service"] => LookupService(question, name, string.Join('.', tag), port),
+            [_, .., "service", var name, "port"] => Lookup(question, labels[..^2], port: name),
             [_, .., "node"] => LookupNode(question, string.Join('.', labels[..^1])),
             [['_', .. var name], ['_', ..], "query"] => LookupQuery(question, name),
             [_, .., "query"] => LookupQuery(question, string.Join('.', labels[..^1])),
@@ -113,10 +114,15 @@ internal sealed class DnsZone(
         };
     }
 
-    private ZoneRecords? LookupService(DnsQuestion question, string name, string tag)
+    private ZoneRecords? LookupService(DnsQuestion question, string name, string tag, string? port)
     {
         var instances = HealthyInstances(name).Where(entry => tag.Length == 0 || entry.Service.HasTag(tag));
-        return DescribeInstances(question, [.. instances], _serviceTtl);
+        return DescribeInstances(question, [.. port is null ? instances : instances.SelectMany(AtPort)], _serviceTtl);
+
+        IEnumerable<ServiceEntry> AtPort(ServiceEntry entry) =>
+            (entry.Service.Ports ?? [])
+                .Where(named => ConsulNames.AreEqual(named.Name, port))
+                .Select(named => entry with { Service = entry.Service with { Port = named.Port } });
     }
 
     private ZoneRecords? LookupQuery(DnsQuestion question, string name)

@@ -5,5 +5,5 @@ internal static class Advice
 {
     internal const string NoMesh = "there is no service mesh, so register the service without Kind, Proxy and Connect";
     internal const string NoPeering = "there is only one datacenter, so remove the field";
-    internal const string OnePort = "register one service for each Address and Port";
+    internal const string NoSocket = "register the service with an Address and a Port";
 }

@@ -14,6 +14,9 @@ internal sealed class AgentService(CatalogService service)
     public IReadOnlyList<string> Tags => service.Tags;
     public IReadOnlyDictionary<string, string> Meta => service.Meta;
     public long Port => service.Port;
+
+    [OmitEmpty]
+    public ServicePort[]? Ports => ServicePort.From(service);
     public string Address => service.Address;
 
     [OmitEmpty]

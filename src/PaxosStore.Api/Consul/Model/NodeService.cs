@@ -11,7 +11,7 @@ namespace PaxosStore.Api.Consul.Model;
 [IgnoredFields("Datacenter", "ContentHash")]
 [UnsupportedFields(Advice.NoMesh, "Kind", "Proxy")]
 [UnsupportedFields(Advice.NoPeering, "PeerName")]
-[UnsupportedFields(Advice.OnePort, "SocketPath", "Ports")]
+[UnsupportedFields(Advice.NoSocket, "SocketPath")]
 internal sealed record NodeService : Indexed
 {
     [OmitEmpty]
@@ -25,6 +25,9 @@ internal sealed record NodeService : Indexed
     public Dictionary<string, ServiceAddress>? TaggedAddresses { get; set; }
     public IReadOnlyDictionary<string, string>? Meta { get; set; }
     public long Port { get; set; }
+
+    [OmitEmpty]
+    public ServicePort[]? Ports { get; set; }
     public ServiceWeights Weights { get; set; } = new() { Passing = 1, Warning = 1 };
     public bool EnableTagOverride { get; set; }
 
@@ -45,6 +48,7 @@ internal sealed record NodeService : Indexed
             TaggedAddresses = ServiceAddress.From(service.Record),
             Meta = StringMaps.NullIfEmpty(service.Record.Meta),
             Port = service.Record.Port,
+            Ports = ServicePort.From(service.Record),
             Weights = ServiceWeights.From(service.Record),
             EnableTagOverride = service.Record.EnableTagOverride,
             Locality = Locality.From(service.Record.Locality),
@@ -74,7 +78,7 @@ internal sealed record NodeService : Indexed
             Name: ConsulNames.CheckLength(Service),
             Tags: [.. Tags ?? []],
             Address: Address,
-            Port: Port,
+            Port: ServicePort.GetDefault(Ports, Port),
             TaggedAddresses: ServiceAddress.ToStored(TaggedAddresses),
             Meta: StringMaps.ToStored(Meta),
             PassingWeight: hasValidWeights ? Weights.Passing : 1,
@@ -83,6 +87,7 @@ internal sealed record NodeService : Indexed
         )
         {
             Locality = Locality?.ToStored() ?? StringMaps.Empty,
+            Ports = [.. (Ports ?? []).Select(port => new NamedPort(port.Name, port.Port))],
         };
     }
 }

@@ -23,6 +23,9 @@ internal sealed class ServiceInstance(NodeInfo node, NodeService service)
     public ServiceWeights ServiceWeights => service.Weights;
     public IReadOnlyDictionary<string, string> ServiceMeta => service.Meta ?? StringMaps.Empty;
     public long ServicePort => service.Port;
+
+    [OmitEmpty]
+    public ServicePort[]? ServicePorts => service.Ports;
     public bool ServiceEnableTagOverride => service.EnableTagOverride;
 
     [OmitEmpty]

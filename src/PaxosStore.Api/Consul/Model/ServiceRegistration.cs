@@ -6,7 +6,7 @@ namespace PaxosStore.Api.Consul.Model;
 /// <summary>The body of <c>/v1/agent/service/register</c>.</summary>
 [IgnoredFields("Token")]
 [UnsupportedFields(Advice.NoMesh, "Kind", "Proxy")]
-[UnsupportedFields(Advice.OnePort, "SocketPath", "Ports")]
+[UnsupportedFields(Advice.NoSocket, "SocketPath")]
 internal sealed record ServiceRegistration
 {
     private const int MaxMetaPairs = 64;
@@ -18,6 +18,7 @@ internal sealed record ServiceRegistration
     public string[] Tags { get; set; } = [];
     public string Address { get; set; } = "";
     public long Port { get; set; }
+    public ServicePort[]? Ports { get; set; }
     public Dictionary<string, ServiceAddress> TaggedAddresses { get; set; } = [];
     public IReadOnlyDictionary<string, string> Meta { get; set; } = StringMaps.Empty;
     public ServiceWeights Weights { get; set; } = new() { Passing = 1, Warning = 1 };
@@ -30,10 +31,11 @@ internal sealed record ServiceRegistration
     internal CatalogService ToRecord(string node)
     {
         Validate();
+        var port = ServicePort.GetDefault(Ports, Port);
         var addresses = new Dictionary<string, ServiceAddress>(TaggedAddresses);
         foreach (var tag in ServiceAddress.DefaultTags(Address))
         {
-            addresses.TryAdd(tag, new ServiceAddress { Address = Address, Port = Port });
+            addresses.TryAdd(tag, new ServiceAddress { Address = Address, Port = port });
         }
 
         var service = new NodeService
@@ -43,6 +45,7 @@ internal sealed record ServiceRegistration
             Tags = Tags,
             Address = Address,
             Port = Port,
+            Ports = Ports,
             TaggedAddresses = addresses,
             Meta = Meta,
             Weights = Weights,
