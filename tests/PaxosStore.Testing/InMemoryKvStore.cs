@@ -56,6 +56,9 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <summary>Gets or sets a value indicating whether this member reports that it has no vote.</summary>
     public bool IsNonVoting { get; set; }
 
+    /// <inheritdoc cref="StoreStatus.IsReplacement"/>
+    public bool IsReplacement { get; set; }
+
     public bool LacksVote { get; set; }
 
     /// <summary>Gets or sets the bytes of live data that this member reports.</summary>
@@ -86,6 +89,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
             Members
         )
         {
+            IsReplacement = IsReplacement,
             StuckSlot = StuckSlot,
             TimeSinceLeaderContact = TimeSinceLeaderContact,
         };

@@ -1,4 +1,3 @@
-using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
@@ -72,8 +71,6 @@ internal static class CommonServices
         services.TryAddSingleton<RestoreMonitor>();
         services.AddHostedService(provider => provider.GetRequiredService<RestoreMonitor>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, ClientAccounts.RequestFilter>());
-
-        services.Replace(ServiceDescriptor.Singleton<IMemoryPoolFactory<byte>, BlockPool>());
 
         // Limit the transport's read-ahead, which is part of each connection's fixed charge.
         services.Configure<SocketTransportOptions>(sockets =>

@@ -216,7 +216,9 @@ internal sealed class ConsulContents(ConsulHttp server)
                 "TaggedAddresses",
                 "Meta",
                 // Only some of Consul's replies repeat the default of the list as Port, so it can't be compared.
-                service["Ports"] is JsonArray { Count: > 0 } ? "Ports" : "Port",
+                service["Ports"] is JsonArray { Count: > 0 }
+                    ? "Ports"
+                    : "Port",
                 "Weights",
                 "EnableTagOverride",
                 "Locality"

@@ -51,6 +51,9 @@ public sealed class MemoryAccount
 
     private long UsableBytes => Math.Max(LimitBytes - WorkingBytes, LimitBytes / 4);
 
+    /// <summary>Creates the account of a stateless process, with about this <see cref="CapacityBytes"/>.</summary>
+    public static MemoryAccount WithCapacity(long bytes) => new() { LimitBytes = WorkingBytes + (bytes / 3 * 8) };
+
     /// <summary>Records the state after a batch. Only the apply thread calls it.</summary>
     /// <param name="stateBytes">The size of the data and its readable history.</param>
     /// <param name="discardedBytes">The size of the versions that the batch has compacted or replaced.</param>

@@ -64,6 +64,23 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
         return false;
     }
 
+    /// <summary>Charges memory that cannot be refused, or cancels the holder and returns false.</summary>
+    public bool ChargeOrClose(long bytes)
+    {
+        if (TryCharge(bytes))
+        {
+            return true;
+        }
+
+        if (!IsClosed)
+        {
+            Close();
+            OnCancelled();
+        }
+
+        return false;
+    }
+
     /// <summary>Takes back a charge.</summary>
     public void Release(long bytes)
     {

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Microsoft.Extensions.Time.Testing;
@@ -107,9 +108,11 @@ public sealed class SharedPortTests
             Options.Create(new SocketTransportOptions()),
             NullLoggerFactory.Instance
         );
+        await using var api = await ApiHost.StartAsync();
         await using var router = new ProtocolRouter(
             await sockets.BindAsync(new IPEndPoint(IPAddress.Loopback, 0)),
-            time
+            time,
+            api.Services.GetRequiredService<ClientAccounts>()
         );
         using var idle = await ConnectAsync(((IPEndPoint)router.Http1.EndPoint).Port);
         await idle.SendAsync(Encoding.Latin1.GetBytes(initialBytes));
@@ -145,9 +148,11 @@ public sealed class SharedPortTests
             Options.Create(new SocketTransportOptions()),
             NullLoggerFactory.Instance
         );
+        await using var api = await ApiHost.StartAsync();
         await using var router = new ProtocolRouter(
             await sockets.BindAsync(new IPEndPoint(IPAddress.Loopback, 0)),
-            TimeProvider.System
+            TimeProvider.System,
+            api.Services.GetRequiredService<ClientAccounts>()
         );
         using var socket = await ConnectAsync(((IPEndPoint)router.Http2.EndPoint).Port);
         await socket.SendAsync(Encoding.Latin1.GetBytes(Preface[..10]));

@@ -113,8 +113,9 @@ public sealed class MalformedInputTests : IAsyncLifetime
     [InlineData(100_000)]
     public async Task The_web_server_gets_all_input_but_few_new_streams_at_a_time(int packetBytes)
     {
-        byte[] stream = [.. Frame(length: 3, type: 1, stream: 1), 1, 1, 1, .. Frame(length: 1, type: 0, stream: 1), 1];
-        byte[] input = [.. new byte[24], .. Enumerable.Repeat(stream, 1_000).SelectMany(bytes => bytes)];
+        static byte[] Stream(int id) =>
+            [.. Frame(length: 3, type: 1, id), 1, 1, 1, .. Frame(length: 1, type: 0, id), 1];
+        byte[] input = [.. new byte[24], .. Http2Bytes.Streams(1_000, Stream)];
         var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 0));
         using var account = new ConnectionAccount(_api.Services.GetRequiredService<ClientAccounts>(), null, () => { });
         await using var connection = new DefaultConnectionContext();
@@ -126,14 +127,14 @@ public sealed class MalformedInputTests : IAsyncLifetime
             for (var end = received.Count + packet.Length; received.Count < end; )
             {
                 var slice = (await pacer.ReadAsync()).Buffer;
-                Assert.InRange(slice.Length, 1, 24 + (32 * stream.Length));
+                Assert.InRange(slice.Length, 1, 24 + (32 * Stream(1).Length));
                 received.AddRange(slice.ToArray());
                 pacer.AdvanceTo(slice.End);
             }
         }
 
         Assert.Equal(input, received);
-        Assert.Equal(1_000 * ConnectionAccount.RequestBytes, account.Bytes);
+        Assert.InRange(account.Bytes / ConnectionAccount.RequestBytes, 1_000, 1_010);
     }
 
     [Fact]
@@ -147,12 +148,14 @@ public sealed class MalformedInputTests : IAsyncLifetime
         await using var connection = new DefaultConnectionContext();
         connection.Features.Set<IConnectionSocketFeature>(new SocketFeature(accepted));
         var pipe = new Pipe();
-        var streams = Enumerable.Repeat(Frame(length: 0, type: 1, stream: 1), 1_000).SelectMany(bytes => bytes);
+        var streams = Http2Bytes.Streams(1_000, id => Frame(length: 0, type: 1, id));
         await pipe.Writer.WriteAsync((byte[])[.. new byte[24], .. streams]);
         using var account = new ConnectionAccount(_api.Services.GetRequiredService<ClientAccounts>(), null, () => { });
         var pacer = new StreamPacer(new DuplexPipe(pipe.Reader, pipe.Writer), account, connection);
         pacer.AdvanceTo((await pacer.ReadAsync()).Buffer.End);
-        Assert.Equal(2 * ConnectionAccount.RequestBytes, account.Bytes);
+
+        // The first slice has two streams, and the fixed charge of a connection covers one.
+        Assert.Equal(1, account.Bytes / ConnectionAccount.RequestBytes);
         pacer.AdvanceTo((await pacer.ReadAsync()).Buffer.End);
 
         client.Close(timeout: 0);

@@ -101,7 +101,11 @@ public sealed class QuotaAndLearnerTests
     [InlineData("3.5.33", "3.6", StatusCode.FailedPrecondition)]
     [InlineData("3.6.1", "3.5", StatusCode.Unavailable)]
     [InlineData("3.5.33", "unknown", StatusCode.Unavailable)]
-    public async Task A_learner_refuses_with_the_code_that_its_client_retries(string own, string client, StatusCode code)
+    public async Task A_learner_refuses_with_the_code_that_its_client_retries(
+        string own,
+        string client,
+        StatusCode code
+    )
     {
         await using var api = await ApiHost.StartAsync(options => options.ReportedVersion = own);
         api.Store.IsNonVoting = true;

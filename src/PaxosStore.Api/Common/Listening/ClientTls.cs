@@ -61,6 +61,7 @@ public abstract class ClientTls
             connection =>
             {
                 connection.Items[HandshakeDone] = true;
+                connection.Features.Get<ConnectionAccount>()?.OnHandshakeDone();
                 var protocol = connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol
                     ?? default;
                 var isHttp2 = protocol.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span);

@@ -1,9 +1,11 @@
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 
 namespace PaxosStore.Api.Common;
 
@@ -13,17 +15,18 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal static class HttpServer
 {
-    // Consul's keys and filters are part of the request line.
-    private const int MaxRequestLineBytes = 64 << 10;
+    /// <summary>The limit of a request line. Consul's keys and filters are part of it.</summary>
+    public const int MaxRequestLineBytes = 64 << 10;
 
-    // Some clients send their whole list of endpoints, or long tokens. A connection keeps buffers of this size.
-    private const int MaxHeaderBytes = 256 << 10;
+    /// <summary>The limit of a request's headers. Some clients send all their endpoints, or long tokens.</summary>
+    public const int MaxHeaderBytes = 256 << 10;
 
     /// <summary>Registers the web server. Add its ports afterwards.</summary>
     public static void AddHttpServer(this WebApplicationBuilder builder)
     {
         builder.WebHost.UseKestrelCore().ConfigureKestrel(Configure);
         builder.Services.AddSingleton<IStartupFilter, TargetFilter>();
+        builder.Services.Replace(ServiceDescriptor.Singleton<IMemoryPoolFactory<byte>, BlockPool>());
     }
 
     /// <summary>Makes the ports of a member charge their connections, and close them after a restore.</summary>
@@ -79,7 +82,10 @@ internal static class HttpServer
         kestrel.Limits.MaxRequestBodySize = Kv.CommandCodec.MaxCommandBytes;
     }
 
-    /// <summary>Handles the request targets that are no path, so that no API or proxy has to.</summary>
+    /// <summary>
+    /// Reports each HTTP/1 request to its transport. Handles the request targets that are no path, so that no API or
+    /// proxy has to.
+    /// </summary>
     private sealed class TargetFilter : IStartupFilter
     {
         public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) =>
@@ -88,6 +94,11 @@ internal static class HttpServer
         private static Task FilterAsync(HttpContext http, RequestDelegate next)
         {
             var request = http.Features.GetRequiredFeature<IHttpRequestFeature>();
+            if (!HttpProtocol.IsHttp2(request.Protocol))
+            {
+                http.Features.Get<RepairedTransport>()?.OnRequest(http);
+            }
+
             if (request.RawTarget.StartsWith('/'))
             {
                 return next(http);

@@ -20,13 +20,15 @@ internal sealed class ProtocolRouter : IAsyncDisposable
 
     private readonly IConnectionListener _socket;
     private readonly TimeProvider _time;
+    private readonly ClientAccounts _accounts;
     private readonly CancellationTokenSource _closed = new();
     private readonly Task _accepting;
     private int _unbound;
     private int _disposed;
 
-    internal ProtocolRouter(IConnectionListener socket, TimeProvider time)
+    internal ProtocolRouter(IConnectionListener socket, TimeProvider time, ClientAccounts accounts)
     {
+        _accounts = accounts;
         _socket = socket;
         _time = time;
         Http2 = new ProtocolListener(this);
@@ -85,7 +87,16 @@ internal sealed class ProtocolRouter : IAsyncDisposable
 
     private async Task RouteAsync(ConnectionContext connection)
     {
-        var listener = await DetectProtocolAsync(connection);
+        // The web server opens its account only after the detection. Until then, only the limit of open files would
+        // bound the connections that send nothing, and that can be a million.
+        using var account = new ConnectionAccount(
+            _accounts,
+            DualStack.Unmap(connection.RemoteEndPoint),
+            connection.Abort
+        );
+        var listener = account.ChargeOrClose(ConnectionAccount.ConnectionBytes)
+            ? await DetectProtocolAsync(connection)
+            : null;
         if (listener is not null && await listener.EnqueueAsync(connection, _closed.Token))
         {
             return;

@@ -4,6 +4,7 @@ using System.Net.Security;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
@@ -26,7 +27,10 @@ public static class RequestRepairExtensions
     private static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         var transport = connection.Transport;
-        var repaired = new RepairedTransport(transport, connection.Features.Get<IMemoryPoolFeature>()?.MemoryPool);
+        var features = connection.Features;
+        var memory = features.Get<ConnectionAccount>() ?? features.Get<IConnectionMemory>();
+        var repaired = new RepairedTransport(transport, features.Get<IMemoryPoolFeature>()?.MemoryPool, memory);
+        features.Set(repaired);
         connection.Transport = repaired;
         try
         {
@@ -42,12 +46,21 @@ public static class RequestRepairExtensions
 
 /// <summary>
 /// A transport whose input has passed a <see cref="RequestRepair"/>. It reads only when its reader has examined all
-/// earlier input, so backpressure reaches the client.
+/// earlier input, so backpressure reaches the client. It charges all input as headers or trailers that it does not know
+/// to be a body, because the web server turns each line into strings long before a request could pay for them.
 /// </summary>
-internal sealed class RepairedTransport(IDuplexPipe inner, MemoryPool<byte>? pool) : PipeReader, IDuplexPipe
+internal sealed class RepairedTransport(IDuplexPipe inner, MemoryPool<byte>? pool, IConnectionMemory? memory)
+    : PipeReader,
+        IDuplexPipe
 {
+    private const int MaxHeadBytes = HttpServer.MaxRequestLineBytes + HttpServer.MaxHeaderBytes;
+
     private readonly RequestRepair _repair = new();
     private readonly Pipe _buffer = new(new PipeOptions(pool, pauseWriterThreshold: 0, resumeWriterThreshold: 0));
+
+    // What may have been headers since the last request began.
+    private long _headBytes;
+    private volatile bool _isUpgraded;
 
     public PipeReader Input => this;
 
@@ -90,6 +103,16 @@ internal sealed class RepairedTransport(IDuplexPipe inner, MemoryPool<byte>? poo
 
     public override void Complete(Exception? exception = null) => inner.Input.Complete(exception);
 
+    /// <summary>Reports that a request begins, so that the web server has dropped the headers before it.</summary>
+    public void OnRequest(HttpContext http)
+    {
+        _headBytes = 0;
+        if (http.Request.Headers.Upgrade.Count > 0)
+        {
+            ObserveUpgrade(http.Response);
+        }
+    }
+
     /// <summary>Returns the buffer's blocks to the pool, once nobody reads.</summary>
     public void ReleaseBuffer()
     {
@@ -97,14 +120,29 @@ internal sealed class RepairedTransport(IDuplexPipe inner, MemoryPool<byte>? poo
         _buffer.Reader.Complete();
     }
 
+    /// <summary>The messages of a WebSocket would otherwise add up to the largest headers.</summary>
+    private void ObserveUpgrade(HttpResponse response) =>
+        response.OnStarting(() =>
+        {
+            _isUpgraded = response.StatusCode == StatusCodes.Status101SwitchingProtocols;
+            return Task.CompletedTask;
+        });
+
     private void Take(ReadResult received)
     {
+        var bodyBytes = _repair.BodyBytes;
         foreach (var segment in received.Buffer)
         {
             _repair.Copy(segment.Span, _buffer.Writer);
         }
 
         inner.Input.AdvanceTo(received.Buffer.End);
+        _headBytes += _buffer.Writer.UnflushedBytes - (_repair.BodyBytes - bodyBytes);
+        if (!_isUpgraded && memory?.ChargeHeaders(Math.Min(_headBytes, MaxHeadBytes)) == false)
+        {
+            throw new ConnectionAbortedException("The server has no memory for the headers of this connection.");
+        }
+
         if (received.IsCanceled)
         {
             _buffer.Reader.CancelPendingRead();

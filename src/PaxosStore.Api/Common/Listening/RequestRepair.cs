@@ -33,17 +33,22 @@ internal sealed class RequestRepair
         Unknown,
     }
 
+    /// <summary>Gets how many of the copied bytes are known to belong to bodies, with their chunk sizes.</summary>
+    public long BodyBytes { get; private set; }
+
     /// <summary>Copies the next bytes of the connection. It holds none back, so Kestrel's timeouts apply.</summary>
     public void Copy(ReadOnlySpan<byte> input, IBufferWriter<byte> output)
     {
         while (!input.IsEmpty)
         {
+            var isBody = _part is Part.Body or Part.ChunkSize;
             var length = _part switch
             {
                 Part.Unknown => CopyAll(input, output),
                 Part.Body => CopyBody(input, output),
                 _ => CopyLine(input, output),
             };
+            BodyBytes += isBody ? length : 0;
             input = input[length..];
         }
     }

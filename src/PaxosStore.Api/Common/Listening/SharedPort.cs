@@ -107,7 +107,8 @@ internal sealed class SharedPortTransport(
         if (!_routers.TryGetValue(shared.Port, out var router))
         {
             // Kestrel binds endpoints sequentially, so there is no race.
-            router = new ProtocolRouter(await BindAsync(shared.Port, cancellationToken), time);
+            var accounts = services.GetRequiredService<ClientAccounts>();
+            router = new ProtocolRouter(await BindAsync(shared.Port, cancellationToken), time, accounts);
             _routers[shared.Port] = router;
         }
 

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http.Features;
 
 namespace PaxosStore.Api.Common;
 
@@ -20,26 +21,22 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     private const int FirstStreamsPerSlice = 2;
     private const int MaxStreamsPerSlice = 32;
 
-    // RFC 9113, sections 3.4 and 4.1: a frame begins with three bytes of length and one of type.
+    // RFC 9113, section 3.4.
     private const int PrefaceBytes = 24;
-    private const int FrameHeaderBytes = 9;
-    private const int LengthBytes = 3;
-    private const byte HeadersType = 1;
-    private const byte ResetType = 3;
 
+    private readonly StreamLedger _ledger = account.Streams;
+    private readonly FrameCursor _frame = new();
+    private readonly HpackMeter _fields = new();
     private ReadOnlySequence<byte> _slice;
     private long _unconsumedBytes;
-    private long _bytesToSkip = PrefaceBytes;
-    private int _headerPosition;
-    private int _frameLength;
+    private int _prefaceBytes = PrefaceBytes;
     private int _streamsPerSlice = FirstStreamsPerSlice;
     private int _streams;
-    private int _openedStreams;
     private volatile bool _isRewound;
 
     public PipeReader Input => this;
 
-    public PipeWriter Output => inner.Output;
+    public PipeWriter Output { get; } = new StreamEndWriter(inner.Output, account.Streams);
 
     /// <summary>Serves an HTTP/2 connection whose input is in cleartext.</summary>
     public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
@@ -48,6 +45,8 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
         if (connection.Features.Get<ConnectionAccount>() is { } account)
         {
             var pacer = new StreamPacer(transport, account, connection);
+            var heartbeat = connection.Features.GetRequiredFeature<IConnectionHeartbeatFeature>();
+            heartbeat.OnHeartbeat(static ledger => ((StreamLedger)ledger).OnHeartbeat(), account.Streams);
             if (connection.Features.Get<StartupGate>() is { IsOpen: false } gate)
             {
                 await PrefaceHold.WaitAsync(connection, gate);
@@ -158,41 +157,63 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     /// <summary>Follows the frames, and ends the input where the slice has its streams.</summary>
     private ReadResult Cut(ReadResult result)
     {
-        var reader = new SequenceReader<byte>(result.Buffer);
-        _openedStreams = 0;
-        reader.Advance(_unconsumedBytes);
-        while (!reader.End && (_streams < _streamsPerSlice || _bytesToSkip > 0))
+        var length = _unconsumedBytes;
+        foreach (var segment in result.Buffer.Slice(length))
         {
-            var skipped = Math.Min(_bytesToSkip, reader.Remaining);
-            reader.Advance(skipped);
-            _bytesToSkip -= skipped;
-            if (_streams < _streamsPerSlice && reader.TryRead(out var next))
-            {
-                TakeHeaderByte(next);
-            }
+            length += Follow(segment.Span);
         }
 
-        if (_openedStreams > 0 && !account.ChargeStreams(_openedStreams))
+        if (!account.IsOpen || !account.ChargeHeaders(_fields.LongestText) || !_ledger.Charge())
         {
             throw new ConnectionAbortedException("The member has no memory for the streams of this connection.");
         }
 
-        _slice = result.Buffer.Slice(0, reader.Position);
-        return new ReadResult(_slice, result.IsCanceled && !_isRewound, result.IsCompleted && reader.End);
+        _slice = result.Buffer.Slice(0, length);
+        return new ReadResult(
+            _slice,
+            result.IsCanceled && !_isRewound,
+            result.IsCompleted && length == result.Buffer.Length
+        );
     }
 
-    private void TakeHeaderByte(byte next)
+    /// <summary>Reports frames to the ledger. Returns how many bytes belong to the slice.</summary>
+    private int Follow(ReadOnlySpan<byte> input)
     {
-        if (_headerPosition++ < LengthBytes)
+        var rest = input[Math.Min(_prefaceBytes, input.Length)..];
+        _prefaceBytes -= input.Length - rest.Length;
+        while (!rest.IsEmpty && (_frame.IsInPayload || _streams < _streamsPerSlice))
         {
-            _frameLength = (_frameLength << 8) | next;
-            return;
+            if (_frame.IsInPayload)
+            {
+                if (_frame.ReadPayload(ref rest) is { IsEmpty: false } encoded)
+                {
+                    _ledger.OnInput(_frame.StreamId, _fields.Measure(encoded), bodyBytes: 0);
+                }
+            }
+            else if (_frame.ReadHeader(ref rest))
+            {
+                BeginFrame();
+            }
         }
 
-        _streams += next is HeadersType or ResetType ? 1 : 0;
-        _openedStreams += next == HeadersType ? 1 : 0;
-        _bytesToSkip = FrameHeaderBytes - _headerPosition + _frameLength;
-        _headerPosition = 0;
-        _frameLength = 0;
+        return input.Length - rest.Length;
+    }
+
+    private void BeginFrame()
+    {
+        switch (_frame.Type)
+        {
+            case FrameType.Headers:
+                _streams++;
+                _ledger.OnHeadersFrame(_frame.StreamId);
+                break;
+            case FrameType.Reset:
+                _streams++;
+                _ledger.OnClosed(_frame.StreamId);
+                break;
+            case FrameType.Data:
+                _ledger.OnInput(_frame.StreamId, headerBytes: 0, _frame.Length);
+                break;
+        }
     }
 }

@@ -82,7 +82,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
 
             var startedAt = connection.Time.GetTimestamp();
             var aborted = http.RequestAborted;
-            connection.OnStreamStarted();
+            using var stream = connection.Streams.Serve(http);
             if (!aborted.IsCancellationRequested)
             {
                 await ServeAsync(http, connection, next);
@@ -110,11 +110,8 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
         {
             using var request = connection.OpenRequest();
             request.Subject = http.Request.Path.Value ?? "";
-            var headerLength = GetHeaderLength(http);
-            if (
-                !connection.TryChargeHeaders(headerLength)
-                || !request.TryCharge(ConnectionAccount.RequestBytes + (2 * headerLength))
-            )
+            var target = http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
+            if (!request.TryCharge(ConnectionAccount.RequestBytes + (2 * target.Length)))
             {
                 http.Abort();
                 return;
@@ -132,20 +129,6 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
             }
 
             await request.Scheduler.YieldIfDueAsync();
-        }
-
-        private static long GetHeaderLength(HttpContext http)
-        {
-            var length = (long)http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget.Length;
-            foreach (var (name, values) in http.Request.Headers)
-            {
-                foreach (var value in values)
-                {
-                    length += name.Length + (value?.Length ?? 0);
-                }
-            }
-
-            return length;
         }
     }
 }

@@ -4,10 +4,11 @@ using PaxosStore.Kv.Memory;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// The memory of one connection: a fixed cost, the received bytes that no request has read yet, and all that its
-/// <see cref="RequestAccount"/>s charge. The member closes the connection when it cancels this holder.
+/// The memory of one connection: a fixed cost, its headers and streams, the received bytes that no request has read
+/// yet, and all that its <see cref="RequestAccount"/>s charge. The member closes the connection when it cancels this
+/// holder.
 /// </summary>
-internal sealed class ConnectionAccount : MemoryHolder
+internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
 {
     /// <summary>The bytes that the transport may receive before anybody reads them.</summary>
     public const int ReadAheadBytes = 32 << 10;
@@ -15,13 +16,18 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>What the web server allocates for a request or a stream.</summary>
     public const int RequestBytes = 14 << 10;
 
+    /// <summary>What the web server allocates for an idle connection.</summary>
+    public const int ConnectionBytes = 11 << 10;
+
     // What HTTP/2 adds to an idle connection: its tables, its frame writer and a pooled stream.
     private const int Http2Bytes = 24 << 10;
 
     // What TLS adds to an idle connection.
     private const int TlsBytes = 24 << 10;
 
-    private const int ConnectionBytes = 11 << 10;
+    // OpenSSL allocates a message of the handshake when its length is announced, which takes up to 171 KB, outside
+    // of the heap. Its keys and record buffers come on top.
+    private const int HandshakeBytes = 232 << 10;
 
     // Pings and flow control belong to no request, so they must not add up on an idle connection.
     private const int MaxControlBytes = 256;
@@ -34,12 +40,10 @@ internal sealed class ConnectionAccount : MemoryHolder
     // Kestrel keeps a stream that its client has not ended for five seconds after the reply. It visits all of them
     // after each frame.
     private const int MaxHalfClosedStreams = 1_000;
-    private static readonly TimeSpan DrainTime = TimeSpan.FromSeconds(6);
 
     private static readonly TimeSpan StallTime = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
-    private readonly Queue<long> _halfClosedAt = new();
     private readonly ClientAccounts _accounts;
     private readonly Action _abort;
     private long _unreadBytes;
@@ -50,6 +54,7 @@ internal sealed class ConnectionAccount : MemoryHolder
     private long _usedAt;
     private long _resetWindowStart;
     private int _rapidResets;
+    private bool _isInHandshake;
 
     /// <param name="abort">Closes the connection. It must not block.</param>
     public ConnectionAccount(ClientAccounts accounts, EndPoint? remote, Action abort)
@@ -75,10 +80,18 @@ internal sealed class ConnectionAccount : MemoryHolder
     /// <summary>Gets the name for which shared queues and tables count: the user, or else the address.</summary>
     public string Caller => Owner.Length > 0 ? Owner : Address;
 
+    /// <summary>Gets whether the connection still has its part of the member's memory.</summary>
+    public bool IsOpen => !IsClosed;
+
+    /// <summary>Gets the streams of an HTTP/2 connection.</summary>
+    public StreamLedger Streams => field ??= new StreamLedger(this);
+
     protected override string Address => field ??= (Remote as IPEndPoint)?.Address.ToString() ?? "";
 
     protected override bool IsStalled =>
-        _waitingRequests > 0 && _accounts.Time.GetElapsedTime(_waitingSince) > StallTime;
+        _isInHandshake
+            ? IdleTime > StallTime
+            : _waitingRequests > 0 && _accounts.Time.GetElapsedTime(_waitingSince) > StallTime;
 
     protected override TimeSpan IdleTime => _accounts.Time.GetElapsedTime(_usedAt);
 
@@ -86,30 +99,29 @@ internal sealed class ConnectionAccount : MemoryHolder
     public bool TryAdmit(bool isHttp2) => TryCharge(ConnectionBytes + (isHttp2 ? Http2Bytes : 0));
 
     /// <summary>Charges a TLS session before its handshake. Returns false if the connection has been closed.</summary>
-    public bool ChargeTls() => ChargeOrClose(TlsBytes);
+    public bool ChargeTls()
+    {
+        _isInHandshake = true;
+        return ChargeOrClose(TlsBytes + HandshakeBytes);
+    }
+
+    /// <summary>Releases the part of <see cref="ChargeTls"/> that only the handshake needs.</summary>
+    public void OnHandshakeDone()
+    {
+        _isInHandshake = false;
+        Release(HandshakeBytes);
+    }
 
     /// <summary>Charges HTTP/2 after a handshake. Returns false if the connection has been closed.</summary>
     public bool ChargeHttp2() => ChargeOrClose(Http2Bytes);
 
-    /// <summary>
-    /// Charges the buffers that decode HTTP headers. They keep their largest size until the connection ends.
-    /// </summary>
-    public bool TryChargeHeaders(long length)
+    /// <inheritdoc/>
+    public bool ChargeHeaders(long length)
     {
-        if (length <= _maxHeaderLength)
-        {
-            return true;
-        }
-
-        var growth = length - Interlocked.Exchange(ref _maxHeaderLength, length);
-        return growth <= 0 || TryCharge(4 * growth);
+        var growth = Math.Max(0, length - _maxHeaderLength);
+        _maxHeaderLength += growth;
+        return growth == 0 || ChargeOrClose(4 * growth);
     }
-
-    /// <summary>
-    /// Charges HTTP/2 streams until <see cref="OnStreamStarted"/>. A stream that the web server rejects stays charged.
-    /// Returns false if the connection has been closed.
-    /// </summary>
-    public bool ChargeStreams(int count) => ChargeOrClose(count * RequestBytes);
 
     /// <summary>
     /// Goes to the end of the thread pool's queue. Of all connections without a user, only one is in it at a time.
@@ -127,40 +139,13 @@ internal sealed class ConnectionAccount : MemoryHolder
         _accounts.AnonymousTurn.Release();
     }
 
-    /// <summary>Reports that a request takes over the charge of its stream.</summary>
-    public void OnStreamStarted()
-    {
-        var released = 1;
-        lock (_gate)
-        {
-            while (_halfClosedAt.TryPeek(out var endedAt) && Time.GetElapsedTime(endedAt) > DrainTime)
-            {
-                _halfClosedAt.Dequeue();
-                released++;
-            }
-        }
-
-        Release(released * RequestBytes);
-    }
-
-    /// <summary>Charges a stream that only the member has ended. Too many close the connection.</summary>
+    /// <summary>Reports a stream that only the member has ended. Too many close the connection.</summary>
     public void OnStreamHalfClosed()
     {
-        if (!ChargeOrClose(RequestBytes))
+        if (Streams.OnHalfClosed() == MaxHalfClosedStreams)
         {
-            return;
+            CloseForResets();
         }
-
-        lock (_gate)
-        {
-            _halfClosedAt.Enqueue(Time.GetTimestamp());
-            if (_halfClosedAt.Count != MaxHalfClosedStreams)
-            {
-                return;
-            }
-        }
-
-        CloseForResets();
     }
 
     /// <summary>Opens the account of a request, or of a stream of requests.</summary>
@@ -213,23 +198,6 @@ internal sealed class ConnectionAccount : MemoryHolder
         {
             Interlocked.Add(ref _unreadBytes, bytes);
         }
-    }
-
-    /// <summary>Charges memory that cannot be refused, or closes the connection and returns false.</summary>
-    public bool ChargeOrClose(long bytes)
-    {
-        if (TryCharge(bytes))
-        {
-            return true;
-        }
-
-        if (!IsClosed)
-        {
-            Close();
-            OnCancelled();
-        }
-
-        return false;
     }
 
     /// <summary>Reports that a request may have input that it has not read yet.</summary>

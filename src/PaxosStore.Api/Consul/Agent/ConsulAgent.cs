@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.Checks;
@@ -20,7 +21,15 @@ public static class ConsulAgent
         ArgumentNullException.ThrowIfNull(options);
         var files = DefinitionFiles.Read(options.ConfigDirectory, options.EnableLocalScriptChecks);
         builder.AddHttpServer();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(options.HttpEndPoint, SharedPort.UseHttp1));
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(options.HttpEndPoint, port =>
+            {
+                var connections = port.ApplicationServices.GetRequiredService<AgentConnections>();
+                port.Use(next => connection => connections.ServeAsync(connection, next));
+                port.UseHttp1();
+            }));
+        builder.Services.Configure<SocketTransportOptions>(sockets =>
+            sockets.MaxReadBufferSize = AgentConnections.ReadAheadBytes
+        );
 
         // YARP warns of each abandoned blocking query. The agent reports failed servers itself.
         builder.Logging.AddFilter("Yarp", LogLevel.Error);
@@ -30,6 +39,8 @@ public static class ConsulAgent
             .AddSingleton(TimeProvider.System)
             .AddSingleton(options)
             .AddSingleton(new CheckProbe(new LocalTargetResolver(), probeOptions))
+            .AddSingleton<RefusalLog>()
+            .AddSingleton<AgentConnections>()
             .AddSingleton<ServerSelector>()
             .AddSingleton<ServerClient>()
             .AddSingleton<AgentProxy>()

@@ -12,7 +12,15 @@ internal sealed record ServicePort
     internal static ServicePort[]? From(CatalogService service) =>
         service.Ports.IsEmpty
             ? null
-            : [.. service.Ports.Select(port => new ServicePort { Name = port.Name, Port = port.Port, Default = port.Port == service.Port })];
+            :
+            [
+                .. service.Ports.Select(port => new ServicePort
+                {
+                    Name = port.Name,
+                    Port = port.Port,
+                    Default = port.Port == service.Port,
+                }),
+            ];
 
     /// <summary>
     /// Returns the port that older clients see. <paramref name="port"/> may repeat the default of the list, so that a

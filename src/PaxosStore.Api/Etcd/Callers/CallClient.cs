@@ -45,7 +45,9 @@ internal static class CallClient
 
     /// <summary>Returns whether the client is of etcd 3.6 or later, or null if it does not tell.</summary>
     internal static bool? IsClientAtLeast36(this ServerCallContext context) =>
-        Version.TryParse(GetHeader(context, "client-api-version"), out var version) ? version >= new Version(3, 6) : null;
+        Version.TryParse(GetHeader(context, "client-api-version"), out var version)
+            ? version >= new Version(3, 6)
+            : null;
 
     /// <summary>Returns the metadata that identifies a write across retries, or null.</summary>
     internal static string? RequestNumber(this ServerCallContext context) => GetHeader(context, "paxosstore-request");

@@ -8,7 +8,9 @@ internal sealed class WatcherCount
     private long _count;
 
     public WatcherCount(IMeterFactory meters) =>
-        meters.CreateApiMeter().Gauge("etcd_debugging_mvcc_watcher_total", "Number of watchers.", () => Volatile.Read(ref _count));
+        meters
+            .CreateApiMeter()
+            .Gauge("etcd_debugging_mvcc_watcher_total", "Number of watchers.", () => Volatile.Read(ref _count));
 
     public void Add(int watchers) => Interlocked.Add(ref _count, watchers);
 }

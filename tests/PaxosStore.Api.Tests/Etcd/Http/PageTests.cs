@@ -1,12 +1,12 @@
-using PaxosStore.Testing.Processes;
-using Etcdserverpb;
 using System.Globalization;
+using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Differential;
+using PaxosStore.Testing.Processes;
 using static PaxosStore.Testing.Expect;
 
 namespace PaxosStore.Api.Tests.Etcd.Http;
@@ -45,7 +45,15 @@ public sealed class PageTests : IAsyncLifetime
         Assert.Equal(0, (await MetricsAsync())[Name]);
         using (var stream = _api.Client.Watch.Watch())
         {
-            foreach (var request in new[] { create, create, create, new() { CancelRequest = new() { WatchId = 1 } } })
+            foreach (
+                var request in new[]
+                {
+                    create,
+                    create,
+                    create,
+                    new() { CancelRequest = new() { WatchId = 1 } },
+                }
+            )
             {
                 await stream.RequestStream.WriteAsync(request);
                 Assert.True(await stream.ResponseStream.MoveNext());

@@ -1,0 +1,67 @@
+using System.Net;
+using Microsoft.AspNetCore.Connections;
+using PaxosStore.Kv.Memory;
+
+namespace PaxosStore.Api.Consul.Agent;
+
+/// <summary>
+/// Bounds the memory of the agent's HTTP connections and their headers to half of its heap. When that is used up, the
+/// largest connections are closed, and then the oldest. <see cref="BodyBudget"/> bounds the bodies.
+/// </summary>
+internal sealed class AgentConnections(TimeProvider time, RefusalLog log)
+{
+    /// <summary>The bytes that the transport may receive before anybody reads them.</summary>
+    public const int ReadAheadBytes = 8 << 10;
+
+    // A connection with its read-ahead, a request, and the connection that forwards the request.
+    private const int ConnectionBytes = 48 << 10;
+
+    // The web server, the proxy and the HTTP client each keep copies of a request's target.
+    private const int BytesPerHeaderByte = 16;
+
+    private readonly MemoryAccount _memory = MemoryAccount.WithCapacity(
+        GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2
+    );
+
+    /// <summary>Serves a connection with an <see cref="IConnectionMemory"/> among its features.</summary>
+    public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
+    {
+        using var holder = new Holder(_memory, connection, time, log);
+        if (holder.TryOpen())
+        {
+            connection.Features.Set<IConnectionMemory>(holder);
+            await next(connection);
+        }
+    }
+
+    private sealed class Holder(MemoryAccount memory, ConnectionContext connection, TimeProvider time, RefusalLog log)
+        : MemoryHolder(memory),
+            IConnectionMemory
+    {
+        private readonly long _openedAt = time.GetTimestamp();
+        private long _maxHeaderLength = 512;
+
+        protected override string Address { get; } = $"{(connection.RemoteEndPoint as IPEndPoint)?.Address}";
+
+        protected override TimeSpan IdleTime => time.GetElapsedTime(_openedAt);
+
+        public bool TryOpen()
+        {
+            Open();
+            return ChargeOrClose(ConnectionBytes);
+        }
+
+        public bool ChargeHeaders(long length)
+        {
+            var growth = Math.Max(0, length - _maxHeaderLength);
+            _maxHeaderLength += growth;
+            return growth == 0 || ChargeOrClose(BytesPerHeaderByte * growth);
+        }
+
+        protected override void OnCancelled()
+        {
+            log.ConnectionClosedForMemory(connection.RemoteEndPoint, Owner, Bytes, Account.CapacityBytes);
+            connection.Abort(new ConnectionAbortedException("The agent needs the memory of this connection."));
+        }
+    }
+}
