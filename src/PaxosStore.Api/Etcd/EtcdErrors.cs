@@ -209,12 +209,21 @@ internal static class EtcdErrors
             // The gRPC library throws this on a write to a call that its client has cancelled.
             InvalidOperationException when context.CancellationToken.IsCancellationRequested && IsFromGrpc(exception) =>
                 Cancelled(context),
+
+            // At the deadline, the library first completes the response and then cancels the call. A stream that writes
+            // or flushes between the two gets this from the library or from the web server.
+            InvalidOperationException
+                when context.Deadline <= DateTime.UtcNow && (IsFromGrpc(exception) || IsFromKestrel(exception)) =>
+                DeadlineExceeded,
             _ => null,
         };
 
     // Exception.Source needs metadata that the native executable lacks.
     private static bool IsFromGrpc(Exception exception) =>
         exception.StackTrace.AsSpan().TrimStart().StartsWith("at Grpc.", StringComparison.Ordinal);
+
+    private static bool IsFromKestrel(Exception exception) =>
+        exception.StackTrace.AsSpan().TrimStart().StartsWith("at Microsoft.AspNetCore.", StringComparison.Ordinal);
 
     private static RpcException Cancelled(ServerCallContext context) =>
         context.Deadline <= DateTime.UtcNow ? DeadlineExceeded : RequestCanceled;

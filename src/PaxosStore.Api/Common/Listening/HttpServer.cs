@@ -1,3 +1,4 @@
+using Grpc.AspNetCore.Server;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -54,6 +55,13 @@ internal static class HttpServer
             );
         });
     }
+
+    /// <summary>
+    /// Returns whether the deadline of a gRPC call has passed. The gRPC library then completes the response beside the
+    /// handler, without cancelling <see cref="HttpContext.RequestAborted"/>, and even a flush throws.
+    /// </summary>
+    public static bool IsPastDeadline(this HttpContext http) =>
+        http.Features.Get<IServerCallContextFeature>()?.ServerCallContext.Deadline <= DateTime.UtcNow;
 
     private static void Configure(KestrelServerOptions kestrel)
     {

@@ -123,7 +123,7 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
             await next(http);
 
             // gRPC leaves its reply in the web server's buffer, which must stay charged until the client has read it.
-            if (request.IsSending)
+            if (request.IsSending && !http.IsPastDeadline())
             {
                 await http.Response.BodyWriter.FlushAsync(CancellationToken.None);
             }
