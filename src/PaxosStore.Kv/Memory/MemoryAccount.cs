@@ -51,6 +51,9 @@ public sealed class MemoryAccount
 
     private long UsableBytes => Math.Max(LimitBytes - WorkingBytes, LimitBytes / 4);
 
+    /// <summary>Creates the account of a stateless process, with about this <see cref="CapacityBytes"/>.</summary>
+    public static MemoryAccount WithCapacity(long bytes) => new() { LimitBytes = WorkingBytes + (bytes / 3 * 8) };
+
     /// <summary>Returns the holders that have <see cref="MemoryHolder.PinnedValues"/>.</summary>
     public List<MemoryHolder> FindValuePins()
     {

@@ -69,6 +69,28 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
         return false;
     }
 
+    /// <summary>Charges memory that cannot be refused, or cancels the holder and returns false.</summary>
+    public bool ChargeOrClose(long bytes)
+    {
+        if (TryCharge(bytes))
+        {
+            return true;
+        }
+
+        Evict();
+        return false;
+    }
+
+    /// <summary>Cancels the holder, because the member needs its memory.</summary>
+    public void Evict()
+    {
+        if (!IsClosed)
+        {
+            Close();
+            OnCancelled();
+        }
+    }
+
     /// <summary>Takes back a charge.</summary>
     public void Release(long bytes)
     {

@@ -75,7 +75,7 @@ internal sealed class ApplyWindow
     /// </summary>
     public void Abandon(TimeSpan expected, TimeSpan now) => _abandonedUntil = now + GetAbandoned(now) + (2 * expected);
 
-    /// <summary>Each slot halves the weight of the earlier ones, so one pause of the process is soon forgotten.</summary>
+    /// <summary>Each slot halves the weight of earlier ones, so a pause of the process is soon forgotten.</summary>
     public void Record(TimeSpan time, long slot)
     {
         if (slot != _slot)

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
@@ -35,6 +36,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private volatile SnapshotManifest? _kept;
     private long _coveredRepairs;
+    private List<MemoryHolder> _sparedReplies = [];
     private bool _mayHaveUnusedFiles = true;
     private bool _isDeleting;
     private TimeSpan _nextDeleteAt;
@@ -108,7 +110,9 @@ internal sealed partial class SnapshotKeeper : IDisposable
             RequestSnapshot();
         }
 
-        if (!_host.HasQueuedHistory && _state.Pins.Count == 0)
+        // Only the replies of the last collection count, because a busy member always has some newer one.
+        _sparedReplies.RemoveAll(reply => reply.PinnedValues is null);
+        if (!_host.HasQueuedHistory && _state.Pins.Count == 0 && _sparedReplies.Count == 0)
         {
             _policy.OnReadersEnded();
         }
@@ -239,6 +243,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
             HasSparedFiles = job.Collection.HasSparedFiles,
             HasErasedFiles = HasErasedFiles(),
         };
+        _sparedReplies = job.Collection.Replies;
         _policy.OnSnapshotEnded(outcome, _host.Now);
         var isBlocked = outcome is { BlockedBytes: not null, HasMoreToCopy: false };
         Status = Status with { CopyError = job.CopyError ?? (isBlocked ? NoSpaceForCopy : null) };

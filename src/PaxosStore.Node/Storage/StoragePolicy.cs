@@ -169,7 +169,7 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// <summary>Records that the journal begins after a slot.</summary>
     public void OnTruncated(long slot) => _truncatedSlot = Math.Max(_truncatedSlot, slot);
 
-    /// <summary>Records that no backup runs and no history is queued, so that the spared files can go.</summary>
+    /// <summary>Records that no backup, reply or queued history needs the spared files any more.</summary>
     public void OnReadersEnded()
     {
         if (_last.HasSparedFiles)

@@ -1,5 +1,6 @@
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Watch;
@@ -17,6 +18,7 @@ namespace PaxosStore.Node.Values;
 internal sealed class ValueCollection
 {
     private readonly ValueFiles _files;
+    private readonly MemoryAccount _memory;
     private readonly KvView _view;
     private readonly List<ValueFile> _candidates;
     private readonly List<KvPin> _otherPins;
@@ -31,6 +33,7 @@ internal sealed class ValueCollection
     public ValueCollection(ValueFiles files, KvStateMachine state, KvPin pin, IEnumerable<LargeValue> awaitingHistory)
     {
         _files = files;
+        _memory = state.Memory;
         _view = pin.View;
         files.Appender.SetErasure(_view.Cluster.ErasedAtSlot);
 
@@ -52,8 +55,11 @@ internal sealed class ValueCollection
     /// </summary>
     public long? BlockedBytes { get; private set; }
 
-    /// <summary>Whether a backup or the queued history has kept a file that the state no longer needs.</summary>
+    /// <summary>Whether a backup, a reply or queued history has kept a file that the state does not need.</summary>
     public bool HasSparedFiles { get; private set; }
+
+    /// <summary>The unfinished replies whose files were spared.</summary>
+    public List<MemoryHolder> Replies { get; private set; } = [];
 
     /// <summary>
     /// Whether the collection has made progress, but lacked the space to copy all that is due: the repaired values, and
@@ -192,6 +198,8 @@ internal sealed class ValueCollection
         {
             Spare(_awaitingHistory);
             _otherPins.ForEach(pin => Spare(StoredValues.Of(pin.View)));
+            Replies = _memory.FindValuePins();
+            Replies.ForEach(reply => Spare(reply.PinnedValues ?? []));
         }
 
         HasSparedFiles = unused.Count < count;

@@ -20,8 +20,8 @@ using static PaxosStore.Testing.Expect;
 namespace PaxosStore.Cluster.Tests.Pressure;
 
 /// <summary>
-/// A real member gets a handler and a command that burn CPU and tell nobody. One user keeps 200 calls of each under way,
-/// which is 4 and 20 seconds of work, and another user must hardly notice.
+/// A real member gets a handler and a command that burn CPU and tell nobody. One user keeps 200 calls of each under
+/// way, which is 4 and 20 seconds of work, and another user must hardly notice.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Suite", "Long")]

@@ -4,6 +4,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Runtime;
@@ -118,6 +119,25 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
         Run();
 
         Assert.InRange(_values.Bytes, 0, 8 * MB);
+    }
+
+    [Fact]
+    public void A_reply_keeps_its_values_and_an_erasure_ends_with_it_although_a_newer_reply_runs()
+    {
+        Put(40);
+        var values = StoredValues.Of(_state.View).ToList();
+        var reply = new Reply(_state.Memory, values);
+        DeleteAll();
+        Apply(new EraseHistoryCommand());
+        Run();
+        Run();
+        Assert.All(values, value => value.CopyTo(new byte[value.Length]));
+
+        using var newer = new Reply(_state.Memory, []);
+        reply.Dispose();
+        Run();
+
+        Assert.Equal(0, _values.Bytes);
     }
 
     [Fact]
@@ -363,5 +383,21 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
         public void Rename(string from, string to) => throw new UnauthorizedAccessException();
 
         public void Delete(string path) => throw new UnauthorizedAccessException();
+    }
+
+    private sealed class Reply : MemoryHolder
+    {
+        private readonly List<LargeValue> _values;
+
+        public Reply(MemoryAccount account, List<LargeValue> values)
+            : base(account)
+        {
+            _values = values;
+            Open();
+        }
+
+        public override IEnumerable<LargeValue>? PinnedValues => IsClosed ? null : _values;
+
+        protected override void OnCancelled() => Assert.Fail("The account has no limit.");
     }
 }

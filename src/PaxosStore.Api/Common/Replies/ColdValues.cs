@@ -26,7 +26,7 @@ internal sealed class ColdValues
     public Memory<byte>? Find(LargeValue value) =>
         _buffers.TryGetValue(value, out var buffer) ? buffer : default(Memory<byte>?);
 
-    /// <summary>Fills a buffer from the page cache, or else adds it to the cold values, which may be null so far.</summary>
+    /// <summary>Fills a buffer from the page cache, or else adds it to the cold values.</summary>
     public static void CopyOrAdd(ref ColdValues? cold, LargeValue value, Memory<byte> buffer)
     {
         // After one miss, the cache is not asked again. Linux begins to read at each miss, so a list would fill the

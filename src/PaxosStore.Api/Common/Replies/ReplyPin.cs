@@ -10,8 +10,8 @@ namespace PaxosStore.Api.Common;
 internal sealed class ReplyPin : MemoryHolder
 {
     /// <summary>
-    /// The time after which the files are no longer spared. A client that reads a few bytes now and then could otherwise
-    /// fill the disk, or prevent an erasure. Its reply goes on as long as its values still exist.
+    /// The time after which the files are no longer spared. A client that reads a few bytes now and then could
+    /// otherwise fill the disk, or prevent an erasure. Its reply goes on as long as its values still exist.
     /// </summary>
     public static readonly TimeSpan MaxAge = TimeSpan.FromMinutes(5);
 

@@ -44,7 +44,7 @@ internal sealed class JsonReply(Utf8JsonWriter json, ReplyStream body)
         json.WriteEndArray();
     }
 
-    /// <summary>Writes a key with its lock. Its value is null if it is empty, or the operation does not return it.</summary>
+    /// <summary>Writes a key with its lock. Its value is null if it is empty or was not asked for.</summary>
     public void WriteKey(ConsulEntry entry)
     {
         json.WriteStartObject();

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics.Metrics;
 using Etcdserverpb;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
@@ -20,10 +21,13 @@ internal sealed class WatchService(
     IOptions<EtcdApiOptions> options,
     StreamCancellation streams,
     GrpcMessages messages,
+    IMeterFactory meters,
     TimeProvider time
 )
 {
     private const int FlushBytes = 64 * 1024;
+
+    private readonly WatcherCount _watchers = new(meters);
 
     public void Bind(EtcdMethods methods) =>
         methods.AddDuplex(
@@ -45,7 +49,8 @@ internal sealed class WatchService(
         var sink = new FrameSink(writer, flush, FlushBytes, context.Store(), isJson: context is GatewayCall);
         try
         {
-            await new WatchStream(store, context.Store(), headers, options.Value, sink).RunAsync(reader, time, end);
+            var stream = new WatchStream(store, context.Store(), headers, options.Value, sink, _watchers);
+            await stream.RunAsync(reader, time, end);
         }
         catch (RpcException e) when (e.Status.Detail == EtcdErrors.FromStore(KvErrorCode.Overloaded).Status.Detail)
         {

@@ -80,7 +80,7 @@ internal ref struct ProtobufWriter(IBufferWriter<byte> target)
         target.Write(value);
     }
 
-    /// <summary>Writes a value. A <see cref="ReplyStream"/> reads a large one later, straight into its buffer.</summary>
+    /// <summary>Writes a value. A <see cref="ReplyStream"/> reads a large one later, into its buffer.</summary>
     internal void Value(byte tag, StoredValue value)
     {
         if (value.Large is null || target is not ReplyStream stream)
