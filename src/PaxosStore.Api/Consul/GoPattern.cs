@@ -84,7 +84,7 @@ internal sealed class GoPattern : IDisposable
     {
         if (bytes > 0)
         {
-            _account.ChargeCompilation(bytes);
+            _account.ChargeOrThrow(bytes);
             _chargedBytes += bytes;
         }
     }

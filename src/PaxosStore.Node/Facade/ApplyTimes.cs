@@ -55,6 +55,9 @@ internal sealed class ApplyWindow
     // Eight commands may be on their way before the first is measured.
     private static readonly TimeSpan FirstGuess = Size / 8;
 
+    // A longer time is rather a stall of the host, and must not keep the window of a cancelled renewal shut for long.
+    private static readonly TimeSpan MaxSample = TimeSpan.FromSeconds(1);
+
     private double _commands;
     private TimeSpan _time;
     private long _slot;
@@ -86,7 +89,7 @@ internal sealed class ApplyWindow
         }
 
         _commands++;
-        _time += time;
+        _time += time < MaxSample ? time : MaxSample;
     }
 
     private TimeSpan GetAbandoned(TimeSpan now) => _abandonedUntil > now ? _abandonedUntil - now : TimeSpan.Zero;

@@ -55,6 +55,19 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
+    public void Recent_refusals_are_a_problem_except_those_of_a_store_that_is_no_longer_full()
+    {
+        Start(3);
+        Refusals[] refusals = [new(RefusalCause.Memory, 7), new(RefusalCause.Space, 3)];
+        Change(2, status => status with { Apis = status.Apis! with { Refusals = refusals } });
+
+        Assert.Equal(
+            "n2 has recently refused 7 of its clients' requests or connections, because it lacked memory",
+            Assert.Single(Problems("refusals")).Message
+        );
+    }
+
+    [Fact]
     public void A_cut_between_the_followers_is_found_and_leaves_no_tolerance()
     {
         Start(3);

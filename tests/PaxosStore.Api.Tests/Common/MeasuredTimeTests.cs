@@ -1,4 +1,6 @@
 using System.Collections.Concurrent;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Common;
 using PaxosStore.Testing.Processes;
 
@@ -111,6 +113,29 @@ public sealed class MeasuredTimeTests : IDisposable
                 }
             }
         }
+    }
+
+    [Theory]
+    [InlineData(2_000, null, true)]
+    [InlineData(100, "gzip", true)]
+    [InlineData(100, null, false)]
+    public async Task A_caller_whose_input_was_slow_to_decode_waits_before_the_next(
+        int bytes,
+        string? encoding,
+        bool waits
+    )
+    {
+        using var request = new TestRequest();
+        var http = new DefaultHttpContext { Request = { Headers = { GrpcEncoding = encoding } } };
+        var pipe = new Pipe();
+        await pipe.Writer.WriteAsync(new byte[bytes]);
+        using var body = request.Account.Meter(pipe.Reader, http);
+        request.Account.Clock.ChargeOverrun(TimeSpan.FromSeconds(1), queued: null);
+
+        var reading = body.ReadAsync().AsTask();
+
+        Assert.Equal(waits, !reading.IsCompleted);
+        Assert.Equal(bytes, (await reading.WaitAsync(Patience)).Buffer.Length);
     }
 
     /// <summary>Completes when a turn of a flow blocks a thread of the queue.</summary>

@@ -398,6 +398,6 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
 
         public override IEnumerable<LargeValue>? PinnedValues => IsClosed ? null : _values;
 
-        protected override void OnCancelled() => Assert.Fail("The account has no limit.");
+        protected internal override void OnCancelled() => Assert.Fail("The account has no limit.");
     }
 }

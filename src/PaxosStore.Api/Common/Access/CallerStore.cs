@@ -401,7 +401,8 @@ internal sealed class CallerStore(
         authenticator.Activity.Record(found.User, callerView.View.Auth);
         if (!found.IsAnonymous)
         {
-            account.Connection.SignIn(found.GetNameAt(Origin.Address));
+            account.Clock.User = found.GetNameAt(Origin.Address);
+            account.Connection.SignIn(account.Clock.User);
         }
 
         if (found.GuestOf is not null)

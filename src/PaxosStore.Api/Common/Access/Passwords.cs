@@ -70,7 +70,10 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
 
     private static async Task<T> RunAsync<T>(Func<T> work, RequestAccount account, CancellationToken cancellation)
     {
-        await account.Clock.TakeSlowTurnAsync(cancellation, "password").ConfigureAwait(false);
+        // All checks count as one caller, whose flows are the clients. Otherwise guesses from four addresses would take
+        // all places in the queue, with turns that can't pause.
+        var flow = new Flow("(passwords)", account.Connection.Caller);
+        await account.Clock.TakeSlowTurnAsync(cancellation, flow).ConfigureAwait(false);
         var result = work();
 
         // The rest of the request must not occupy the queue's thread.

@@ -10,6 +10,8 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal sealed class MeteredBody : PipeReader, IRequestBodyPipeFeature, IDisposable
 {
+    private const int MaxTrivialBytes = 1 << 10;
+
     private readonly HttpContext _http;
     private readonly PipeReader _inner;
     private readonly ConnectionAccount _connection;
@@ -32,7 +34,15 @@ internal sealed class MeteredBody : PipeReader, IRequestBodyPipeFeature, IDispos
     {
         var reading = _inner.ReadAsync(cancellationToken);
         SetBusy(reading.IsCompleted);
-        return Meter(await reading);
+        var result = Meter(await reading);
+
+        // The reader decodes next, and a caller needs no credentials for that. Two KB of gzip hold a million fields.
+        if (result.Buffer.Length > MaxTrivialBytes || _http.Request.Headers.GrpcEncoding.Count > 0)
+        {
+            await TakeTurnAsync(result, cancellationToken);
+        }
+
+        return result;
     }
 
     public override bool TryRead(out ReadResult result) => _inner.TryRead(out result);
@@ -47,6 +57,20 @@ internal sealed class MeteredBody : PipeReader, IRequestBodyPipeFeature, IDispos
     public override void Complete(Exception? exception = null) => _inner.Complete(exception);
 
     public void Dispose() => SetBusy(false);
+
+    private async ValueTask TakeTurnAsync(ReadResult result, CancellationToken cancellation)
+    {
+        try
+        {
+            await _request.Clock.TakeTurnAsync(cancellation.CanBeCanceled ? cancellation : _http.RequestAborted);
+        }
+        catch (OperationCanceledException)
+        {
+            // The reader never gets this result, and the web server can't drain a body while a read is open.
+            _inner.AdvanceTo(result.Buffer.Start);
+            throw;
+        }
+    }
 
     private ReadResult Meter(ReadResult result)
     {

@@ -260,9 +260,9 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
         }
     }
 
-    /// <summary>Charges an object that is slow to build, and that the request keeps until it ends.</summary>
+    /// <summary>Like <see cref="TryCharge"/>, for memory without which the request fails.</summary>
     /// <exception cref="KvException">The member has no memory for it.</exception>
-    public void ChargeCompilation(long bytes)
+    public void ChargeOrThrow(long bytes)
     {
         if (!TryCharge(bytes))
         {

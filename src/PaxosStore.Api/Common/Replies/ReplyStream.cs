@@ -3,6 +3,7 @@ using System.Buffers.Text;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Common;
@@ -31,6 +32,8 @@ internal sealed class ReplyStream(
 
     // The web server copies what it gets, and nobody is charged for that copy.
     private const int WriteBytes = 64 << 10;
+
+    private const int Http2Cancel = 8;
 
     private byte[] _buffer = [];
     private int _used;
@@ -78,11 +81,7 @@ internal sealed class ReplyStream(
         var needed = _used + Math.Max(sizeHint, 1);
         if (needed > _buffer.Length)
         {
-            var size = Math.Max(needed + (needed / 4), Math.Min(2 * _buffer.Length, PieceBytes));
-            account.ChargeReply(size - _buffer.Length);
-            var larger = GC.AllocateUninitializedArray<byte>(size);
-            _buffer.AsSpan(0, _used).CopyTo(larger);
-            _buffer = larger;
+            Grow(Math.Max(needed + (needed / 4), Math.Min(2 * _buffer.Length, PieceBytes)));
         }
 
         return _buffer.AsMemory(_used);
@@ -147,9 +146,36 @@ internal sealed class ReplyStream(
     {
         _pin?.Dispose();
         account.EndReply();
-        if (HasStarted && !_isComplete)
+        if (!HasStarted || _isComplete)
         {
-            http.Abort();
+            return;
+        }
+
+        // gRPC clients take any other code at their deadline for an internal error.
+        if (cancellation.IsCancellationRequested)
+        {
+            http.Features.Get<IHttpResetFeature>()?.Reset(Http2Cancel);
+        }
+
+        http.Abort();
+    }
+
+    private void Grow(int size)
+    {
+        var old = _buffer;
+        account.ChargeReply(size - old.Length);
+
+        // Both buffers exist during the copy.
+        if (old.Length > PieceBytes)
+        {
+            account.ChargeOrThrow(old.Length);
+        }
+
+        _buffer = GC.AllocateUninitializedArray<byte>(size);
+        old.AsSpan(0, _used).CopyTo(_buffer);
+        if (old.Length > PieceBytes)
+        {
+            account.Release(old.Length);
         }
     }
 

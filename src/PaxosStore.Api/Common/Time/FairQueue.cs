@@ -36,15 +36,24 @@ internal sealed class FairQueue(int cores)
     public async Task WaitAsync(Flow flow, CancellationToken cancellation)
     {
         var ticket = new Ticket(this, flow);
-        LinkedListNode<Ticket> place;
+        ThreadTurn.Current.SubmitAfterTurn(ticket);
+        await using var _ = cancellation
+            .UnsafeRegister(_ => Withdraw(ticket, cancellation), null)
+            .ConfigureAwait(false);
+        await ticket.Granted.Task.ConfigureAwait(false);
+    }
+
+    /// <summary>Adds the ticket of <see cref="WaitAsync"/> to the queue.</summary>
+    public void Submit(Ticket ticket)
+    {
         lock (_gate)
         {
-            place = Find(flow).Waiting.AddLast(ticket);
+            if (!ticket.IsWithdrawn)
+            {
+                ticket.Place = Find(ticket.Flow).Waiting.AddLast(ticket);
+                Release(ended: null);
+            }
         }
-
-        ThreadTurn.Current.DispatchAfterTurn(this);
-        await using var _ = cancellation.UnsafeRegister(_ => Withdraw(place, cancellation), null).ConfigureAwait(false);
-        await ticket.Granted.Task.ConfigureAwait(false);
     }
 
     /// <summary>
@@ -166,20 +175,22 @@ internal sealed class FairQueue(int cores)
         _runningTurns += turns;
     }
 
-    private void Withdraw(LinkedListNode<Ticket> place, CancellationToken cancellation)
+    private void Withdraw(Ticket ticket, CancellationToken cancellation)
     {
         lock (_gate)
         {
-            if (place.List is not { } waiting)
+            var isGranted = ticket.Place is { List: null };
+            if (isGranted)
             {
                 return;
             }
 
-            waiting.Remove(place);
-            RemoveIfIdle(Find(place.Value.Flow));
+            ticket.IsWithdrawn = true;
+            ticket.Place?.List!.Remove(ticket.Place);
+            RemoveIfIdle(Find(ticket.Flow));
         }
 
-        place.Value.Granted.SetCanceled(cancellation);
+        ticket.Granted.SetCanceled(cancellation);
     }
 
     private void RemoveIfIdle(FlowQueue flow)
@@ -238,6 +249,11 @@ internal sealed class FairQueue(int cores)
         public TaskCompletionSource Granted { get; } = new();
 
         public TimeSpan GrantedAt { get; set; }
+
+        /// <summary>Gets or sets the place among the waiting tickets, or null before the ticket is submitted.</summary>
+        public LinkedListNode<Ticket>? Place { get; set; }
+
+        public bool IsWithdrawn { get; set; }
     }
 
     private sealed class CallerQueue

@@ -11,12 +11,26 @@ internal sealed class RequestClock(ConnectionAccount connection, TimeLedger ledg
 
     private long _allowanceTicks = TimeLedger.Allowance.Ticks;
 
-    /// <summary>Gets or sets the method or route, which must not come from the client.</summary>
-    public string Operation { get; set; } = "";
+    /// <summary>
+    /// Gets or sets the method or route, which must not come from the client. Until a request is decoded, it is not
+    /// known whether it is a get or a list, so decoding is an operation of its own.
+    /// </summary>
+    public string Operation
+    {
+        get;
+        set
+        {
+            ThreadTurn.Current.Lap(ThreadTurn.Now);
+            field = value;
+        }
+    } = "decode";
+
+    /// <summary>Gets or sets the request's user, once it is known. A proxy's connection serves many users.</summary>
+    public string? User { get; set; }
 
     public bool HasEnded { get; private set; }
 
-    private Flow Flow => new(connection.Caller, Operation);
+    private Flow Flow => new(User ?? connection.Caller, Operation);
 
     /// <summary>Gives the next message of a stream its own allowance.</summary>
     public void BeginMessage() => ReplaceAllowance(TimeLedger.Allowance);
@@ -28,8 +42,8 @@ internal sealed class RequestClock(ConnectionAccount connection, TimeLedger ledg
     }
 
     /// <summary>
-    /// Completes at once unless the flow is slow or the present turn is used up. The shared code calls it before a
-    /// handler, after each wait for the store, and between the pieces of a reply.
+    /// Completes at once unless the flow is slow or the present turn is used up. The shared code calls it before
+    /// decoding, before a handler, after each wait for the store, and between the pieces of a reply.
     /// </summary>
     /// <exception cref="OperationCanceledException">The client has left.</exception>
     public ValueTask TakeTurnAsync(CancellationToken cancellation)
@@ -49,9 +63,9 @@ internal sealed class RequestClock(ConnectionAccount connection, TimeLedger ledg
     /// once, because it waits for the disk or is slow on purpose.
     /// </summary>
     /// <param name="cancellation">Signals that the client has left.</param>
-    /// <param name="operation">The operation to charge, if it is not that of the request.</param>
-    public ValueTask TakeSlowTurnAsync(CancellationToken cancellation, string? operation = null) =>
-        WaitAsync(new Flow(connection.Caller, operation ?? Operation), cancellation);
+    /// <param name="flow">The flow to charge, if it is not that of the request.</param>
+    public ValueTask TakeSlowTurnAsync(CancellationToken cancellation, Flow? flow = null) =>
+        WaitAsync(flow ?? Flow, cancellation);
 
     /// <summary>Lets others go first if the turn is overdue. It blocks, so the caller must hold no lock.</summary>
     /// <exception cref="OperationCanceledException">The client has left.</exception>
@@ -63,6 +77,7 @@ internal sealed class RequestClock(ConnectionAccount connection, TimeLedger ledg
             connection.OnWaiting(true);
             turn.Pause(queue, Flow);
             connection.OnWaiting(false);
+            cancellation.ThrowIfCancellationRequested();
         }
     }
 

@@ -14,6 +14,8 @@ internal sealed class ThreadTurn
     [ThreadStatic]
     private static ThreadTurn? _current;
 
+    private readonly Queue<FairQueue.Ticket> _unsubmitted = new();
+
     // The watchdog reads or writes these three.
     private volatile RequestClock? _clock;
     private volatile bool _isOverdue;
@@ -23,7 +25,6 @@ internal sealed class ThreadTurn
     private TimeSpan _startedAt;
     private TimeSpan _chargedUntil;
     private bool _isInQueueThread;
-    private FairQueue? _awaitsDispatch;
 
     private ThreadTurn() => TurnWatchdog.Watch(this);
 
@@ -81,18 +82,18 @@ internal sealed class ThreadTurn
     }
 
     /// <summary>
-    /// Lets the queue look at a new ticket once its request really waits. If the queue granted the ticket sooner, the
+    /// Gives the queue a new ticket once its request really waits. If the queue granted the ticket sooner, the
     /// request would find its task completed, and would do its slow work on this thread.
     /// </summary>
-    public void DispatchAfterTurn(FairQueue queue)
+    public void SubmitAfterTurn(FairQueue.Ticket ticket)
     {
-        if (_clock is null || _awaitsDispatch is not null)
+        if (_clock is null)
         {
-            queue.Release(ended: null);
+            ticket.Queue.Submit(ticket);
         }
         else
         {
-            _awaitsDispatch = queue;
+            _unsubmitted.Enqueue(ticket);
         }
     }
 
@@ -117,8 +118,11 @@ internal sealed class ThreadTurn
     {
         var now = Now;
         Lap(now);
-        _awaitsDispatch?.Release(ended: null);
-        _awaitsDispatch = null;
+        while (_unsubmitted.TryDequeue(out var ticket))
+        {
+            ticket.Queue.Submit(ticket);
+        }
+
         if (!_isInQueueThread)
         {
             Ticket?.Queue.Release(Ticket);

@@ -41,7 +41,6 @@ internal sealed class CallPath(
     public async Task ServeAsync(UnaryMethod method, IUnaryExchange exchange)
     {
         var call = exchange.Call;
-        call.Account.Clock.Operation = method.FullName;
         var request = await exchange.ReadRequestAsync(method);
 
         using var record = new CallRecord(method, call, request);
@@ -90,9 +89,18 @@ internal sealed class CallPath(
         record.End(replyBytes: 0, error: null);
     }
 
-    /// <summary>A get has the method of a list, but must not wait behind the lists of its own caller.</summary>
+    /// <summary>
+    /// Lists share their methods with gets and with compare-and-swaps, such as Kubernetes' leader election. Those must
+    /// not wait behind the lists of their own caller.
+    /// </summary>
     private static string GetOperation(EtcdMethod method, IMessage request) =>
-        request is RangeRequest { RangeEnd.IsEmpty: true } ? "get" : method.FullName;
+        request switch
+        {
+            RangeRequest { RangeEnd.IsEmpty: true } => "get",
+            TxnRequest { Success: [{ RequestPut: not null } or { RequestDeleteRange: not null }] } =>
+                "compare-and-swap",
+            _ => method.FullName,
+        };
 
     /// <summary>Checks that this member can serve the call, and that the caller passes the method's rule.</summary>
     private ValueTask AuthenticateAsync(EtcdMethod method, IMessage? request, ServerCallContext call)

@@ -14,6 +14,7 @@ namespace PaxosStore.Api.Etcd.Calls;
 /// <param name="head">A message with the fields before <see cref="Field"/>, or the whole reply.</param>
 internal sealed class EtcdReply(IMessage head)
 {
+    private int _headLength;
     private long _length;
 
     /// <summary>Gets the number of the field with the <see cref="Records"/> or <see cref="Children"/>.</summary>
@@ -32,7 +33,8 @@ internal sealed class EtcdReply(IMessage head)
     /// <summary>Returns the length in protobuf. The index knows the length of each value, so it reads none.</summary>
     public long Measure(IReadBudget budget)
     {
-        _length = head.CalculateSize() + (Tail?.CalculateSize() ?? 0);
+        _headLength = head.CalculateSize();
+        _length = _headLength + (Tail?.CalculateSize() ?? 0);
         for (var i = 0; i < Records.Count; i++)
         {
             budget.Charge(allocatedBytes: 0, IReadBudget.VisitBytes);
@@ -52,6 +54,9 @@ internal sealed class EtcdReply(IMessage head)
     public async ValueTask WriteAsync(ReplyStream output)
     {
         var tag = (byte)WireFormat.MakeTag(Field, WireFormat.WireType.LengthDelimited);
+
+        // The buffer grows at most once for a large message.
+        output.GetMemory(_headLength);
         head.WriteTo(output);
         for (var i = 0; i < Records.Count; i++)
         {
