@@ -3,6 +3,7 @@ using PaxosStore.Server.Agent;
 using PaxosStore.Server.Hosting;
 
 OpenFiles.RaiseLimit();
+NativeHeap.ReturnLargeBlocks();
 HomeDirectory.EnsureSet();
 MissingCodeReporter.Start(Console.Error);
 if (args is ["agent", .. var agentArguments])
