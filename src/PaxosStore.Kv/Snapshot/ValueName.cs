@@ -121,6 +121,32 @@ public sealed record ValueName(
         }
     }
 
+    /// <summary>Returns whether a view lags behind the write of the version, or the request of the result.</summary>
+    public bool IsAheadOf(KvView view) =>
+        Owner switch
+        {
+            ValueOwner.Version => Number > view.Revision,
+            ValueOwner.Result => view.Sessions.GetValueOrDefault(Id) is not { } session
+                || (Number >= session.AcknowledgedBelow && session.Find(Number) is null),
+            ValueOwner.RetryResult => view.RetryClients.GetValueOrDefault((long)Id) is not { } client
+                || (Number > client.ForgottenThrough && !client.Results.ContainsKey(Number)),
+            _ => false,
+        };
+
+    /// <summary>
+    /// Looks in a view that lags for the value that the version will keep, or that the result will return. The latter
+    /// takes a scan, and goes by the hash alone: no key has that value any more, so a forgery can get under none.
+    /// </summary>
+    /// <inheritdoc cref="Read" path="/exception"/>
+    public ReadOnlyMemory<byte> ReadEarlier(KvView view)
+    {
+        var versions =
+            Owner == ValueOwner.Version
+                ? new[] { view.Find(KeyRange.InternalKey(KeySpace.User, Key.Span)) }.OfType<KeyVersion>()
+                : SnapshotVersions.All(view);
+        return versions.FirstOrDefault(version => Is(version.Value))?.Value.Read(NoRepair.Instance) ?? default;
+    }
+
     /// <summary>
     /// Searches encoded commands or results for the value, which they hold behind its length. Returns nothing if it
     /// is not there, or if two different values match, since one of them is then forged.

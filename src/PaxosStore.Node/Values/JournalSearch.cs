@@ -8,7 +8,8 @@ internal static class JournalSearch
 {
     /// <summary>
     /// Reads a journal once, and returns the bytes of each value that it has. It searches only the entries with the
-    /// time of the write, so a forged value of another write is never taken.
+    /// time of the write, so a forged value of another write is never taken for a key. A result has no such time; see
+    /// <see cref="ValueName.ReadEarlier"/>.
     /// </summary>
     /// <param name="journal">The readable writes, in any order.</param>
     /// <param name="names">The damaged values.</param>
@@ -18,19 +19,35 @@ internal static class JournalSearch
     )
     {
         var byTime = names.Where(name => name.WrittenAtUnixMs is not null).ToLookup(name => name.WrittenAtUnixMs);
-        if (byTime.Count == 0)
+        var ofResults = names.Where(name => name.Owner is ValueOwner.Result or ValueOwner.RetryResult).ToList();
+        if (byTime.Count + ofResults.Count == 0)
         {
             yield break;
         }
 
-        var commands = journal
+        var entries = journal
             .SelectMany(write => write.Records)
             .Select(record => (record as AcceptRecord)?.Value ?? (record as LearnRecord)?.Value)
-            .OfType<Value>()
-            .Where(entry => byTime.Contains(entry.WallClock))
-            .SelectMany(entry => entry.Commands, (entry, command) => (entry.WallClock, Bytes: command))
-            .ToLookup(command => command.WallClock, command => command.Bytes.ToArray());
-        foreach (var sameTime in commands)
+            .OfType<Value>();
+        var commands = new List<(long WallClock, byte[] Bytes)>();
+        foreach (var entry in entries)
+        {
+            if (byTime.Contains(entry.WallClock))
+            {
+                commands.AddRange(entry.Commands.Select(command => (entry.WallClock, command.ToArray())));
+            }
+
+            for (var i = ofResults.Count - 1; i >= 0; i--)
+            {
+                if (ofResults[i].FindIn(entry.Commands) is { IsEmpty: false } found)
+                {
+                    yield return (ofResults[i], found.ToArray());
+                    ofResults.RemoveAt(i);
+                }
+            }
+        }
+
+        foreach (var sameTime in commands.ToLookup(command => command.WallClock, command => command.Bytes))
         {
             foreach (var name in byTime[sameTime.Key])
             {

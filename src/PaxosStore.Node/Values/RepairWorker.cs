@@ -171,11 +171,12 @@ internal sealed partial class RepairWorker
     private void Step(IEnumerable<(MemberId From, Message Message)> messages)
     {
         var state = _replayed ?? _state;
+        var requests = new List<(MemberId, ValueRequest)>();
         foreach (var (from, message) in messages)
         {
             if (message is ValueRequest request)
             {
-                _context.Routes.Send(new Outgoing(from, Role.Facade, ValueRepair.Serve(request, state.View)));
+                requests.Add((from, request));
             }
             else if (message is ValueReply reply)
             {
@@ -183,6 +184,7 @@ internal sealed partial class RepairWorker
             }
         }
 
+        _context.Routes.Send(_repair.Serve(requests, state.View));
         var peers = _context.Newest.Members.Select(member => member.Id).Where(id => id != _context.Self);
         _context.Routes.Send(_repair.Step(state, [.. peers], _context.Elapsed));
     }

@@ -56,17 +56,31 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
     /// </summary>
     public long Obsolete { get; private set; }
 
-    /// <summary>Reads the value that a peer asks for. A damaged one counts as missing, and is repaired too.</summary>
-    public static ValueReply Serve(ValueRequest request, KvView view)
+    /// <summary>Answers the requests of peers. A damaged value counts as missing, and is repaired too.</summary>
+    /// <remarks>
+    /// A member that lags also searches its journal, once for all requests. Otherwise one bit could stop the cluster:
+    /// <list type="number">
+    /// <item>This member votes for a write, and restarts before it has recorded that the write is chosen.</item>
+    /// <item>The only member that has applied the write truncates its journal, and its value is damaged.</item>
+    /// <item>This member can apply nothing without that peer's snapshot, which can't be sent without the value.</item>
+    /// </list>
+    /// </remarks>
+    public List<Outgoing> Serve(IReadOnlyList<(MemberId From, ValueRequest Request)> requests, KvView view)
     {
-        try
+        var found = new Dictionary<ValueName, ReadOnlyMemory<byte>>();
+        foreach (var (_, request) in requests)
         {
-            return new ValueReply(request.Location, request.Name.Read(view));
+            found[request.Name] = Read(request.Name, view);
         }
-        catch (KvException)
-        {
-            return new ValueReply(request.Location, default);
-        }
+
+        var unapplied = found.Keys.Where(name => found[name].IsEmpty && name.IsAheadOf(view)).ToList();
+        TrySearchJournal(unapplied, (name, bytes) => found[name] = bytes);
+        return
+        [
+            .. from asked in requests
+            let reply = new ValueReply(asked.Request.Location, found[asked.Request.Name])
+            select new Outgoing(asked.From, Role.Facade, reply),
+        ];
     }
 
     /// <summary>Does all that is due, and returns the requests to send.</summary>
@@ -91,6 +105,18 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
         if (files.Damaged.Find(reply.Location) is { } value && !TryRepair(value, reply.Data.Span))
         {
             value.Pending = value.Pending == from ? null : value.Pending;
+        }
+    }
+
+    private static ReadOnlyMemory<byte> Read(ValueName name, KvView view)
+    {
+        try
+        {
+            return name.IsAheadOf(view) ? name.ReadEarlier(view) : name.Read(view);
+        }
+        catch (KvException)
+        {
+            return default;
         }
     }
 
@@ -268,23 +294,33 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
             value => value.Name!,
             ReferenceEqualityComparer.Instance
         );
+        var isSearched = TrySearchJournal([.. missing.Keys], (name, bytes) =>
+        {
+            missing.Remove(name, out var value);
+            TryRepair(value!, bytes.Span);
+        });
+        foreach (var value in missing.Values)
+        {
+            value.IsMissingFromJournal = isSearched;
+        }
+    }
+
+    private bool TrySearchJournal(List<ValueName> names, Action<ValueName, ReadOnlyMemory<byte>> onFound)
+    {
         try
         {
-            foreach (var (name, bytes) in missing.Count > 0 ? JournalSearch.Find(ReadJournal(), [.. missing.Keys]) : [])
+            foreach (var (name, bytes) in names.Count > 0 ? JournalSearch.Find(ReadJournal(), names) : [])
             {
-                missing.Remove(name, out var value);
-                TryRepair(value!, bytes.Span);
+                onFound(name, bytes);
             }
 
-            foreach (var value in missing.Values)
-            {
-                value.IsMissingFromJournal = true;
-            }
+            return true;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or MemberStartupException)
         {
             // A truncation may have deleted a file meanwhile. The next attempt searches again.
             LogJournalUnreadable(log, e.Message);
+            return false;
         }
     }
 

@@ -636,8 +636,9 @@ internal static class WireCodec
     private static HistoryRequest FromWire(WireHistoryPiece w) =>
         new(w.History, new(w.After, w.Through), w.Name, w.Offset, w.End);
 
-    private static WireValueRequest ToWire(ValueRequest b) =>
-        new()
+    private static WireValueRequest ToWire(ValueRequest b)
+    {
+        var wire = new WireValueRequest
         {
             Location = b.Location,
             Owner = (int)b.Name.Owner,
@@ -647,9 +648,22 @@ internal static class WireCodec
             Length = b.Name.Length,
             Hash = b.Name.Hash,
         };
+        if (b.Name.WrittenAtUnixMs is { } writtenAt)
+        {
+            wire.WrittenAtUnixMs = writtenAt;
+        }
+
+        return wire;
+    }
 
     private static ValueRequest FromWire(WireValueRequest w) =>
-        new(w.Location, new ValueName((ValueOwner)w.Owner, w.Key.Memory, w.Id, w.Number, w.Length, w.Hash));
+        new(
+            w.Location,
+            new ValueName((ValueOwner)w.Owner, w.Key.Memory, w.Id, w.Number, w.Length, w.Hash)
+            {
+                WrittenAtUnixMs = w.HasWrittenAtUnixMs ? w.WrittenAtUnixMs : null,
+            }
+        );
 
     private static WireStatusRequest ToWire(StatusRequest request) =>
         new()

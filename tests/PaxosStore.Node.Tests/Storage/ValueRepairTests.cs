@@ -27,6 +27,7 @@ public sealed class ValueRepairTests : IDisposable
     private readonly ValueRepair _repair;
     private TimeSpan _now;
     private bool _keepsResults;
+    private bool _isPeerLagging;
 
     public ValueRepairTests()
     {
@@ -98,6 +99,36 @@ public sealed class ValueRepairTests : IDisposable
         );
         Assert.True(wait.IsCompletedSuccessfully && IsIntact(value));
         Assert.Equal(1, _files.Repairs);
+    }
+
+    [Theory]
+    [InlineData(ValueOwner.Version, false)]
+    [InlineData(ValueOwner.Version, true)]
+    [InlineData(ValueOwner.Result, false)]
+    [InlineData(ValueOwner.Result, true)]
+    public void A_peer_that_lags_supplies_a_value_from_its_votes_or_its_older_state(ValueOwner owner, bool isInState)
+    {
+        _isPeerLagging = !isInState;
+        var value = Put("key", seed: 1);
+        _isPeerLagging = true;
+        _keepsResults = true;
+        if (isInState)
+        {
+            _journal.Clear();
+            Run(new WriteCommand(new PutOp(Commands.Bytes("key"), default) { IgnoreValue = true }));
+        }
+
+        if (owner == ValueOwner.Result)
+        {
+            Run(new WriteCommand(new DeleteRangeOp(Commands.Prefix("key")) { PreviousKvs = true }));
+        }
+
+        Run(new CompactCommand(_state.View.Revision));
+        _ = Damage(value);
+        Settle(Peers);
+
+        Assert.Equal(owner, FindWithSeed(1).Name.Owner);
+        Assert.True(IsIntact(value));
     }
 
     [Fact]
@@ -284,7 +315,10 @@ public sealed class ValueRepairTests : IDisposable
         var batch = new LogBatch(slot, 1, TimeSpan.Zero, slot, [encoded]);
         _journal.Add(new(slot, [new LearnRecord(new Slot(slot), new Value(default, default, slot, [encoded]))]));
         _state.Apply(batch);
-        _peer.Apply(batch);
+        if (!_isPeerLagging)
+        {
+            _peer.Apply(batch);
+        }
     }
 
     private LargeValue Put(string key, int seed)
@@ -328,8 +362,12 @@ public sealed class ValueRepairTests : IDisposable
 
     private List<Outgoing> Step(MemberId[] peers) => _repair.Step(_state, peers, _now);
 
-    private void Answer(Outgoing request) =>
-        _repair.OnReply(request.To, ValueRepair.Serve((ValueRequest)request.Message, _peer.View));
+    private void Answer(Outgoing request)
+    {
+        var peer = new ValueRepair(_files, NullLogger.Instance) { ReadJournal = () => _journal };
+        var reply = peer.Serve([(default, (ValueRequest)request.Message)], _peer.View).Single();
+        _repair.OnReply(request.To, (ValueReply)reply.Message);
+    }
 
     private void Settle(MemberId[] peers)
     {

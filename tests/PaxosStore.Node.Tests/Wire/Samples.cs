@@ -165,7 +165,10 @@ internal static class Samples
             ),
             ("StatusRequest", new StatusRequest(new(5), new TimeSpan(6)) { Users = ["a"] }),
             ("HistoryRequest", new HistoryRequest(1, new(3, 9), "f", 4, 5)),
-            ("ValueRequest", new ValueRequest(1, new(ValueOwner.Result, new byte[] { 2 }, 3, 4, 5, 6))),
+            (
+                "ValueRequest",
+                new ValueRequest(1, new(ValueOwner.Result, new byte[] { 2 }, 3, 4, 5, 6) { WrittenAtUnixMs = 7 })
+            ),
             ("ValueReply", new ValueReply(1, new byte[] { 2 })),
             ("HistoryPiece", new HistoryPiece(new(1, new(3, 9), "f", 4, 5), new byte[] { 6 })),
             ("NotMember", new NotMember(4)),

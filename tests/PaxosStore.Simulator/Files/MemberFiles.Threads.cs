@@ -60,7 +60,7 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
                 _history.Post(from, e.Message);
                 return true;
             case ValueRequest request:
-                _process.Run(DiskUser.Worker, () => SendToPeer(from, ValueRepair.Serve(request, Machine.View)));
+                _process.Run(DiskUser.Worker, () => _repair.Serve([(from, request)], Machine.View).ForEach(Send));
                 return true;
             case ValueReply reply:
                 _process.Run(DiskUser.Worker, () => _repair.OnReply(from, reply));
@@ -260,8 +260,6 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
             _repair.Step(Machine, peers, _clock.Elapsed).ForEach(Send);
         });
     }
-
-    private void SendToPeer(MemberId peer, Message message) => Send(new Outgoing(peer, Role.Facade, message));
 
     /// <summary>Waits as <see cref="RepairWorker"/> does. All actors wait with their learner.</summary>
     private bool AwaitRepair(LargeValue value)
