@@ -276,7 +276,10 @@ public sealed class OfflineLog : IDisposable
     {
         var damaged = ValueName.FindAll(_state.View, value => !value.TryCopyTo(new byte[value.Length])).ToList();
         var values = damaged.ToLookup(found => found.Name, found => found.Value);
-        foreach (var (name, bytes) in JournalSearch.Find(Writes, values.Select(group => group.Key)))
+
+        // The value of a result is found by its hash alone, and a key may share it.
+        var versions = values.Select(group => group.Key).Where(name => name.Owner == ValueOwner.Version);
+        foreach (var (name, bytes) in JournalSearch.Find(Writes, versions))
         {
             foreach (var value in values[name])
             {
