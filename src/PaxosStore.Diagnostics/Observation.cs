@@ -51,14 +51,18 @@ public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Mem
             status with
             {
                 Apis = status.Apis is { } apis ? apis with { Clients = null, LastSeen = null } : null,
-                Bucket = status.Bucket is { Error: not null } bucket
+                Backups = status.Backups is { } backups ? backups with { Error = HideError(backups.Error) } : null,
+                Bucket = status.Bucket is { } bucket
                     ? bucket with
                     {
-                        Error = "its log has the reason",
+                        Error = HideError(bucket.Error),
+                        Folder = null,
                     }
-                    : status.Bucket,
+                    : null,
                 Certificates = [.. status.Certificates.Select(HideCaller)],
             };
+
+        static string? HideError(string? error) => error is null ? null : "its log has the reason";
 
         CertificateExpiry HideCaller(CertificateExpiry certificate) =>
             certificate.Caller is null ? certificate : new(certificate.Kind, expiries[certificate.Caller].Max());

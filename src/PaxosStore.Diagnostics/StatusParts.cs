@@ -138,8 +138,15 @@ public readonly record struct ProcessStatus(
 /// <summary>A member's scheduled backups.</summary>
 /// <param name="Interval">The time between two backups.</param>
 /// <param name="Age">The age of the newest backup that passed verification; null if there is none.</param>
-/// <param name="HasFailed">Whether a backup has failed since the member's start.</param>
-public readonly record struct BackupStatus(TimeSpan Interval, TimeSpan? Age, bool HasFailed = false);
+/// <param name="Error">Why its last attempt failed, or null.</param>
+public readonly record struct BackupStatus(TimeSpan Interval, TimeSpan? Age, string? Error = null)
+{
+    /// <summary>Gets the revision that the newest backup holds, if there is one.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>Gets whether a requested backup is not written yet, or is not in the member's bucket yet.</summary>
+    public bool IsRequested { get; init; }
+}
 
 /// <summary>The numbers of hours, days and weeks for which a bucket keeps one backup each.</summary>
 public readonly record struct BackupRetention(int Hours, int Days, int Weeks);
@@ -150,6 +157,12 @@ public readonly record struct BackupRetention(int Hours, int Days, int Weeks);
 /// <param name="Error">Why its last attempt failed, or null.</param>
 public readonly record struct BucketStatus(TimeSpan Interval, TimeSpan? Age, string? Error = null)
 {
+    /// <summary>Gets the revision that the newest backup holds, if there is one.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>Gets the address of that backup's folder, if the reader may learn names.</summary>
+    public string? Folder { get; init; }
+
     /// <summary>Gets the number of newest backups that the member's options keep.</summary>
     public int Keep { get; init; }
 

@@ -53,6 +53,7 @@ public sealed class EmbeddedDoctorTests : IDisposable
         (await CtlAsync("a", "user", "add", "classified", "--no-password")).AssertSuccess();
 
         await ExpectAsync("a", "--peer-cert-file of a expires", "a has no backup yet", "authentication is disabled");
+        (await CtlAsync("a", "snapshot", "take")).AssertFailure(Ctl.Failure, "a has failed: ");
         var run = await CtlAsync("a", "doctor", "--bundle", At("bundle.json"));
 
         Assert.Contains("The largest parts are classified/key", run.Output, Ordinal);

@@ -1,6 +1,8 @@
 using System.Security.Cryptography;
+using System.Text;
 using PaxosStore.Formats.Age;
 using PaxosStore.Formats.Etcd;
+using PaxosStore.Formats.S3;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -53,6 +55,47 @@ public sealed class EncryptionTests : IDisposable
         Assert.All(damaged, bytes => Assert.Throws<FormatException>(() => Decrypt(bytes, key)));
     }
 
+    [Theory]
+    [InlineData("-> other a b\nQUJD", true)]
+    [InlineData("-> other\n", true)]
+    [InlineData("-> other\nFULL\n", true)]
+    [InlineData("-> other\nFULL", false)]
+    [InlineData("-> other\nFULLQUJD\n", false)]
+    [InlineData("-> other", false)]
+    [InlineData("->\n", false)]
+    [InlineData("-> other  a\n", false)]
+    [InlineData("-> öther\n", false)]
+    [InlineData("-> other\nQQ==", false)]
+    [InlineData("-> other\nQR", false)]
+    [InlineData("-> other\nQQ\nQQ", false)]
+    [InlineData("-> X25519\n", false)]
+    public void A_stanza_of_another_type_must_be_well_formed(string stanza, bool isValid)
+    {
+        var lines = stanza.Replace("FULL", new string('A', 64), StringComparison.Ordinal);
+        var file = Encoding.UTF8.GetBytes($"age-encryption.org/v1\n{lines}\n--- {new string('A', 43)}\n");
+
+        var error = Assert.Throws<FormatException>(() => Decrypt(file, AgeIdentity.Generate()));
+
+        Assert.Equal(isValid, error.Message == "another key");
+    }
+
+    [Fact]
+    public void Each_recipient_alone_can_verify_all_that_the_name_of_a_backup_claims()
+    {
+        AgeRecipient[] keys = [AgeIdentity.Generate().Recipient, AgeIdentity.Generate().Recipient];
+        var folder = BucketAddress.TryParse("s3://b/production/cluster")!;
+        var address = new BackupName(DateTimeOffset.UnixEpoch, Revision: 7, Digest: "ab").Sign(folder, 100, keys);
+        var name = BackupName.TryParse(address.Name)!.Value;
+
+        Assert.All(keys, key => Assert.True(name.IsSigned(folder with { Path = "moved/cluster" }, 100, [key])));
+        Assert.False(name.IsSigned(folder, 100, [AgeIdentity.Generate().Recipient]));
+        Assert.False(name.IsSigned(folder with { Path = "production/other" }, 100, keys));
+        Assert.False(name.IsSigned(folder, 0, keys));
+        Assert.False((name with { Time = name.Time.AddHours(1) }).IsSigned(folder, 100, keys));
+        Assert.False((name with { Revision = 8 }).IsSigned(folder, 100, keys));
+        Assert.False((name with { Digest = "cd" }).IsSigned(folder, 100, keys));
+    }
+
     [Fact]
     public void A_key_with_a_typo_or_of_low_order_is_no_recipient()
     {
@@ -83,12 +126,14 @@ public sealed class EncryptionTests : IDisposable
         string[] withKey = [.. restore, "--identity", _folder.At("key")];
         await AssertRefusedAsync("is encrypted: specify", encrypted, restore);
         await AssertRefusedAsync(
-            "is not encrypted to age1",
+            "is not encrypted to this key",
             encrypted,
             [.. restore, "--identity", _folder.At("other")]
         );
         await AssertRefusedAsync("is no private key", encrypted, [.. restore, "--identity", _folder.At("clear")]);
         await AssertRefusedAsync("truncated or altered", encrypted[..^100], withKey);
+        await AssertRefusedAsync("is not encrypted, so anybody", saved, withKey);
+        (await Run.PipeAsync(saved, api, [.. withKey, "--allow-plaintext", "--dry-run"])).AssertSuccess();
         await AssertRefusedAsync("truncated", saved[..^32], restore);
         await AssertRefusedAsync("standard input can't be used", [], restore);
         Assert.Equal(["mistake"], (await Run.Async(api, "get", "key")).Lines);

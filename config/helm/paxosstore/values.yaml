@@ -31,6 +31,7 @@ backups:
   # The backups on each pod's volume. A bucket keeps older ones.
   keep: 6
   # Public keys (age1...) from "paxosctl snapshot keygen", to which the backups are encrypted.
+  # They also prove who made a backup, so keep them from everybody who can write to the bucket.
   recipients: []
   # Such as s3://backups/production?endpoint=https://s3.example.com. It needs recipients.
   bucket: ""

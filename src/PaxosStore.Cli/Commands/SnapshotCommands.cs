@@ -31,7 +31,8 @@ internal static class SnapshotCommands
     internal static Command Create() =>
         CtlCommand.Group(
             "snapshot",
-            "Save, list and verify backups.",
+            "Take, save, list and verify backups.",
+            ImmediateBackup.Create(),
             CtlCommand.Online(
                 "save",
                 "Write a backup of the cluster's state to a file.",
@@ -51,7 +52,7 @@ internal static class SnapshotCommands
                 "list",
                 "List the backups in a directory or a bucket, newest first.",
                 ListAsync,
-                [Place],
+                [Place, BackupSource.Identity],
                 "Example: paxosctl snapshot list 's3://backups/production?endpoint=https://s3.example.com'\n\n"
                     + "The credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from ~/.aws."
             ),
@@ -67,7 +68,8 @@ internal static class SnapshotCommands
                 "Create a key for encrypted backups, and print its public part.",
                 GenerateKey,
                 [KeyFile],
-                "Give the public key to the members as backup-recipients. The file has the format of age-keygen."
+                "Give the public key to the members as backup-recipients, and to nobody else: it also proves that "
+                    + "they made a backup. The file has the format of age-keygen."
             )
         );
 
@@ -82,7 +84,7 @@ internal static class SnapshotCommands
 
         if (BucketAddress.HasScheme(context.Get(Target)))
         {
-            throw new UsageException("FILE: only members write to a bucket; give them --backup-bucket");
+            throw new UsageException("FILE: only members write to a bucket; run 'paxosctl snapshot take'");
         }
 
         var file = Path.GetFullPath(context.Get(Target));
@@ -197,7 +199,8 @@ internal static class SnapshotCommands
 
     private static async Task<int> ListAsync(CommandContext context)
     {
-        ListedBackup[] backups = [.. await BackupListing.ListAsync(context.Get(Place), context.Cancellation)];
+        var identities = await BackupSource.ReadIdentitiesAsync(context);
+        ListedBackup[] backups = [.. await BackupListing.ListAsync(context, context.Get(Place), identities)];
         if (backups.Length == 0)
         {
             context.Output.Warn($"{context.Get(Place)} has no backups");
@@ -207,6 +210,7 @@ internal static class SnapshotCommands
             backups,
             new("time", row => $"{row.Time:s}Z"),
             new("stored", row => row.Stored is { } stored ? $"{stored:s}Z" : null) { IsDetail = true },
+            new("revision", row => row.Revision),
             new("size", row => Units.Size(row.Size)),
             new("address", row => row.Address)
         );

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using PaxosStore.Formats.Age;
 using PaxosStore.Formats.S3;
 
 namespace PaxosStore.Cli.Snapshots;
@@ -13,13 +14,20 @@ internal sealed record ListedBackup(DateTime Time, long Size, string Address, st
 {
     /// <summary>Gets when the bucket received it, in UTC; null for a file.</summary>
     public DateTime? Stored { get; init; }
+
+    /// <summary>Gets the revision that its name states, or null.</summary>
+    public long? Revision { get; init; }
 }
 
 /// <summary>Finds the backups in a directory or a bucket.</summary>
 internal static partial class BackupListing
 {
-    /// <summary>Returns the backups, newest first.</summary>
-    internal static async Task<List<ListedBackup>> ListAsync(string place, CancellationToken cancellation)
+    /// <summary>Returns the backups, newest first. With keys, it omits a bucket's objects that lack a MAC.</summary>
+    internal static async Task<List<ListedBackup>> ListAsync(
+        CommandContext context,
+        string place,
+        IReadOnlyList<AgeIdentity> identities
+    )
     {
         if (!BucketAddress.HasScheme(place))
         {
@@ -28,15 +36,35 @@ internal static partial class BackupListing
 
         var folder = ParseAddress(place);
         using var bucket = new BackupBucket(folder);
-        return (await bucket.ListAsync(folder, cancellation)).ConvertAll(backup => new ListedBackup(
-            backup.Time.UtcDateTime,
-            backup.Bytes,
-            $"{backup.Address}",
-            Path.GetDirectoryName(backup.Address.Path) ?? ""
+        var found = await bucket.ListAsync(folder, context.Cancellation);
+        var recipients = identities.Select(identity => identity.Recipient);
+        if (identities.Count == 0)
+        {
+            context.Output.Warn("note: without --identity, nothing shows that the cluster has made these objects");
+        }
+        else if (
+            found.RemoveAll(one => !one.Name.IsSigned(one.Address.GetFolder(), one.Bytes, recipients))
+            is > 0
+                and var count
         )
         {
-            Stored = backup.Stored.UtcDateTime,
-        });
+            context.Output.Warn($"warning: ignoring {Units.Count(count, "object")} that no cluster with this key made");
+        }
+
+        // Only the first object with a digest counts: a later one can imitate its name, but lack its content.
+        var originals = found.OrderBy(one => one.Stored).DistinctBy(one => one.Name.Digest).ToHashSet();
+        return found
+            .FindAll(originals.Contains)
+            .ConvertAll(backup => new ListedBackup(
+                backup.Time.UtcDateTime,
+                backup.Bytes,
+                $"{backup.Address}",
+                Path.GetDirectoryName(backup.Address.Path) ?? ""
+            )
+            {
+                Stored = backup.Stored.UtcDateTime,
+                Revision = backup.Name.Revision,
+            });
     }
 
     /// <exception cref="UsageException">The address is invalid.</exception>
@@ -55,7 +83,10 @@ internal static partial class BackupListing
                 file.FullName,
                 name["id"].Value
             )
-            orderby backup.Time descending
+            {
+                Revision = long.TryParse(name["revision"].Value, out var revision) ? revision : null,
+            }
+            orderby backup.Time descending, backup.Revision descending
             select backup,
         ];
 
@@ -71,6 +102,6 @@ internal static partial class BackupListing
             ? time.UtcDateTime
             : file.LastWriteTimeUtc;
 
-    [GeneratedRegex(@"(?<time>\d{8}T\d{6}Z)(-(?<id>\w+))?\.snapshot")]
+    [GeneratedRegex(@"(?<time>\d{8}T\d{6}Z)(-r(?<revision>\d+))?(-(?<id>\w+))?\.snapshot")]
     private static partial Regex NameRegex();
 }

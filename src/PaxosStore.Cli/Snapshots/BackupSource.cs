@@ -17,7 +17,7 @@ internal static class BackupSource
     /// <summary>Describes the sources, for a command's help.</summary>
     internal const string Kinds = "a file, - for standard input, or an s3:// address";
 
-    private static readonly Option<string> Identity = Symbols.Text(
+    internal static readonly Option<string> Identity = Symbols.Text(
         "--identity",
         "FILE",
         "Private key that decrypts the backup, from 'snapshot keygen' or age-keygen."
@@ -29,8 +29,13 @@ internal static class BackupSource
         $"Choose a folder's newest backup before {Stamps.TimeExamples}."
     );
 
+    private static readonly Option<bool> AllowPlaintext = Symbols.Switch(
+        "--allow-plaintext",
+        "Accept an unencrypted backup from a bucket, or despite --identity. Nothing proves who made it."
+    );
+
     /// <summary>Gets the options of every command that reads a backup.</summary>
-    internal static Option[] Options => [Identity, TakenBefore];
+    internal static Option[] Options => [Identity, TakenBefore, AllowPlaintext];
 
     internal static bool Exists(string source) =>
         source == Pipe || BucketAddress.HasScheme(source) || Path.Exists(source);
@@ -49,10 +54,29 @@ internal static class BackupSource
     internal static async Task<SnapshotFile> OpenAsync(CommandContext context, string source)
     {
         var identities = await ReadIdentitiesAsync(context);
-        source = await ChooseAsync(context, source);
+        var file = await OpenAsync(context, await ChooseAsync(context, source, identities), identities);
+        var expectsEncryption = identities.Count > 0 || BucketAddress.HasScheme(source);
+        if (expectsEncryption && !file.IsEncrypted && !context.Get(AllowPlaintext))
+        {
+            file.Dispose();
+            throw new CtlException(
+                $"{file.Path} is not encrypted, so anybody may have made it: add {AllowPlaintext.Name} only if you "
+                    + "know where it is from"
+            );
+        }
+
+        return file;
+    }
+
+    private static async Task<SnapshotFile> OpenAsync(
+        CommandContext context,
+        string source,
+        IReadOnlyList<AgeIdentity> identities
+    )
+    {
         if (BucketAddress.HasScheme(source))
         {
-            return await ReceiveAsync(source, identities, copy => DownloadAsync(context, source, copy));
+            return await ReceiveAsync(source, identities, copy => DownloadAsync(context, source, copy, identities));
         }
 
         if (source == Pipe)
@@ -74,7 +98,8 @@ internal static class BackupSource
         }
     }
 
-    private static async Task<IReadOnlyList<AgeIdentity>> ReadIdentitiesAsync(CommandContext context)
+    /// <summary>Returns the keys of <see cref="Identity"/>, or none.</summary>
+    internal static async Task<IReadOnlyList<AgeIdentity>> ReadIdentitiesAsync(CommandContext context)
     {
         var path = context.GetSetting(Identity);
         if (path?.Contains("AGE-SECRET-KEY-", StringComparison.OrdinalIgnoreCase) == true)
@@ -93,7 +118,11 @@ internal static class BackupSource
     }
 
     /// <summary>Returns the source itself, or else the backup that is meant in a folder.</summary>
-    private static async Task<string> ChooseAsync(CommandContext context, string source)
+    private static async Task<string> ChooseAsync(
+        CommandContext context,
+        string source,
+        IReadOnlyList<AgeIdentity> identities
+    )
     {
         var before = ReadLimit(context);
         var isBucket = BucketAddress.HasScheme(source);
@@ -105,7 +134,7 @@ internal static class BackupSource
             return before is null ? source : throw new UsageException($"{TakenBefore.Name} needs a folder of backups");
         }
 
-        var all = await BackupListing.ListAsync(source, context.Cancellation);
+        var all = await BackupListing.ListAsync(context, source, identities);
         if (!isBucket && before is null)
         {
             return all is [var latest, ..]
@@ -167,7 +196,12 @@ internal static class BackupSource
     private static string Describe(ListedBackup backup) =>
         $"{backup.Time:s}Z, {Units.Size(backup.Size)}: {Format.Quote(backup.Address)}";
 
-    private static async Task DownloadAsync(CommandContext context, string source, Stream copy)
+    private static async Task DownloadAsync(
+        CommandContext context,
+        string source,
+        Stream copy,
+        IReadOnlyList<AgeIdentity> identities
+    )
     {
         var address = BackupListing.ParseAddress(source);
         using var bucket = new BackupBucket(address);
@@ -179,6 +213,21 @@ internal static class BackupSource
                 context.Cancellation
             )
         );
+
+        // An older backup of the cluster would decrypt too. A name of another form is the operator's own choice.
+        if (identities.Count == 0 || BackupName.TryParse(address.Name) is not { } claimed)
+        {
+            return;
+        }
+
+        var actual = claimed with { Digest = await BackupName.ComputeDigestAsync(copy, context.Cancellation) };
+        if (!actual.IsSigned(address.GetFolder(), copy.Length, identities.Select(identity => identity.Recipient)))
+        {
+            throw new CtlException(
+                $"no cluster with this key has stored that content as {source}: check the key, and who may write to "
+                    + "the bucket. 'paxosctl snapshot list --identity' shows the other backups"
+            );
+        }
     }
 
     /// <summary>A database needs random access. Its copy has no name, so nothing stays after a crash.</summary>

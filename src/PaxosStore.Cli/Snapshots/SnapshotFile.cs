@@ -34,6 +34,9 @@ internal sealed class SnapshotFile : IDisposable
     /// <summary>Size of the file in bytes, after decryption.</summary>
     internal long Bytes => _decrypted?.Length ?? _stream.Length;
 
+    /// <summary>Whether the file is encrypted, which shows that its author knows the recipient.</summary>
+    internal bool IsEncrypted => _decrypted is not null;
+
     /// <summary>Whether the file ends with a hash. Without one, damage to values goes unnoticed.</summary>
     internal bool HasHash => KvBackupReader.HasHash(Bytes);
 
@@ -220,12 +223,11 @@ internal sealed class SnapshotFile : IDisposable
             return;
         }
 
-        var keys = string.Join(" or ", identities.Select(identity => identity.Recipient));
         _decrypted = AgeReader.TryOpen(ReadStored, _stream.Length, identities)
             ?? throw new CtlException(
                 identities.Count == 0
                     ? $"{Path} is encrypted: specify the file with its private key, such as --identity backup.key"
-                    : $"{Path} is not encrypted to {keys}: specify the key of its backup-recipients with --identity"
+                    : $"{Path} is not encrypted to this key: specify the key of its backup-recipients with --identity"
             );
     }
 

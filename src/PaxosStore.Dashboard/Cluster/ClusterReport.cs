@@ -14,15 +14,11 @@ public sealed record ClusterReport(Diagnosis Diagnosis)
 
     internal MemberCondition? Leader => Diagnosis.Members.FirstOrDefault(member => member.Id == Diagnosis.LeaderId);
 
-    /// <summary>Gets the schedule with the newest verified backup, or null if no member has a schedule.</summary>
-    internal BackupStatus? Backups =>
-        Diagnosis
-            .Reference.GetStatuses()
-            .Select(aged =>
-                aged.Status.Backups is { } known ? known with { Age = known.Age + aged.Age } : (BackupStatus?)null
-            )
-            .Where(backups => backups is not null)
-            .MinBy(backups => backups?.Age ?? TimeSpan.MaxValue);
+    /// <summary>Gets the shortest interval of the members' backups, or null if no member has a schedule.</summary>
+    internal TimeSpan? BackupInterval => Diagnosis.Members.Min(member => member.Last?.Status.Backups?.Interval);
+
+    /// <summary>Gets the newest backup, or null. One in a bucket comes first, because it outlives the hosts.</summary>
+    internal NewestBackup? LastBackup => NewestBackup.FindUploaded(Diagnosis) ?? NewestBackup.FindLocal(Diagnosis);
 
     /// <summary>Gets the problems, those that stop writes first.</summary>
     internal Finding[] Problems => [.. Diagnosis.Problems.OrderBy(finding => (!finding.StopsWrites, finding.IsSetup))];

@@ -17,9 +17,9 @@ internal static class BackupChecks
             .Concat(cluster.NotChecked());
         if (scheduled.Count > 0)
         {
-            var (member, status) = scheduled.MinBy(found => found.Status.Backups?.Age ?? TimeSpan.MaxValue);
-            var age = Units.Duration(status.Backups?.Age?.TotalSeconds ?? 0);
-            return findings.DefaultIfEmpty(Ok($"the newest verified backup is {age} old, on {member.Name}"));
+            return NewestBackup.FindLocal(cluster) is { } newest
+                ? findings.DefaultIfEmpty(Ok($"the newest verified backup {Describe(cluster, newest)}"))
+                : findings;
         }
 
         var problem = Problem(
@@ -46,11 +46,11 @@ internal static class BackupChecks
                 found.Member
             );
 
-        // Each member looks at the bucket only when its turn comes, so the most recent look counts.
-        var age = uploaders.Min(found => found.Status.Bucket?.Age);
+        var newest = NewestBackup.FindUploaded(cluster);
+        var age = newest?.Age;
         var limit = MissedBackups * uploaders.Min(found => found.Status.Bucket.GetValueOrDefault().Interval);
-        var message = age is { TotalSeconds: var seconds }
-            ? $"the newest backup in the bucket is {Units.Duration(seconds)} old"
+        var message = newest is not null
+            ? $"the newest backup in the bucket {Describe(cluster, newest)}"
             : "the bucket has no backup of this cluster yet";
         if ((age ?? uploaders.Max(found => found.Status.Process.Uptime)) <= limit)
         {
@@ -61,15 +61,19 @@ internal static class BackupChecks
         return failures.Prepend(cluster.NeedsQuorum(Problem(message, advice)));
     }
 
+    private static string Describe(Diagnosis cluster, NewestBackup backup) =>
+        $"is {Units.Duration(backup.Age.TotalSeconds)} old: revision {backup.Revision}"
+        + $"{(cluster.State is { } state ? $" of {state.Revision}" : "")}, {backup.Location}";
+
     private static Finding? CheckBackup(Diagnosis cluster, MemberCondition member, MemberStatus status)
     {
-        var (interval, age, hasFailed) = status.Backups.GetValueOrDefault();
+        var (interval, age, error) = status.Backups.GetValueOrDefault();
         if (age <= MissedBackups * interval)
         {
             return null;
         }
 
-        if (age is null && !hasFailed && status.Process.Uptime <= MissedBackups * interval)
+        if (age is null && error is null && status.Process.Uptime <= MissedBackups * interval)
         {
             return Unknown($"member {member.Name} has not finished its first backup", mayPass: true);
         }

@@ -10,6 +10,7 @@ internal static class AgeHeader
     public const int MaxBytes = 1 << 20;
     public const string Version = "age-encryption.org/v1";
 
+    private const int BodyColumns = 64;
     private const string Stanza = "-> X25519 ";
     private const string End = "\n---";
 
@@ -33,12 +34,10 @@ internal static class AgeHeader
             throw Damaged();
         }
 
-        var lines = text[..end].Split('\n');
         var fileKeys =
-            from pair in lines.Zip(lines.Skip(1))
-            where pair.First.StartsWith(Stanza, StringComparison.Ordinal)
+            from stanza in ReadStanzas(text[..end])
             from identity in identities
-            select Unwrap(identity, Decode(pair.First[Stanza.Length..]), Decode(pair.Second));
+            select Unwrap(identity, stanza.Share, stanza.Body);
         if (fileKeys.FirstOrDefault(key => key is not null) is not { } fileKey)
         {
             return (null, length);
@@ -53,6 +52,49 @@ internal static class AgeHeader
 
     public static byte[] Derive(byte[] secret, byte[] salt, string label) =>
         HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, 32, salt, Encoding.ASCII.GetBytes(label));
+
+    /// <summary>Returns the X25519 stanzas. Those of other types must be well-formed too.</summary>
+    private static List<(byte[] Share, byte[] Body)> ReadStanzas(string header)
+    {
+        List<(byte[], byte[])> stanzas = [];
+        var lines = new Queue<string>(header.Split('\n').Skip(1));
+        while (lines.TryDequeue(out var line))
+        {
+            var words = line.Split(' ');
+            if (
+                words is not ["->", var type, ..]
+                || words.Contains("")
+                || line.AsSpan().ContainsAnyExceptInRange(' ', '~')
+            )
+            {
+                throw Damaged();
+            }
+
+            var body = ReadBody(lines);
+            if (type == "X25519")
+            {
+                stanzas.Add(words is [_, _, var share] ? (Decode(share), Decode(body)) : throw Damaged());
+            }
+        }
+
+        return stanzas;
+    }
+
+    /// <summary>Reads canonical base64 up to the first line that is not full, which may be empty.</summary>
+    private static string ReadBody(Queue<string> lines)
+    {
+        var body = new StringBuilder();
+        while (lines.TryDequeue(out var line) && line.Length <= BodyColumns && TryDecode(line) is not null)
+        {
+            body.Append(line);
+            if (line.Length < BodyColumns)
+            {
+                return body.ToString();
+            }
+        }
+
+        throw Damaged();
+    }
 
     private static string Wrap(byte[] fileKey, AgeRecipient recipient)
     {
@@ -89,10 +131,13 @@ internal static class AgeHeader
     private static string Encode(byte[] bytes) => Convert.ToBase64String(bytes).TrimEnd('=');
 
     /// <summary>Decodes 32 bytes, which is the size of a share, a wrapped key and the MAC.</summary>
-    private static byte[] Decode(string text)
+    private static byte[] Decode(string text) => TryDecode(text) is { Length: 32 } bytes ? bytes : throw Damaged();
+
+    private static byte[]? TryDecode(string text)
     {
-        var bytes = new byte[32];
-        return Convert.TryFromBase64String(text + "=", bytes, out _) && Encode(bytes) == text ? bytes : throw Damaged();
+        var bytes = new byte[text.Length * 3 / 4];
+        var padded = text.PadRight((text.Length + 3) / 4 * 4, '=');
+        return Convert.TryFromBase64String(padded, bytes, out _) && Encode(bytes) == text ? bytes : null;
     }
 
     private static FormatException Damaged() => new("the header of its encryption is truncated or altered");

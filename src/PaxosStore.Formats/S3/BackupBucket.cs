@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
 using Amazon.Runtime;
@@ -9,7 +8,7 @@ using Amazon.SecurityToken;
 
 namespace PaxosStore.Formats.S3;
 
-/// <summary>A complete backup in a bucket.</summary>
+/// <summary>An object whose name claims that it is a backup.</summary>
 /// <param name="Address">The object.</param>
 /// <param name="Time">When its state was current.</param>
 /// <param name="Bytes">Its size.</param>
@@ -17,10 +16,13 @@ public readonly record struct BucketBackup(BucketAddress Address, DateTimeOffset
 {
     /// <summary>Gets when the bucket received it, by the bucket's clock.</summary>
     public DateTimeOffset Stored { get; init; } = Time;
+
+    /// <summary>Gets its name, which the caller must verify.</summary>
+    public BackupName Name { get; init; }
 }
 
 /// <summary>
-/// Lists and transfers backups, which are objects named <c>TIME.snapshot.age</c>. The credentials come by AWS's default
+/// Lists and transfers backups, which are objects with a <see cref="BackupName"/>. Credentials come by AWS's default
 /// chain. Every failure is an <see cref="IOException"/> whose message has the next step, and no credentials.
 /// </summary>
 public sealed class BackupBucket(BucketAddress server) : IDisposable
@@ -28,7 +30,6 @@ public sealed class BackupBucket(BucketAddress server) : IDisposable
     /// <summary>The end of the name of an encrypted backup.</summary>
     public const string Extension = ".snapshot.age";
 
-    private const string NameFormat = $"yyyyMMdd'T'HHmmss'Z{Extension}'";
     private const int MinPartBytes = 5 << 20;
     private const int MaxParts = 10_000;
 
@@ -56,19 +57,12 @@ public sealed class BackupBucket(BucketAddress server) : IDisposable
             request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
         } while (request.ContinuationToken is not null);
 
-        return [.. found.OrderByDescending(backup => backup.Time)];
+        return [.. found.OrderByDescending(backup => (backup.Time, backup.Name.Time))];
     }
 
     /// <summary>Uploads a file in parts. The object exists only after the server has all of them.</summary>
-    /// <returns>The address of the object.</returns>
-    public async Task<BucketAddress> UploadAsync(
-        BucketAddress folder,
-        DateTimeOffset time,
-        Stream file,
-        CancellationToken cancellation
-    )
+    public async Task UploadAsync(BucketAddress target, Stream file, CancellationToken cancellation)
     {
-        var target = folder.Append(time.UtcDateTime.ToString(NameFormat, CultureInfo.InvariantCulture));
         var upload = await WriteAsync((s3, limit) => s3.InitiateMultipartUploadAsync(target.Bucket, target.Path, limit))
             .ConfigureAwait(false);
         try
@@ -92,7 +86,6 @@ public sealed class BackupBucket(BucketAddress server) : IDisposable
             }
 
             await WriteAsync((s3, limit) => s3.CompleteMultipartUploadAsync(request, limit)).ConfigureAwait(false);
-            return target;
         }
         catch (IOException)
         {
@@ -246,18 +239,14 @@ public sealed class BackupBucket(BucketAddress server) : IDisposable
 
     private BucketBackup? ToBackup(S3Object found)
     {
-        var name = found.Key[(found.Key.LastIndexOf('/') + 1)..];
-        var styles = DateTimeStyles.AssumeUniversal;
-        if (!DateTimeOffset.TryParseExact(name, NameFormat, CultureInfo.InvariantCulture, styles, out var time))
+        var address = server with { Path = found.Key };
+        if (BackupName.TryParse(address.Name) is not { Time: var time } name)
         {
             return null;
         }
 
         // A member whose clock is ahead must not make its backup the newest for long.
         DateTimeOffset stored = found.LastModified?.ToUniversalTime() ?? time;
-        return new(server with { Path = found.Key }, stored < time ? stored : time, found.Size ?? 0)
-        {
-            Stored = stored,
-        };
+        return new(address, stored < time ? stored : time, found.Size ?? 0) { Stored = stored, Name = name };
     }
 }

@@ -15,6 +15,12 @@ public sealed partial record BucketAddress(string Bucket, string Path, string? E
 
     private const string Scheme = "s3://";
 
+    /// <summary>Gets the last part of the path.</summary>
+    public string Name => Path[(Path.LastIndexOf('/') + 1)..];
+
+    /// <summary>Returns the folder that contains this object or folder.</summary>
+    public BucketAddress GetFolder() => this with { Path = Path[..Math.Max(0, Path.LastIndexOf('/'))] };
+
     /// <summary>Returns whether a text is meant as an address, and not as a file name.</summary>
     public static bool HasScheme(string text) => text.StartsWith(Scheme, StringComparison.Ordinal);
 

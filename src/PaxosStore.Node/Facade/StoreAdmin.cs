@@ -248,7 +248,7 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
         return new KvBackup(pin, context.GetOrigin(pin.View));
     }
 
-    public void RequestBackup() => context.Facts.Update(facts => facts with { BackupRequestedAt = context.Elapsed });
+    public void RequestBackup() => context.Facts.Update(facts => facts.WithBackupRequest(context.Elapsed));
 
     /// <summary>Applies a membership change and waits until it is done. Retries if another comes first.</summary>
     /// <param name="change">

@@ -6,8 +6,8 @@ using PaxosStore.Kv;
 
 namespace PaxosStore.Node.Maintenance;
 
-/// <summary>A backup and the time at which its state was current.</summary>
-internal readonly record struct BackupFile(string Path, DateTimeOffset Time);
+/// <summary>A backup, the time at which its state was current, and the revision of that state.</summary>
+internal readonly record struct BackupFile(string Path, DateTimeOffset Time, long Revision);
 
 /// <summary>Writes, verifies and deletes one member's files in a directory that others may share.</summary>
 /// <remarks>
@@ -36,12 +36,13 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
     /// <summary>Writes a backup. The file gets its final name only when it is durable and verified.</summary>
     /// <exception cref="IOException">The disk is full or failed.</exception>
     /// <exception cref="FormatException">The written file is unreadable.</exception>
-    public BackupFile Write(IStoreBackup backup, DateTimeOffset time, CancellationToken cancellation)
+    public BackupFile Write(IStoreBackup backup, long revision, DateTimeOffset time, CancellationToken cancellation)
     {
         Durable.CreateDirectory(path);
         DeletePartialFiles();
         RequireRoom(backup.Length);
-        var name = _prefix + time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture) + _suffix;
+        var stamp = time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture);
+        var name = $"{_prefix}{stamp}-r{revision}{_suffix}";
         var encryption = Recipients.Count > 0 ? new AgeWriter(Recipients) : null;
         var target = Path.Combine(path, encryption is null ? name : name + Encrypted);
         try
@@ -49,7 +50,7 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
             Copy(encryption?.Encrypt(backup.Chunks()) ?? backup.Chunks(), target + Partial, cancellation);
             Verify(target + Partial, encryption, cancellation);
             Durable.Rename(target + Partial, target);
-            return new BackupFile(target, time);
+            return new BackupFile(target, time, revision);
         }
         finally
         {
@@ -143,7 +144,7 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
         [
             .. FindBySuffix(_suffix + ending)
                 .Concat(FindBySuffix(_suffix + Encrypted + ending))
-                .OrderByDescending(file => file.Time),
+                .OrderByDescending(file => (file.Time, file.Revision)),
         ];
 
     private List<BackupFile> FindBySuffix(string suffix)
@@ -151,9 +152,10 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
         var found = new List<BackupFile>();
         foreach (var file in Directory.Exists(path) ? Directory.GetFiles(path, $"{_prefix}*{suffix}") : [])
         {
-            var text = Path.GetFileName(file)[_prefix.Length..^suffix.Length];
             if (
-                DateTimeOffset.TryParseExact(
+                Path.GetFileName(file)[_prefix.Length..^suffix.Length].Split("-r") is [var text, var number]
+                && long.TryParse(number, CultureInfo.InvariantCulture, out var revision)
+                && DateTimeOffset.TryParseExact(
                     text,
                     TimeFormat,
                     CultureInfo.InvariantCulture,
@@ -162,7 +164,7 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
                 )
             )
             {
-                found.Add(new BackupFile(file, time));
+                found.Add(new BackupFile(file, time, revision));
             }
         }
 

@@ -52,6 +52,7 @@ internal sealed partial class BackupScheduler
             // A normal start is no failure, but a member that never gets a quorum must report its missing backups.
             await Task.WhenAny(ready, Task.Delay(_settings.RetryDelay, stopping));
             await Task.WhenAll(
+                FollowAuthenticationAsync(stopping),
                 ScheduleAsync(stopping),
                 _settings.Bucket is { } bucket
                     ? new BackupUploader(_settings, this, _context, _log).RunAsync(bucket, stopping)
@@ -97,6 +98,17 @@ internal sealed partial class BackupScheduler
         stopping.ThrowIfCancellationRequested();
     }
 
+    /// <summary>Otherwise a restore within the next interval would bring back a store that is open to all.</summary>
+    private async Task FollowAuthenticationAsync(CancellationToken stopping)
+    {
+        while (true)
+        {
+            await _context.Applied.WaitAsync(applied => !applied.View.Auth.Enabled, stopping);
+            await _context.Applied.WaitAsync(applied => applied.View.Auth.Enabled, stopping);
+            _context.Facts.Update(facts => facts.WithBackupRequest(_context.Elapsed));
+        }
+    }
+
     private async Task ScheduleAsync(CancellationToken stopping)
     {
         // A restore or a move gives the data a new incarnation, of which there is no backup yet.
@@ -122,7 +134,7 @@ internal sealed partial class BackupScheduler
             {
                 // A founder that has waited for its peers takes its first backup as soon as they are there.
                 await _context.Facts.WaitAsync(
-                    now => now.HasCaughtUp != facts.HasCaughtUp,
+                    now => now.HasCaughtUp != facts.HasCaughtUp || now.BackupRequestedAt != facts.BackupRequestedAt,
                     _settings.RetryDelay,
                     stopping
                 );
@@ -140,14 +152,14 @@ internal sealed partial class BackupScheduler
             var files = Files.List().FindAll(file => BackupDirectory.IsEncrypted(file.Path) == isEncrypted);
             if (files.Find(file => file.Time <= now) is { Path: not null } newest)
             {
-                RecordBackup(_context.Elapsed - (now - newest.Time));
+                RecordBackup(_context.Elapsed - (now - newest.Time), newest.Revision);
                 BackupDirectory.Verify(newest.Path, stopping);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
         {
-            RecordBackup(null);
-            CountFailure();
+            RecordBackup(at: null, revision: 0);
+            CountFailure(e.Message);
             LogUnreadable(_log, _settings.Directory, e.Message);
         }
     }
@@ -191,24 +203,25 @@ internal sealed partial class BackupScheduler
         using var pin = _store.Pin();
         var (revision, incarnation) = (pin.View.Revision, pin.View.Cluster.Incarnation);
         var backup = new KvBackup(pin, _context.GetOrigin(pin.View));
-        var file = Files.Write(backup, time, stopping);
-        RecordBackup(startedAt);
+        var file = Files.Write(backup, revision, time, stopping);
+        RecordBackup(startedAt, revision);
         LogWritten(_log, file.Path, revision, backup.Length);
         _progress.Update(_ => new Progress(new TakenBackup(file, incarnation, startedAt)));
         Files.Prune(file, _settings.Keep);
     }
 
-    private void RecordBackup(TimeSpan? at) => _context.Facts.Update(facts => facts with { LastBackupAt = at });
+    private void RecordBackup(TimeSpan? at, long revision) =>
+        _context.Facts.Update(facts => facts with { LastBackupAt = at, BackupRevision = revision, BackupError = null });
 
-    private void CountFailure()
+    private void CountFailure(string reason)
     {
         _failures.Add(1);
-        _context.Facts.Update(facts => facts with { HasBackupFailed = true });
+        _context.Facts.Update(facts => facts with { BackupError = reason });
     }
 
     private void RecordFailure(string reason)
     {
-        CountFailure();
+        CountFailure(reason);
         LogFailed(_log, _settings.Directory, reason);
     }
 

@@ -77,23 +77,32 @@ internal sealed partial class BackupUploader(
     )
     {
         _firstSeen = _firstSeen.Incarnation == incarnation ? _firstSeen : (incarnation, context.Elapsed);
-        var backups = await bucket.ListAsync(folder, stopping);
+        var backups = await ListAsync(bucket, folder, stopping);
         var now = DateTimeOffset.UtcNow;
         var newest = backups
-            .Select(backup => (DateTimeOffset?)backup.Time)
-            .FirstOrDefault(t => t <= now + MaxClockSkew);
+            .Where(backup => backup.Time <= now + MaxClockSkew)
+            .Select(backup => (At: (TimeSpan?)context.Elapsed - (now - backup.Time), backup.Name.Revision))
+            .FirstOrDefault();
 
         // If the bucket's clock is behind, only the member's own one shows that its upload is recent.
-        var ownAt = _uploaded?.Incarnation == incarnation ? _uploaded?.StartedAt : null;
-        var newestAt = ((TimeSpan?[])[context.Elapsed - (now - newest), ownAt]).Max();
-        context.Facts.Update(facts => facts with { LastUploadAt = newestAt ?? facts.LastUploadAt });
+        if (_uploaded is { } own && own.Incarnation == incarnation && !(newest.At > own.StartedAt))
+        {
+            newest = (own.StartedAt, own.File.Revision);
+        }
+
+        if (newest.At is { } at)
+        {
+            context.Facts.Update(facts => facts with { LastUpload = (at, newest.Revision, $"{folder}") });
+        }
 
         var members = context.Newest.Members.Select(member => member.Id.Value);
         var delay = BucketSchedule.GetDelay(context.Self.Value, context.Facts.Value.Leader, members, settings.Interval);
 
+        // Only its own upload answers a request: a peer's backup that began earlier may seem later by its clock.
         var requestedAt = context.Facts.Value.BackupRequestedAt;
-        var dueAt = requestedAt > newestAt ? requestedAt : newestAt + settings.Interval;
-        if ((dueAt ?? _firstSeen.At) + delay - context.Elapsed is { Ticks: > 0 } remaining)
+        var isRequested = context.Facts.Value.IsBackupRequestedAfter(_uploaded?.StartedAt);
+        var dueAt = (newest.At + settings.Interval) ?? _firstSeen.At;
+        if (!isRequested && dueAt + delay - context.Elapsed is { Ticks: > 0 } remaining)
         {
             return remaining;
         }
@@ -116,6 +125,12 @@ internal sealed partial class BackupUploader(
         return TimeSpan.Zero;
     }
 
+    private async Task<List<BucketBackup>> ListAsync(
+        BackupBucket bucket,
+        BucketAddress folder,
+        CancellationToken stopping
+    ) => BucketSchedule.SelectOwn(await bucket.ListAsync(folder, stopping), folder, settings);
+
     private async Task<BucketAddress> UploadAsync(
         BackupBucket bucket,
         BucketAddress folder,
@@ -129,9 +144,19 @@ internal sealed partial class BackupUploader(
             FileAccess.Read,
             FileShare.Read | FileShare.Delete
         );
-        var address = await bucket.UploadAsync(folder, taken.File.Time, file, stopping);
+        var (_, time, revision) = taken.File;
+        var name = new BackupName(time, revision, await BackupName.ComputeDigestAsync(file, stopping));
+        var address = name.Sign(folder, file.Length, settings.Recipients);
+        await bucket.UploadAsync(address, file, stopping);
         _uploaded = taken;
-        context.Facts.Update(facts => facts with { LastUploadAt = taken.StartedAt, UploadError = null });
+        context.Facts.Update(facts =>
+            facts with
+            {
+                LastUpload = (taken.StartedAt, revision, $"{folder}"),
+                OwnUploadAt = taken.StartedAt,
+                UploadError = null,
+            }
+        );
         LogUploaded(log, address, file.Length);
         return address;
     }
@@ -155,7 +180,7 @@ internal sealed partial class BackupUploader(
         var longest = peers
             .Select(peer => peer!.Value.Status.Bucket ?? default)
             .Aggregate(settings, BucketSchedule.Extend);
-        foreach (var backup in BucketSchedule.SelectExpired(await bucket.ListAsync(folder, stopping), latest, longest))
+        foreach (var backup in BucketSchedule.SelectExpired(await ListAsync(bucket, folder, stopping), latest, longest))
         {
             var couldDelete = _mayDelete;
             _mayDelete = await bucket.TryDeleteAsync(backup.Address, stopping);

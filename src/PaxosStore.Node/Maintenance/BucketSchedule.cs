@@ -15,6 +15,16 @@ internal static class BucketSchedule
         return interval / 2 * order.IndexOf(self) / order.Count;
     }
 
+    /// <summary>
+    /// Selects the objects whose whole address is the one that this member would have chosen. If one valid MAC were
+    /// enough, variants of a real name, or copies in subfolders, would take the places of the backups to keep.
+    /// </summary>
+    public static List<BucketBackup> SelectOwn(
+        List<BucketBackup> objects,
+        BucketAddress folder,
+        BackupSettings settings
+    ) => objects.FindAll(found => found.Address == found.Name.Sign(folder, found.Bytes, settings.Recipients));
+
     /// <summary>Returns settings that keep all that another member keeps, because they share the bucket.</summary>
     public static BackupSettings Extend(BackupSettings settings, BucketStatus peer) =>
         settings with

@@ -115,11 +115,19 @@ internal sealed class StatusBuilder(
             Storage = DescribeStorage(facts, sample),
             Process = sample.Process with { Uptime = now },
             Backups = context.Settings.Backups is { } schedule
-                ? new BackupStatus(schedule.Interval, now - facts.LastBackupAt, facts.HasBackupFailed)
+                ? new BackupStatus(schedule.Interval, now - facts.LastBackupAt, facts.BackupError)
+                {
+                    Revision = facts.BackupRevision,
+                    IsRequested = facts.IsBackupRequestedAfter(
+                        schedule.Bucket is null ? facts.LastBackupAt : facts.OwnUploadAt
+                    ),
+                }
                 : null,
             Bucket = context.Settings.Backups is { Bucket: not null } uploads
-                ? new BucketStatus(uploads.Interval, now - facts.LastUploadAt, facts.UploadError)
+                ? new BucketStatus(uploads.Interval, now - facts.LastUpload?.At, facts.UploadError)
                 {
+                    Revision = facts.LastUpload?.Revision ?? 0,
+                    Folder = facts.LastUpload?.Folder,
                     Keep = uploads.Keep,
                     Retention = uploads.Retention,
                 }

@@ -48,18 +48,16 @@ public sealed class BucketTests : IDisposable
                 $"export AWS_ACCESS_KEY_ID=admin AWS_SECRET_ACCESS_KEY={SeaweedFs.Secret} PAXOSCTL_NEW_PASSWORD=secret"
             );
 
-            // The guide replaces one line of the installation. The test can't wait an hour for the next backup.
+            // The guide replaces one line of the installation.
             var steps = runner.TextOf("install").Split('\n');
             var init = Array.FindIndex(steps, step => step.StartsWith("paxosctl init", StringComparison.Ordinal));
             await runner.ShellAsync(string.Join('\n', steps[..init]));
             await runner.FollowAsync("bucket-init");
-            await runner.ShellAsync("sed -i '/backup-dir/a backup-interval = 10s' hosts/*/paxosstore.conf");
             await runner.ShellAsync(string.Join('\n', steps[(init + 1)..]));
             await runner.ShellAsync(
                 $"""
                 paxosctl put /app/secret {Value}
-                until paxosctl changes /app/ --identity backup.key \
-                  --backup 's3://backups/production?endpoint=http://10.0.0.9:8333' | grep secret; do sleep 1; done
+                paxosctl snapshot take
                 """
             );
             await runner.FollowAsync("bucket-use");
@@ -68,7 +66,7 @@ public sealed class BucketTests : IDisposable
             await runner.ShellAsync(
                 """
                 for n in 1 2 3; do destroy 10.0.0.$n; boot 10.0.0.$n; done
-                rm -r hosts tls paxosctl.conf first.snapshot
+                rm -r hosts tls paxosctl.conf
                 """
             );
             await runner.ShellAsync(
@@ -150,6 +148,56 @@ public sealed class BucketTests : IDisposable
     }
 
     [SkippableFact]
+    public async Task A_backup_can_be_had_now_and_no_forged_object_counts_as_one()
+    {
+        RequirePrograms();
+        await _s3.StartAsync();
+        await using var cluster = await StartAsync(1, _s3.Url, "--backup-keep=3");
+        await cluster.RunAsync(async () =>
+        {
+            await WaitForUploadsAsync(cluster, 1);
+            var first = Assert.Single(await _s3.ListAsync("prod"));
+            var replayed = Path.Combine(_folder, "replayed");
+            (await _s3.CallAsync($"/{first}", "-o", replayed)).EnsureSuccess();
+
+            await PutAsync(cluster, "key", ByteString.Empty);
+            Assert.Contains(
+                "revision 2 is in s3://backups/prod/",
+                await RunAsync("snapshot", "take"),
+                StringComparison.Ordinal
+            );
+            var second = Assert.Single((await _s3.ListAsync("prod")).Except([first]));
+
+            // The forger gives the empty store the newest name, and varies a real name.
+            string[] forged =
+            [
+                $"{Path.GetDirectoryName(first)}/29990101T000000.000Z-r{first.Split("Z-r")[1]}",
+                first.Replace(".snapshot", ".0.snapshot", StringComparison.Ordinal),
+            ];
+            foreach (var key in forged)
+            {
+                (await _s3.CallAsync($"/{key}", "-T", replayed)).EnsureSuccess();
+            }
+
+            var status = await CtlAsync("admin", "snapshot", "status", Bucket, "--identity", Key, "-w", "json");
+            Assert.Equal(2, JsonElement.Parse(status.EnsureSuccess()).GetProperty("revision").GetInt64());
+            Assert.Contains("ignoring 1 object", status.Error, StringComparison.Ordinal);
+
+            await RunAsync("user", "add", "root", "--no-password");
+            await RunAsync("snapshot", "take");
+            await RunAsync("auth", "enable");
+            await WaitForUploadsAsync(cluster, 4);
+            Assert.Empty(forged.Append(second).Except(await _s3.ListAsync("prod")));
+
+            (await _s3.CallAsync($"/{second}", "-T", replayed)).EnsureSuccess();
+            await AssertRefusedAsync("has stored that content", "admin", $"s3://backups/{second}?endpoint={_s3.Url}");
+        });
+
+        async Task<string> RunAsync(params string[] arguments) =>
+            (await CtlAsync("admin", [.. arguments, "--endpoints", cluster.Members[0].ClientUrl])).EnsureSuccess();
+    }
+
+    [SkippableFact]
     public async Task A_bucket_that_fails_during_an_upload_gets_no_partial_backup_and_stops_no_write()
     {
         RequirePrograms();
@@ -220,7 +268,7 @@ public sealed class BucketTests : IDisposable
     private static List<string> GetUploads(TestCluster cluster) => [.. GetLines(cluster, "backup uploaded")];
 
     private static DateTime ParseTime(string upload) =>
-        DateTime.ParseExact(upload.Split("Z.snapshot")[0][^15..], "yyyyMMdd'T'HHmmss", provider: null);
+        DateTime.ParseExact(upload.Split("Z-r")[0][^19..^4], "yyyyMMdd'T'HHmmss", provider: null);
 
     private static Task WaitForUploadsAsync(TestCluster cluster, int count) =>
         Poll.UntilAsync($"{count} uploads", () => GetUploads(cluster).Count >= count, Timeout);

@@ -25,9 +25,9 @@ public sealed class BackupDirectoryTests : IDisposable
     [Fact]
     public void A_backup_is_private_and_its_name_stays_inside_the_directory()
     {
-        var file = Open("../n1").Write(_backup, Noon, default);
+        var file = Open("../n1").Write(_backup, 7, Noon, default);
 
-        Assert.Equal(Path.Combine(Folder, "..%2Fn1-20260131T120000Z-0000000000000001.snapshot"), file.Path);
+        Assert.Equal(Path.Combine(Folder, "..%2Fn1-20260131T120000Z-r7-0000000000000001.snapshot"), file.Path);
         Assert.Equal([file], Open("../n1").List());
         if (!OperatingSystem.IsWindows())
         {
@@ -39,17 +39,17 @@ public sealed class BackupDirectoryTests : IDisposable
     [Fact]
     public void Pruning_deletes_only_the_oldest_backups_of_this_data_directory()
     {
-        var oldest = Open().Write(_backup, Noon, default);
+        var oldest = Open().Write(_backup, 7, Noon, default);
         string[] foreign =
         [
-            Open("n2").Write(_backup, Noon, default).Path,
-            Open(directoryId: 2).Write(_backup, Noon, default).Path,
+            Open("n2").Write(_backup, 7, Noon, default).Path,
+            Open(directoryId: 2).Write(_backup, 7, Noon, default).Path,
             Copy(oldest, oldest.Path + ".keep"),
             Copy(oldest, oldest.Path.Replace("n1-", "n1-before-upgrade-", StringComparison.Ordinal)),
         ];
         Copy(oldest, oldest.Path + ".part");
-        var previous = Open().Write(_backup, Noon.AddHours(1), default);
-        var latest = Open().Write(_backup, Noon.AddHours(2), default);
+        var previous = Open().Write(_backup, 7, Noon.AddHours(1), default);
+        var latest = Open().Write(_backup, 7, Noon.AddHours(2), default);
 
         Open().Prune(latest, keep: 2);
 
@@ -59,8 +59,8 @@ public sealed class BackupDirectoryTests : IDisposable
     [Fact]
     public void The_latest_backup_stays_after_the_clock_went_back()
     {
-        Open().Write(_backup, Noon.AddYears(1), default);
-        var latest = Open().Write(_backup, Noon, default);
+        Open().Write(_backup, 7, Noon.AddYears(1), default);
+        var latest = Open().Write(_backup, 7, Noon, default);
 
         Open().Prune(latest, keep: 1);
 
@@ -70,10 +70,10 @@ public sealed class BackupDirectoryTests : IDisposable
     [Fact]
     public void A_nearly_full_disk_gets_no_backup()
     {
-        var good = Open().Write(_backup, Noon, default);
+        var good = Open().Write(_backup, 7, Noon, default);
         _availableBytes = 32 << 20;
 
-        var error = Assert.Throws<IOException>(() => Open().Write(_backup, Noon.AddHours(1), default));
+        var error = Assert.Throws<IOException>(() => Open().Write(_backup, 7, Noon.AddHours(1), default));
 
         Assert.Contains("free space", error.Message, StringComparison.Ordinal);
         Assert.Equal([good.Path], Directory.GetFiles(Folder));
@@ -84,7 +84,7 @@ public sealed class BackupDirectoryTests : IDisposable
     [InlineData(true)]
     public void A_backup_that_cannot_be_read_back_leaves_no_file(bool hasValidHash)
     {
-        var good = Open().Write(_backup, Noon, default);
+        var good = Open().Write(_backup, 7, Noon, default);
         var bytes = File.ReadAllBytes(good.Path);
         var image = bytes.AsSpan(..^SHA256.HashSizeInBytes);
         image[(2 * 4096)..].Clear();
@@ -94,7 +94,7 @@ public sealed class BackupDirectoryTests : IDisposable
         }
 
         using var damaged = new FixedBackup(bytes);
-        Assert.Throws<FormatException>(() => Open().Write(damaged, Noon.AddHours(1), default));
+        Assert.Throws<FormatException>(() => Open().Write(damaged, 7, Noon.AddHours(1), default));
         Assert.Equal([good.Path], Directory.GetFiles(Folder));
     }
 

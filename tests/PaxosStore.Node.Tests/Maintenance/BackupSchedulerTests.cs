@@ -91,7 +91,7 @@ public sealed class BackupSchedulerTests
 
     private static string Backdate(string file, TimeSpan age)
     {
-        var parts = Path.GetFileName(file).Split('-');
+        var parts = Path.GetFileName(file).Split('-', 3);
         var name = $"{parts[0]}-{DateTime.UtcNow - age:yyyyMMdd'T'HHmmss'Z'}-{parts[2]}";
         var target = Path.Combine(Path.GetDirectoryName(file)!, name);
         File.Move(file, target);

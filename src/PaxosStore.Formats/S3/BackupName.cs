@@ -1,0 +1,84 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.RegularExpressions;
+using PaxosStore.Formats.Age;
+
+namespace PaxosStore.Formats.S3;
+
+/// <summary>
+/// The name of a backup in a bucket, which proves who made it: <c>TIME-rREVISION-DIGEST-MAC.snapshot.age</c>, with one
+/// MAC for each recipient.
+/// </summary>
+/// <remarks>
+/// Without that proof, whoever may add objects could have a forged backup restored, or could make the members stop
+/// their uploads and expire the real backups. The proof is in the name, because members may list objects but not read
+/// them. Its key is derived from the recipient: an age file does not reveal that, and the members and the holder of the
+/// private key both have it.
+/// </remarks>
+/// <param name="Time">When the backup's state was current, by the member's clock.</param>
+/// <param name="Revision">The revision of that state.</param>
+/// <param name="Digest">The start of the object's SHA-256, so that no older backup can take a newer one's name.</param>
+/// <param name="Macs">The MACs, separated by dots.</param>
+public readonly partial record struct BackupName(DateTimeOffset Time, long Revision, string Digest, string Macs = "")
+{
+    private const string TimeFormat = "yyyyMMdd'T'HHmmss.fff'Z'";
+    private const int HashBytes = 16;
+
+    private string Claim =>
+        $"{Time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture)}-r{Revision}-{Digest}";
+
+    /// <summary>Parses the last part of an object's key. Returns null if it has another form.</summary>
+    public static BackupName? TryParse(string text)
+    {
+        var parts = NameRegex().Match(text).Groups;
+        var culture = CultureInfo.InvariantCulture;
+        return
+            DateTimeOffset.TryParseExact(
+                parts["time"].Value,
+                TimeFormat,
+                culture,
+                DateTimeStyles.AssumeUniversal,
+                out var time
+            ) && long.TryParse(parts["revision"].Value, culture, out var revision)
+            ? new BackupName(time, revision, parts["digest"].Value, parts["macs"].Value)
+            : null;
+    }
+
+    /// <summary>Returns the <see cref="Digest"/> of a whole stream, and rewinds the stream.</summary>
+    public static async Task<string> ComputeDigestAsync(Stream content, CancellationToken cancellation)
+    {
+        content.Position = 0;
+        var hash = await SHA256.HashDataAsync(content, cancellation).ConfigureAwait(false);
+        content.Position = 0;
+        return Convert.ToHexStringLower(hash, 0, HashBytes);
+    }
+
+    /// <summary>Returns the address at which a member with these recipients stores the backup.</summary>
+    public BucketAddress Sign(BucketAddress folder, long bytes, IEnumerable<AgeRecipient> recipients)
+    {
+        var message = GetMessage(folder, bytes);
+        var macs = recipients.Select(recipient => ComputeMac(recipient, message)).Order(StringComparer.Ordinal);
+        return folder.Append($"{Claim}-{string.Join('.', macs)}{BackupBucket.Extension}");
+    }
+
+    /// <summary>Returns whether the holder of one of the recipients has given this name to such an object.</summary>
+    public bool IsSigned(BucketAddress folder, long bytes, IEnumerable<AgeRecipient> recipients)
+    {
+        var message = GetMessage(folder, bytes);
+        return recipients.Select(recipient => ComputeMac(recipient, message)).Intersect(Macs.Split('.')).Any();
+    }
+
+    private static string ComputeMac(AgeRecipient recipient, byte[] message)
+    {
+        var key = AgeHeader.Derive(recipient.Key, salt: [], "paxosstore backup name");
+        return Convert.ToHexStringLower(HMACSHA256.HashData(key, message), 0, HashBytes);
+    }
+
+    [GeneratedRegex(@"\A(?<time>[0-9T.]+Z)-r(?<revision>[0-9]+)-(?<digest>\w+)-(?<macs>[\w.]+)\.snapshot\.age\z")]
+    private static partial Regex NameRegex();
+
+    /// <summary>The folder's own name identifies the cluster. Its parents do not count, so it can be moved.</summary>
+    private byte[] GetMessage(BucketAddress folder, long bytes) =>
+        Encoding.UTF8.GetBytes($"{folder.Name}/{Claim}/{bytes}");
+}
