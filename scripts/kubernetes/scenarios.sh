@@ -267,6 +267,20 @@ scenario_lost_password() {
   ok "root has the password of the Secret again"
 }
 
+scenario_rotated_password() {
+  install members=1
+  eventually test -e "$(volume_of data-paxosstore-0)/root-password"
+  page credentials
+  first=$(pod_ids 0)
+  page rotate-password
+  page scale s/members=5/members=3/
+  eventually has_size 3
+  ctl 0 --user root:second-secret user list
+  refused "can't sign in" ctl 0 --user "root:$(<password)" doctor
+  expect "the first pod" "$(pod_ids 0)" "$first"
+  ok "a rotated Secret is applied without a restart, and new pods join meanwhile"
+}
+
 scenario_restore() {
   local count='get /full/ --prefix --count-only'
   install size=64Mi

@@ -207,6 +207,12 @@ public sealed record TlsStatus(
     RevocationStatus? Revoked = null
 )
 {
+    /// <summary>The start of the common name of every CA that paxosctl creates.</summary>
+    public const string OwnAuthorityPrefix = "PaxosStore CA ";
+
+    /// <summary>Gets whether the files on disk fail to load, so that the port still uses earlier ones.</summary>
+    public bool HasUnusableFiles { get; init; }
+
     /// <summary>Names a CA by its subject and its hexadecimal fingerprint, since two can have one subject.</summary>
     public static string NameAuthority(string subject, string fingerprint) => $"{subject} ({fingerprint})";
 }

@@ -36,7 +36,7 @@ public sealed class EmbeddedDoctorTests : IDisposable
     [Fact]
     public async Task Doctor_finds_the_problems_of_one_member_and_its_bundle_has_no_secret()
     {
-        using var authority = new TestAuthority("ca");
+        using var authority = new TestAuthority("PaxosStore CA old");
         authority.Issue("a").Write(_folder.Path, "a");
         await File.WriteAllTextAsync(At("ca.crt"), authority.Pem);
         _scheme = "https";
@@ -64,6 +64,14 @@ public sealed class EmbeddedDoctorTests : IDisposable
             Assert.Contains(text, bundle, Ordinal)
         );
         (await CtlAsync("a", "doctor", "--bundle", At("bundle.json"))).AssertFailure(Ctl.Failure, "exists");
+
+        File.Move(At("a.key"), At("moved.key"));
+        await ExpectAsync("a", "a can't load its TLS files");
+        File.Move(At("moved.key"), At("a.key"));
+        using var next = new TestAuthority("PaxosStore CA new");
+        await File.AppendAllTextAsync(At("ca.crt"), $"\n{next.Pem}");
+        await ExpectAsync("a", "the rotation of the CA is unfinished");
+        Assert.DoesNotContain("can't load", (await CtlAsync("a", "doctor")).Output, Ordinal);
     }
 
     [Fact]

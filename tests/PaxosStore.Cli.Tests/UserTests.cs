@@ -1,4 +1,5 @@
 using Etcdserverpb;
+using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
@@ -26,6 +27,29 @@ public sealed class UserTests : IAsyncLifetime
     }
 
     public async Task DisposeAsync() => await _api.DisposeAsync();
+
+    [Theory]
+    [InlineData(true, "--user=root:wrong")]
+    [InlineData(false, "--user=root:p:w")]
+    [InlineData(false, "--user=ann:p:w")]
+    [InlineData(false)]
+    public async Task Doctor_reports_a_refused_password_but_needs_no_user(bool isRefused, params string[] user)
+    {
+        var run = await Run.Async(_api, ["doctor", .. user, "--skip", .. Diagnosis.CheckNames]);
+
+        Assert.Equal(isRefused, run.Output.Contains("root can't sign in", StringComparison.Ordinal));
+        Assert.Equal(isRefused ? Ctl.Failure : Ctl.Success, run.Code);
+    }
+
+    [Fact]
+    public async Task A_password_can_come_from_a_file()
+    {
+        using var folder = new TemporaryFolder();
+        await File.WriteAllTextAsync(folder.At("password"), "p:w\n");
+        Dictionary<string, string> environment = new() { ["PAXOSCTL_PASSWORD_FILE"] = folder.At("password") };
+
+        (await Run.WithAsync(environment, null, Run.GetEndpoints(_api), "user", "list", "--user=root")).AssertSuccess();
+    }
 
     /// <summary>Signing in needs a quorum, and an operator needs the applied slot to choose a survivor.</summary>
     [Fact]

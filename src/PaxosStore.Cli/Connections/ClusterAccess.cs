@@ -67,6 +67,11 @@ internal sealed class ClusterAccess(CommandContext context, bool isSource = fals
         }
 
         var password = rest.FirstOrDefault() ?? context.GetVariable("PAXOSCTL_PASSWORD");
+        if (password is null && context.GetVariable("PAXOSCTL_PASSWORD_FILE") is { } file)
+        {
+            password = (await File.ReadAllTextAsync(file, context.Cancellation)).TrimEnd('\n');
+        }
+
         if (password is null && context.Prompts.CanAsk)
         {
             password = await context.Prompts.AskSecretAsync($"Password for {name}:");

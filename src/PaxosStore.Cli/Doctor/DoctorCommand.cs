@@ -13,7 +13,7 @@ internal static class DoctorCommand
     private const int LabelWidth = 23;
     private const int MinTextWidth = 30;
 
-    private static readonly string[] Checks = [.. Diagnosis.CheckNames];
+    private static readonly string[] Checks = [.. Diagnosis.CheckNames, Examination.SignInCheck];
 
     private static readonly Option<string> BundleFile = Symbols.Text(
         "--bundle",

@@ -1,13 +1,18 @@
 using PaxosStore.Cli.Connections;
+using PaxosStore.Client;
 
 namespace PaxosStore.Cli.Doctor;
 
 /// <summary>The answers of all members, once they have settled.</summary>
 internal sealed record Examination(IReadOnlyList<HealthAnswer> Answers)
 {
+    /// <summary>The name of the check of the caller's own credentials.</summary>
+    internal const string SignInCheck = "sign-in";
+
     // Members give up on a peer after five seconds.
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(7);
-    private static readonly TimeSpan SignInTimeout = TimeSpan.FromSeconds(3);
+
+    private IReadOnlyList<Finding> SignInFindings { get; init; } = [];
 
     internal static async Task<Examination> RunAsync(CommandContext context, IReadOnlyCollection<string> skipped) =>
         new(
@@ -21,7 +26,7 @@ internal sealed record Examination(IReadOnlyList<HealthAnswer> Answers)
 
     internal IReadOnlyList<Finding> GetFindings() =>
         HealthAnswer.Diagnose(Answers) is { } cluster
-            ? [.. cluster.Findings, .. CheckEndpoints(cluster)]
+            ? [.. cluster.Findings, .. CheckEndpoints(cluster), .. SignInFindings]
             :
             [
                 new Finding(Verdict.Problem, $"no member answers: {string.Join("; ", Answers.Select(a => a.Reason))}")
@@ -44,9 +49,30 @@ internal sealed record Examination(IReadOnlyList<HealthAnswer> Answers)
         }
 
         var asked = Answers.First(answer => ReferenceEquals(answer.Seen, reference));
-        var client = context.Cluster.Connect(asked.Endpoint, SignInTimeout);
-        var (named, _) = await HealthAnswer.ReadAsync(client, withNames: true, context.Cancellation).TryAsync();
-        return new([.. Answers.Select(a => ReferenceEquals(a, asked) ? a with { Seen = named ?? a.Seen } : a)]);
+        var client = context.Cluster.Connect(asked.Endpoint);
+        var (named, failure) = await HealthAnswer.ReadAsync(client, withNames: true, context.Cancellation).TryAsync();
+        return new([.. Answers.Select(a => ReferenceEquals(a, asked) ? a with { Seen = named ?? a.Seen } : a)])
+        {
+            SignInFindings = failure is null ? [] : Explain(failure, context.Cluster),
+        };
+    }
+
+    /// <summary>A caller that is not root lacks only the names. Every other failure is a finding.</summary>
+    private static Finding[] Explain(PaxosStoreException failure, ClusterAccess access)
+    {
+        var finding = (failure.Error, access.Credentials) switch
+        {
+            (StoreError.PermissionDenied, _) or (StoreError.Unauthenticated, null) => null,
+            (StoreError.Unauthenticated, { } user) => new Finding(
+                Verdict.Problem,
+                $"the user {user.Name} can't sign in: {failure.Reason}"
+            )
+            {
+                Advice = "Correct --user and its password. If that is lost, see docs/operate/access.md.",
+            },
+            _ => new Finding(Verdict.Unknown, $"not checked: {failure.Reason}"),
+        };
+        return finding is null ? [] : [finding with { Check = SignInCheck }];
     }
 
     /// <summary>Reports the endpoints that gave no answer, and that no finding about a member covers.</summary>

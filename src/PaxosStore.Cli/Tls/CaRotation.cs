@@ -81,7 +81,10 @@ internal readonly struct CaRotation(PemDirectory files)
             // A directory that was lost during a rotation has left a second CA. One added by hand stays.
             var old = files
                 .ReadAll(PemDirectory.Authorities)
-                .Where((ca, i) => i == 0 || ca.Subject.StartsWith($"CN={Signer.NamePrefix}", StringComparison.Ordinal));
+                .Where(
+                    (ca, i) =>
+                        i == 0 || ca.Subject.StartsWith($"CN={TlsStatus.OwnAuthorityPrefix}", StringComparison.Ordinal)
+                );
             _next.WritePublic(OldAuthority, string.Join('\n', old.Select(ca => ca.Pem)));
             Signer.Create(_next);
         }

@@ -225,6 +225,7 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         string? Compare(TlsStatus port) =>
             port switch
             {
+                { HasUnusableFiles: true } => "it can't load its files, and its log says why",
                 _ when trusted.Contains(port.Issuer) && port.Serial != own.Serial => "it has another certificate",
                 { Authorities.Count: 0 } => null,
                 _ when !ListTrustFiles().Any(file => file.SetEquals(port.Authorities)) => "it trusts other CAs",

@@ -8,9 +8,6 @@ namespace PaxosStore.Cli.Tls;
 /// <summary>The certificate and the key of one CA, as <c>ca.crt</c> and <c>ca.key</c> in a directory.</summary>
 internal sealed class Signer : IDisposable
 {
-    /// <summary>The start of the common name of every CA that paxosctl creates.</summary>
-    internal const string NamePrefix = "PaxosStore CA ";
-
     private const int AuthorityDays = 3650;
 
     // Certificates are valid a little earlier, for machines whose clocks are behind.
@@ -41,7 +38,7 @@ internal sealed class Signer : IDisposable
         using var key = CreateKey();
 
         // The subject is unique, so that an old and a new CA can share a file during a rotation.
-        var name = CreateName($"{NamePrefix}{RandomNumberGenerator.GetHexString(8, lowercase: true)}");
+        var name = CreateName(TlsStatus.OwnAuthorityPrefix + RandomNumberGenerator.GetHexString(8, lowercase: true));
         var request = new CertificateRequest(name, key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
         request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority(0));

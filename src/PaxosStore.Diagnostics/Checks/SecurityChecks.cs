@@ -27,6 +27,8 @@ internal static class SecurityChecks
         return inUse
             .Where(found => found.File.Time - cluster.Now < ExpiryWarning)
             .Select(found => Explain(found.Member, found.File, cluster))
+            .Concat(FindUnusableFiles(cluster))
+            .Concat(FindUnfinishedRotation(cluster))
             .Concat(FindMissingRevocations(cluster, status => status.ClientTls, "client"))
             .Concat(FindMissingRevocations(cluster, status => status.PeerTls, "peer"))
             .Concat(FindExtraAuthorities(cluster, status => status.ClientTls, "client"))
@@ -95,6 +97,32 @@ internal static class SecurityChecks
             .ToLookup(file => file.Caller is not null);
         var named = all[true].GroupBy(file => file.Caller).Select(same => same.MaxBy(file => file.Time));
         return named.Concat(all[false].ExceptBy(all[true].Select(file => file.Time), file => file.Time));
+    }
+
+    private static IEnumerable<Finding> FindUnusableFiles(Diagnosis cluster) =>
+        from found in cluster.Reporting
+        where found.Status is { PeerTls.HasUnusableFiles: true } or { ClientTls.HasUnusableFiles: true }
+        select Problem(
+            $"member {found.Member.Name} can't load its TLS files, so it would not start again",
+            "Do not restart it: it still uses the last good ones. Its log names the file to correct.",
+            found.Member
+        );
+
+    /// <summary>Only a rotation gives a peer port two CAs of paxosctl. The old one may have been stolen.</summary>
+    private static IEnumerable<Finding> FindUnfinishedRotation(Diagnosis cluster)
+    {
+        var members = cluster.Members.Where(member => member.Status?.PeerTls?.Authorities.Count(IsOwn) > 1).ToList();
+        if (members.Count > 0)
+        {
+            yield return Problem(
+                $"the rotation of the CA is unfinished, so the old CA is still trusted by {Names(members)}",
+                "Give the clients their new files, and run 'paxosctl tls rotate-ca' again.",
+                members
+            );
+        }
+
+        static bool IsOwn(string name) =>
+            name.StartsWith($"CN={TlsStatus.OwnAuthorityPrefix}", StringComparison.Ordinal);
     }
 
     /// <summary>A member that was down during a revocation still admits the certificate.</summary>

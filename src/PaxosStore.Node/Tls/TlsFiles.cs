@@ -17,7 +17,7 @@ public sealed class TlsFiles : IDisposable
     private readonly ConcurrentDictionary<Admission, AcceptedChain> _admissions = [];
     private volatile TlsMaterial _current;
     private byte[] _digest;
-    private string? _lastError;
+    private volatile string? _lastError;
 
     private TlsFiles(TlsSettings settings, ILogger log, TimeProvider time)
     {
@@ -66,7 +66,10 @@ public sealed class TlsFiles : IDisposable
             material.Certificate.Issuer,
             [.. material.Authorities?.Select(ca => TlsStatus.NameAuthority(ca.Subject, ca.Thumbprint)) ?? []],
             Settings.CrlFile.Length > 0 ? material.Revoked.Status : null
-        );
+        )
+        {
+            HasUnusableFiles = _lastError is not null,
+        };
     }
 
     /// <summary>Ends a connection once its remote certificate is revoked, or its CA is no longer trusted.</summary>
@@ -118,9 +121,8 @@ public sealed class TlsFiles : IDisposable
             var digest = contents.Digest();
             if (!digest.AsSpan().SequenceEqual(_digest))
             {
-                // Remember unusable content too, so that the log reports it once and not every second.
-                _digest = digest;
                 var fresh = TlsMaterial.Parse(Settings, contents);
+                _digest = digest;
                 _current = fresh;
                 _log.TlsReplaced(
                     Settings.CertFile,
@@ -130,10 +132,12 @@ public sealed class TlsFiles : IDisposable
                 WarnOfValidity(fresh);
                 CloseRefused();
             }
+
+            _lastError = null;
         }
         catch (MemberStartupException e)
         {
-            // A missing file has no content to compare, so compare the message.
+            // The log reports a failure once, and not every second.
             if (_lastError != e.Message)
             {
                 _log.TlsReloadFailed(e.Message);
@@ -147,7 +151,6 @@ public sealed class TlsFiles : IDisposable
 
     private void WarnOfValidity(TlsMaterial material)
     {
-        _lastError = null;
         var now = _time.GetUtcNow();
         var from = material.Certificate.NotBefore.ToUniversalTime();
         var until = material.Certificate.NotAfter.ToUniversalTime();

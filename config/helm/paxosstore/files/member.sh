@@ -8,6 +8,8 @@ backups=/var/backups/paxosstore
 pod=${CHART_POD:-}
 ordinal=${pod##*-}
 record=$CHART_NAME-founded
+secret=${PAXOSCTL_PASSWORD_FILE:-}
+applied=$volume/root-password
 
 peer_url() { echo "https://$CHART_NAME-$1.$CHART_DOMAIN:2380"; }
 
@@ -62,14 +64,41 @@ auth_is() { [[ $(paxosctl auth status) == "authentication is $1"* ]]; }
 
 enable_auth() {
   auth_is enabled && return
-  export PAXOSCTL_NEW_PASSWORD=$PAXOSCTL_PASSWORD
+  local -x PAXOSCTL_NEW_PASSWORD
+  PAXOSCTL_NEW_PASSWORD=$(<"$secret")
   { paxosctl user add root || paxosctl user passwd root; } && paxosctl user grant-role root root && paxosctl auth enable
+}
+
+# Only the old password can set a new one, and a rotation removes it from the Secret. So the volume keeps the last one
+# that has worked. A pod that still sees the old Secret finds no difference, and so never changes the password back.
+apply_secret() {
+  local wanted
+  wanted=$(<"$secret") || return
+  [[ ! -e $applied || $(<$applied) != "$wanted" ]] || return 0
+  if ! PAXOSCTL_PASSWORD=$wanted paxosctl user list >/dev/null; then
+    [ -e $applied ] && PAXOSCTL_PASSWORD_FILE=$applied PAXOSCTL_NEW_PASSWORD=$wanted paxosctl user passwd root || return
+  fi
+  (umask 077 && printf %s "$wanted" >$applied.part) && sync $applied.part && mv $applied.part $applied
+}
+
+follow_secret() {
+  wait_until_ready
+  while true; do
+    retry 10 apply_secret || say "root does not have the Secret's password yet; trying again"
+    sleep 5
+  done
+}
+
+is_not_refused() { [[ $(cluster --timeout 5 user list 2>&1) != *"invalid user ID or password"* ]]; }
+
+wait_until_ready() {
+  until curl --fail --silent --max-time 3 --output /dev/null http://localhost:2381/readyz; do sleep 1; done
 }
 
 # secure IS-RESET
 # Runs beside the member. If authentication is disabled, it gives root the password of the Secret and enables it.
 secure() {
-  until curl --fail --silent --max-time 3 --output /dev/null http://localhost:2381/readyz; do sleep 1; done
+  wait_until_ready
 
   # The member drops its request after ten minutes. Another pod may have done everything by then.
   if $1 && ! retry 610 auth_is disabled 2>/dev/null; then
@@ -143,6 +172,12 @@ start() {
 
   take_back_refused
 
+  # A pod that starts sees a rotated Secret before the running ones have applied it, and could not add its member.
+  if [[ -n $secret && ! -e $volume/reset-password.request ]] && has_quorum && ! is_not_refused; then
+    PAXOSCTL_ENDPOINTS=$CHART_SERVICE_URL apply_secret || retry 120 is_not_refused ||
+      say "root can't sign in with the Secret's password: see 'A lost root password' in docs/operate/containers.md"
+  fi
+
   # The lost members may have returned since a request. It would then create a second cluster, or stop this member.
   if [[ -e $volume/recover.request || -e $volume/restore.request ]] && has_quorum; then
     say "the cluster has a quorum again, so this pod drops its request to recover or restore"
@@ -175,8 +210,9 @@ start() {
   for ((other = 0; other < CHART_MEMBERS; other++)); do
     peers+=${peers:+,}$CHART_NAME-$other=$(peer_url $other)
   done
-  if [ -n "${PAXOSCTL_PASSWORD:-}" ]; then
+  if [ -n "$secret" ]; then
     secure $is_reset &
+    follow_secret &
   fi
   exec paxosstore --initial-cluster="$peers" "$@"
 }
@@ -201,7 +237,7 @@ is_complete() {
     cluster member list
     return 1
   fi
-  [ -z "${PAXOSCTL_PASSWORD:-}" ] || { auth_is enabled && cluster user list >/dev/null; }
+  [ -z "$secret" ] || { auth_is enabled && cluster user list >/dev/null; }
 }
 
 verify() {
@@ -224,7 +260,7 @@ recover() {
 }
 
 reset_password() {
-  [ -n "${PAXOSCTL_PASSWORD:-}" ] || fail "the release has no Secret for the password: set auth.enabled"
+  [ -n "$secret" ] || fail "the release has no Secret for the password: set auth.enabled"
   request reset-password "asks for the password of the Secret"
 }
 
@@ -232,7 +268,7 @@ restore() {
   ! has_quorum || fail "the cluster has a quorum: use 'paxosctl restore'"
   rm -rf $volume/restore.part
   [[ ${1:--} != -* ]] || set -- - "$@"
-  [[ -n ${PAXOSCTL_PASSWORD:-} || $* == *--allow-open-access* ]] || set -- "$@" --allow-open-access
+  [[ -n $secret || $* == *--allow-open-access* ]] || set -- "$@" --allow-open-access
 
   # The volume has room for the download, and the pod's /tmp may not.
   TMPDIR=$volume offline restore --data-dir $volume/restore.part "$@" >/dev/null

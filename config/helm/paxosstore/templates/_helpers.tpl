@@ -124,9 +124,8 @@ securityContext: {{ toJson .Values.securityContext }}
     configMapKeyRef: { name: {{ include "paxosstore.fullname" . }}, key: members }
 {{- if .Values.auth.enabled }}
 - { name: PAXOSCTL_USER, value: root }
-- name: PAXOSCTL_PASSWORD
-  valueFrom:
-    secretKeyRef: { name: {{ include "paxosstore.passwordSecret" . | quote }}, key: password }
+# Unlike a variable, a file follows its Secret while the pod runs.
+- { name: PAXOSCTL_PASSWORD_FILE, value: /run/paxosstore/root/password }
 {{- end }}
 {{- if .Values.tls.enabled }}
 - { name: PAXOSCTL_CACERT, value: /run/paxosstore/client-tls/ca.crt }
@@ -140,6 +139,9 @@ securityContext: {{ toJson .Values.securityContext }}
 {{- define "paxosstore.memberMounts" -}}
 - { name: tmp, mountPath: /tmp }
 - { name: chart, mountPath: /chart }
+{{- if .Values.auth.enabled }}
+- { name: root, mountPath: /run/paxosstore/root }
+{{- end }}
 {{- if .Values.tls.enabled }}
 - { name: client-tls, mountPath: /run/paxosstore/client-tls }
 {{- end }}
@@ -149,6 +151,10 @@ securityContext: {{ toJson .Values.securityContext }}
 - { name: tmp, emptyDir: {} }
 - name: chart
   configMap: { name: {{ include "paxosstore.fullname" . }}, defaultMode: 0555 }
+{{- if .Values.auth.enabled }}
+- name: root
+  secret: { secretName: {{ include "paxosstore.passwordSecret" . | quote }}, defaultMode: 0440 }
+{{- end }}
 {{- if .Values.tls.enabled }}
 - name: client-tls
   secret: { secretName: {{ include "paxosstore.clientSecret" . | quote }}, defaultMode: 0440 }
