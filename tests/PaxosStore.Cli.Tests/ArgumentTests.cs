@@ -133,6 +133,15 @@ public sealed class ArgumentTests
         );
 
     [Fact]
+    public async Task The_help_groups_the_commands()
+    {
+        var help = (await Run.Async("--help")).AssertSuccess().Output;
+
+        Assert.Contains("\nBackup and recovery:\n  snapshot ", help, StringComparison.Ordinal);
+        Assert.DoesNotContain("Commands:", help, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task The_version_is_that_of_the_assembly()
     {
         var version = FileVersionInfo.GetVersionInfo(typeof(Ctl).Assembly.Location).ProductVersion;

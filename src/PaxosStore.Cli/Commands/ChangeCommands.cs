@@ -14,7 +14,6 @@ namespace PaxosStore.Cli.Commands;
 internal static class ChangeCommands
 {
     private const int DefaultLimit = 100;
-    private const int PreviewBytes = 200;
 
     private static readonly Option<long?> Revision = Symbols.Integer(
         "--rev",
@@ -137,6 +136,7 @@ internal static class ChangeCommands
         }
         else
         {
+            var previews = PreviewChanges(versions);
             var key = new Column<Version>("key", version => Format.Escape(version.Change.Entry.Key.Memory.Span));
             context.Output.Table(
                 versions,
@@ -145,12 +145,27 @@ internal static class ChangeCommands
                     .. Stamps.Columns<Version>(version => version.Stamp),
                     new("event", version => GetKind(version.Change)),
                     .. filter.IsPrefix ? [key] : Array.Empty<Column<Version>>(),
-                    new("value", version => Format.Preview(version.Change.Entry.Value.Memory.Span, PreviewBytes)),
+                    new("value", version => previews[version]),
                 ]
             );
         }
 
         return Ctl.Success;
+    }
+
+    /// <summary>Compares each version with the one before it of the same key.</summary>
+    private static Dictionary<Version, string> PreviewChanges(List<Version> versions)
+    {
+        Dictionary<Version, string> previews = [];
+        Dictionary<Bytes, ReadOnlyMemory<byte>> previous = [];
+        foreach (var version in versions)
+        {
+            var entry = version.Change.Entry;
+            previews[version] = ValuePreview.Of(entry.Value.Memory.Span, previous.GetValueOrDefault(entry.Key).Span);
+            previous[entry.Key] = entry.Value.Memory;
+        }
+
+        return previews;
     }
 
     private static void Print(Printer output, WatchEvent change)

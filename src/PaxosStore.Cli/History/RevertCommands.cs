@@ -170,7 +170,10 @@ internal static class RevertCommands
         foreach (var difference in context.Output.IsJson ? [] : plan.Differences)
         {
             var (present, target) = (difference.Present?.Content, difference.Target?.Content);
-            var values = string.Join(" -> ", new[] { present, target }.OfType<EntryContent>().Select(Preview));
+            var values = string.Join(
+                " -> ",
+                new[] { Preview(present, target), Preview(target, present) }.OfType<string>()
+            );
             var name = Format.Escape(difference.Name.Span);
             context.Output.Line($"{difference.Verb} {name}: {values}{difference.OtherChange}");
         }
@@ -184,8 +187,13 @@ internal static class RevertCommands
         var counts = plan.Differences.CountBy(difference => difference.Verb);
         return string.Join(", ", counts.Select(count => $"{count.Key} {Units.Count(count.Value, noun)}"));
 
-        static string Preview(EntryContent content) =>
-            content.Value is { } value ? $"\"{Format.Preview(value.Span, maxBytes: 60)}\"" : "no data";
+        static string? Preview(EntryContent? content, EntryContent? other) =>
+            content switch
+            {
+                null => null,
+                { Value: { } value } => $"\"{ValuePreview.Of(value.Span, (other?.Value).GetValueOrDefault().Span)}\"",
+                _ => "no data",
+            };
     }
 
     private static JsonObject ToJson(RevertPlan plan, bool isDryRun)

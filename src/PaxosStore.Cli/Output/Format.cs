@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
-using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Output;
 
@@ -16,10 +15,6 @@ internal static partial class Format
     /// <inheritdoc cref="Escape(ReadOnlySpan{byte}, bool)"/>
     internal static string Escape(string text, bool keepLines = false) =>
         Escape(Encoding.UTF8.GetBytes(text), keepLines);
-
-    /// <summary>Escapes the beginning of a value, and adds its size if that is not all.</summary>
-    internal static string Preview(ReadOnlySpan<byte> value, int maxBytes) =>
-        value.Length <= maxBytes ? Escape(value) : $"{Escape(value[..maxBytes])}... ({Units.Size(value.Length)})";
 
     /// <summary>Writes invalid UTF-8 and every character that could control a terminal as <c>\xNN</c>.</summary>
     /// <param name="text">The text.</param>

@@ -28,6 +28,9 @@ internal static class CommandTree
         ResponseFileTokenReplacer = null,
     };
 
+    /// <summary>The commands under the headings of the help.</summary>
+    internal static readonly (string Heading, Command[] Commands)[] Sections = CreateSections();
+
     private static readonly Command Root = CreateRoot();
 
     internal static string ProgramVersion =>
@@ -42,50 +45,79 @@ internal static class CommandTree
     internal static string GetPath(CommandResult command) =>
         command.Parent is CommandResult parent ? $"{GetPath(parent)} {command.Command.Name}" : command.Command.Name;
 
+    private static (string, Command[])[] CreateSections() =>
+        [
+            (
+                "Keys and locks",
+                [
+                    KeyCommands.CreateGet(),
+                    KeyCommands.CreatePut(),
+                    KeyCommands.CreateDelete(),
+                    ChangeCommands.CreateWatch(),
+                    LockCommand.Create(),
+                    LeaseCommands.Create(),
+                ]
+            ),
+            (
+                "History",
+                [
+                    ChangeCommands.CreateHistory(),
+                    ChangesCommand.Create(),
+                    RevertCommands.Create(),
+                    EraseCommand.Create(),
+                    CompactCommand.Create(),
+                ]
+            ),
+            (
+                "Installation",
+                [
+                    InitCommand.Create(),
+                    MigrateCommands.Create(),
+                    ConsulCommands.Create(),
+                    CompletionCommands.Create(),
+                    CompletionCommands.CreateSuggest(),
+                ]
+            ),
+            (
+                "Health and members",
+                [
+                    StatusCommand.Create(),
+                    DoctorCommand.Create(),
+                    TopCommand.Create(),
+                    AlarmCommands.Create(),
+                    MemberCommands.Create(),
+                    MoveLeaderCommand.Create(),
+                ]
+            ),
+            ("Access", [UserCommands.Create(), RoleCommands.Create(), AuthCommands.Create(), TlsCommands.Create()]),
+            (
+                "Backup and recovery",
+                [
+                    SnapshotCommands.Create(),
+                    OnlineRestoreCommand.Create(),
+                    WithoutStandbyCommand.Create(),
+                    CtlCommand.Group(
+                        "offline",
+                        "Work on the data directory of a stopped member.",
+                        FoundCommand.Create(),
+                        RestoreCommand.Create(),
+                        RecoverCommand.Create(),
+                        AuthOffCommand.Create(),
+                        LogCommands.CreateList(),
+                        LogCommands.CreateExport()
+                    ),
+                ]
+            ),
+        ];
+
     private static Command CreateRoot()
     {
-        var root = new Command("paxosctl", "Reads and writes keys, and operates a PaxosStore cluster.")
+        var root = new Command("paxosctl", "Reads and writes keys, and operates a PaxosStore cluster.");
+        foreach (var command in Sections.SelectMany(section => section.Commands))
         {
-            KeyCommands.CreateGet(),
-            KeyCommands.CreatePut(),
-            KeyCommands.CreateDelete(),
-            ChangeCommands.CreateWatch(),
-            ChangeCommands.CreateHistory(),
-            ChangesCommand.Create(),
-            RevertCommands.Create(),
-            EraseCommand.Create(),
-            LockCommand.Create(),
-            LeaseCommands.Create(),
-            StatusCommand.Create(),
-            DoctorCommand.Create(),
-            TopCommand.Create(),
-            MemberCommands.Create(),
-            MoveLeaderCommand.Create(),
-            WithoutStandbyCommand.Create(),
-            UserCommands.Create(),
-            RoleCommands.Create(),
-            AuthCommands.Create(),
-            InitCommand.Create(),
-            TlsCommands.Create(),
-            SnapshotCommands.Create(),
-            OnlineRestoreCommand.Create(),
-            MigrateCommands.Create(),
-            AlarmCommands.Create(),
-            CompactCommand.Create(),
-            ConsulCommands.Create(),
-            CtlCommand.Group(
-                "offline",
-                "Work on the data directory of a stopped member.",
-                FoundCommand.Create(),
-                RestoreCommand.Create(),
-                RecoverCommand.Create(),
-                AuthOffCommand.Create(),
-                LogCommands.CreateList(),
-                LogCommands.CreateExport()
-            ),
-            CompletionCommands.Create(),
-            CompletionCommands.CreateSuggest(),
-        };
+            root.Add(command);
+        }
+
         foreach (var option in (Option[])[.. CommonOptions.Connection, CommonOptions.WriteOut, Help, Version])
         {
             root.Add(option);

@@ -26,12 +26,26 @@ internal static class HelpPage
         CommandTree
             .Parse([.. CommandTree.GetPath(command).Split(' '), CommandTree.Help.Name])
             .Invoke(new InvocationConfiguration { Output = page });
-        context.Output.Line(page.ToString().ReplaceLineEndings("\n").TrimEnd());
+        var text = page.ToString().ReplaceLineEndings("\n").TrimEnd();
+        context.Output.Line(command.Parent is null ? text.Split("\n\nCommands:")[0] + ListSections() : text);
         var details = command.Parent is null ? RootDetails : (command.Command as CtlCommand)?.Details;
         if (details is { Length: > 0 })
         {
             context.Output.Line("");
             context.Output.Render(new Text(details), Math.Min(context.Terminal.Width ?? MaxTextWidth, MaxTextWidth));
         }
+    }
+
+    /// <summary>Takes the place of the library's list of commands, which has no headings.</summary>
+    private static string ListSections()
+    {
+        var width = CommandTree.Sections.SelectMany(section => section.Commands).Max(command => command.Name.Length);
+        return string.Concat(
+            from section in CommandTree.Sections
+            let lines = section
+                .Commands.Where(command => !command.Hidden)
+                .Select(command => $"\n  {command.Name.PadRight(width)}  {command.Description}")
+            select $"\n\n{section.Heading}:{string.Concat(lines)}"
+        );
     }
 }

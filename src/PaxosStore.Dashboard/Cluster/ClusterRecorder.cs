@@ -1,7 +1,16 @@
 namespace PaxosStore.Dashboard.Cluster;
 
 /// <summary>The load of one member at one time, with the 99th percentiles. NaN stands for no value.</summary>
-internal readonly record struct LoadSample(ulong Member, double RequestsPerSecond, double RequestMs, double FlushMs);
+internal readonly record struct LoadSample(ulong Member, double RequestsPerSecond, double RequestMs, double FlushMs)
+{
+    public static LoadSample Of(MemberStatus status) =>
+        new(
+            status.Id,
+            status.Apis?.RequestsPerSecond ?? double.NaN,
+            status.Apis?.Requests?.P99.TotalMilliseconds ?? double.NaN,
+            status.Storage.Flushes?.Recent?.P99.TotalMilliseconds ?? double.NaN
+        );
+}
 
 /// <summary>
 /// Records the timeline, and the load that each member reports. It runs from the member's start, so that a page has the
@@ -57,14 +66,7 @@ internal sealed class ClusterRecorder : IDisposable
             }
 
             _samples.Enqueue([
-                .. from aged in seen.GetStatuses()
-                where aged.IsCurrent
-                select new LoadSample(
-                    aged.Status.Id,
-                    aged.Status.Apis?.RequestsPerSecond ?? double.NaN,
-                    aged.Status.Apis?.Requests?.P99.TotalMilliseconds ?? double.NaN,
-                    aged.Status.Storage.Flushes?.Recent?.P99.TotalMilliseconds ?? double.NaN
-                ),
+                .. seen.GetStatuses().Where(aged => aged.IsCurrent).Select(aged => LoadSample.Of(aged.Status)),
             ]);
             if (_samples.Count > MaxSamples)
             {

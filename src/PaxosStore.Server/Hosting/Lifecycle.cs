@@ -58,7 +58,9 @@ internal static class Lifecycle
             if (commandLine.ShowHelp || commandLine.ShowVersion)
             {
                 await output.WriteAsync(
-                    commandLine.ShowHelp ? HelpText.Render() : GetVersionText(EtcdLauncher.IsOn(environment))
+                    commandLine.ShowHelp
+                        ? HelpText.Render(commandLine.ShowAllOptions)
+                        : GetVersionText(EtcdLauncher.IsOn(environment))
                 );
                 return Success;
             }
@@ -68,7 +70,7 @@ internal static class Lifecycle
         catch (MemberStartupException e)
         {
             await errors.WriteLineAsync($"error: {e.Message}");
-            await errors.WriteLineAsync("Run with --help to see all options.");
+            await errors.WriteLineAsync("Run with --help-all to see all options.");
             return Usage;
         }
 

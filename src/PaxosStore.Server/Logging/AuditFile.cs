@@ -1,3 +1,4 @@
+using System.Text;
 using PaxosStore.Api.Common;
 using Serilog;
 using Serilog.Core;
@@ -5,6 +6,7 @@ using Serilog.Debugging;
 using Serilog.Events;
 using Serilog.Formatting;
 using Serilog.Parsing;
+using Serilog.Sinks.File;
 using ILogger = Microsoft.Extensions.Logging.ILogger;
 
 namespace PaxosStore.Server.Logging;
@@ -34,7 +36,8 @@ internal sealed class AuditFile : IAuditSink, ILoggingFailureListener, ITextForm
                         path,
                         fileSizeLimitBytes: fileBytes,
                         rollOnFileSizeLimit: true,
-                        retainedFileCountLimit: KeptFiles
+                        retainedFileCountLimit: KeptFiles,
+                        hooks: new PrivateFiles()
                     ),
                 this
             )
@@ -90,12 +93,37 @@ internal sealed class AuditFile : IAuditSink, ILoggingFailureListener, ITextForm
         {
             Directory.CreateDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
             File.Open(path, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite).Dispose();
+            HideFromOthers(path);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new MemberStartupException(
                 $"--audit-log: {path} can't be written ({e.Message}); specify a file that this user may write"
             );
+        }
+    }
+
+    /// <summary>
+    /// The log names users and keys. The file's group keeps its rights, so that a collector can read it. A device, or
+    /// the target of a link, is not the member's to change.
+    /// </summary>
+    private static void HideFromOthers(string path)
+    {
+        const UnixFileMode Others = UnixFileMode.OtherRead | UnixFileMode.OtherWrite;
+        var file = new FileInfo(path);
+        var isOwn = file.LinkTarget is null && !file.FullName.StartsWith("/dev/", StringComparison.Ordinal);
+        if (!OperatingSystem.IsWindows() && isOwn && (file.UnixFileMode & Others) != 0)
+        {
+            file.UnixFileMode &= ~Others;
+        }
+    }
+
+    private sealed class PrivateFiles : FileLifecycleHooks
+    {
+        public override Stream OnFileOpened(string path, Stream underlyingStream, Encoding encoding)
+        {
+            HideFromOthers(path);
+            return underlyingStream;
         }
     }
 }

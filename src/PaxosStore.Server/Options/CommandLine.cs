@@ -6,7 +6,12 @@ namespace PaxosStore.Server.Options;
 /// <param name="ShowVersion">Whether <c>--version</c> is given.</param>
 internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool ShowVersion)
 {
-    private static readonly string[] HelpWords = ["help", "h", "?"];
+    private const string HelpAll = "help-all";
+
+    private static readonly string[] HelpWords = ["help", "h", "?", HelpAll];
+
+    /// <summary>Gets whether <c>--help-all</c> is given.</summary>
+    internal bool ShowAllOptions { get; private init; }
 
     /// <exception cref="MemberStartupException">A flag is unknown, or its value is missing or invalid.</exception>
     internal static CommandLine Parse(IReadOnlyList<string> arguments) => Parse(arguments, [], FindServerOption);
@@ -19,6 +24,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
     )
     {
         var help = false;
+        var all = false;
         var version = false;
         for (var i = 0; i < arguments.Count; i++)
         {
@@ -26,6 +32,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
             if (HelpWords.Contains(name))
             {
                 help = true;
+                all |= name == HelpAll;
             }
             else if (name == "version")
             {
@@ -50,7 +57,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
             }
         }
 
-        return new CommandLine(values, help, version);
+        return new CommandLine(values, help, version) { ShowAllOptions = all };
     }
 
     private static ConfigOption FindServerOption(string name) =>

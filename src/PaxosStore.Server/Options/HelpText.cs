@@ -8,8 +8,24 @@ internal static class HelpText
     private const int Width = 100;
     private const string Indent = "      ";
 
-    /// <summary>The output of <c>--help</c>.</summary>
-    internal static string Render()
+    private static readonly string[] CommonOptions =
+    [
+        "name",
+        "data-dir",
+        "config-file",
+        "listen-client-urls",
+        "advertise-client-urls",
+        "listen-peer-urls",
+        "initial-cluster",
+        "join",
+        "backup-dir",
+        "ui",
+        "consul",
+        "zookeeper",
+    ];
+
+    /// <summary>The output of <c>--help</c>, or of <c>--help-all</c>.</summary>
+    internal static string Render(bool all)
     {
         var text = new StringBuilder();
         text.Append(
@@ -38,12 +54,14 @@ internal static class HelpText
 
             """
         );
-        text.Append(Render(OptionTable.All));
+        text.Append(Render(OptionTable.All.Where(option => all || CommonOptions.Contains(option.Name))));
         text.Append(
             """
             Other:
               --help
-                  Print this text.
+                  Print the common options.
+              --help-all
+                  Print all options, such as those for TLS, limits and logs.
               --version
                   Print the version.
 

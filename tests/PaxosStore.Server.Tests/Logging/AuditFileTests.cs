@@ -11,7 +11,7 @@ public sealed class AuditFileTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
-    public void The_file_is_rotated_and_the_newest_files_are_kept()
+    public void The_file_is_rotated_and_the_newest_files_are_kept_from_other_users()
     {
         var lines = Enumerable.Range(0, 500).Select(i => $"{{\"line\":{i}}}").ToArray();
         using (var file = Open(Path.Combine(_folder.FullName, "audit.log")))
@@ -23,6 +23,7 @@ public sealed class AuditFileTests : IDisposable
         var kept = files.SelectMany(File.ReadAllLines).ToArray();
         Assert.Equal(AuditFile.KeptFiles, files.Length);
         Assert.Equal(lines[^kept.Length..], kept);
+        Assert.All(_folder.GetFiles(), file => Assert.False(file.UnixFileMode.HasFlag(UnixFileMode.OtherRead)));
     }
 
     [SkippableFact]

@@ -252,7 +252,7 @@ public sealed class BadInputTests
         Assert.Equal(2, code);
         Assert.Empty(output.ToString());
         Assert.Equal(
-            "error: unknown flag --nmae; did you mean --name?\nRun with --help to see all options.\n",
+            "error: unknown flag --nmae; did you mean --name?\nRun with --help-all to see all options.\n",
             errors.ToString().ReplaceLineEndings("\n")
         );
     }

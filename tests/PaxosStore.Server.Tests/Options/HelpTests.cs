@@ -16,7 +16,7 @@ public sealed class HelpTests
         var option = OptionTable.Find(name)!;
 
         var start = $"  {option.Flag} {option.Type.Placeholder}";
-        var line = Assert.Single(HelpText.Render().Split('\n'), line =>
+        var line = Assert.Single(HelpText.Render(all: true).Split('\n'), line =>
             line.StartsWith(start, StringComparison.Ordinal)
         );
 
@@ -49,9 +49,22 @@ public sealed class HelpTests
         Assert.Matches(@"^PaxosStore Version: \d+\.\d+\.\d+\S*\netcd Version: \d+\.\d+\.\d+\n", output.ToString());
     }
 
+    [Theory]
+    [InlineData("--help", false)]
+    [InlineData("--help-all", true)]
+    public async Task The_short_help_has_a_dozen_options(string flag, bool showsAll)
+    {
+        using var output = new StringWriter();
+
+        await Lifecycle.MainAsync([flag], new Dictionary<string, string>(), output, TextWriter.Null);
+
+        var count = output.ToString().Split("   (default: ").Length - 1;
+        Assert.Equal(showsAll ? OptionTable.All.Count() : 12, count);
+    }
+
     [Fact]
     public void No_line_of_the_help_is_wider_than_a_terminal() =>
-        Assert.DoesNotContain(HelpText.Render().Split('\n'), line => line.Length > 120);
+        Assert.DoesNotContain(HelpText.Render(all: true).Split('\n'), line => line.Length > 120);
 
     [Fact]
     public void The_reference_page_has_the_table_of_the_options() =>
