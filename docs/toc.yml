@@ -25,6 +25,8 @@
 - name: Operate
   items:
     - { name: Install, href: operate/install.md }
+    - { name: Deploy changes, href: operate/deploy.md }
+    - { name: Files of a host, href: operate/files.md }
     - { name: Docker and Kubernetes, href: operate/containers.md }
     - { name: Sizing, href: operate/sizing.md }
     - { name: TLS, href: operate/tls.md }

@@ -14,8 +14,8 @@ if [ $$ != 1 ]; then
   [ "$(id -u)" = 0 ] || die "run this script as root, because it creates namespaces"
   [ -f "$release/SHA256SUMS" ] || die "there is no release; run 'dotnet cake --target=Release' first"
   programs=(dotnet ip unshare setpriv openssl curl)
-  [[ " $* " != *" hosts "* ]] || programs+=(systemctl)
-  [[ " $* " != *" package "* ]] || programs+=(systemctl lintian)
+  [[ " $* " != *" hosts "* ]] || programs+=(systemctl ssh /usr/sbin/sshd)
+  [[ " $* " != *" package "* ]] || programs+=(systemctl ssh /usr/sbin/sshd lintian)
   [[ " $* " != *" compose "* ]] || programs+=(docker-compose jq)
   for program in "${programs[@]}"; do
     command -v "$program" >/dev/null || die "$program is not on the PATH; install it"
@@ -108,7 +108,7 @@ check_alone() {
   show_dotnet
 }
 
-# Runs the commands of docs/operate/install.md. OperationsDocumentTests continues from there with the other pages.
+# Installs three hosts from the archive, as docs/operate/install.md says for a cluster without a bucket.
 check_hosts() (
   . "$root/scripts/machines.sh"
   create_network
@@ -118,8 +118,10 @@ check_hosts() (
   cd "$work/operator"
   cp "$release"/paxosstore-*-"$runtime".tar.gz .
   unset -f paxosctl
-  export PAXOSCTL_NEW_PASSWORD=secret
-  eval "$(sed -n '/<!-- procedure: install -->/,/^```$/p' "$root/docs/operate/install.md" | sed '1,2d; $d')"
+  eval "$(sed -n '/<!-- procedure: unpack -->/,/^```$/p' "$root/docs/operate/install.md" | sed '1,2d; $d')"
+  paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 >/dev/null
+  paxosctl deploy --yes
+  paxosctl doctor
   echo "ok: three hosts run as docs/operate/install.md says"
 )
 
@@ -142,8 +144,10 @@ use_package() {
   cp "$release"/paxosstore_*.deb .
   export PATH=$work/install:$PATH PAXOSCTL_CONFIG_FILE=$PWD/paxosctl.conf
   paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 >/dev/null
-  eval "$(sed -n '/<!-- release check: package -->/,/^```$/p' "$root/docs/operate/install.md" | sed '1,2d; $d')"
-  until paxosctl put kept 1; do sleep 1; done
+  paxosctl deploy --yes
+  [ "$(paxosctl deploy)" = "nothing differs" ]
+  paxosctl put kept 1
+  scp paxosstore_*.deb root@10.0.0.1:
   echo "ok: three hosts run from the package"
 
   # shellcheck disable=SC2016

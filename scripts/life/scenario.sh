@@ -78,27 +78,18 @@ no_member_has_exited() {
   ! has_ended m1 && ! has_ended m2 && ! has_ended m3
 }
 
-# Each host's /etc/paxosstore is the directory named by its address. "paxosctl tls" copies its files there with scp.
+# Each host's /etc/paxosstore is the directory named by its address. All members read the CA's own directory.
 install_members() {
   local member
   ctl init m1=10.0.0.1,m1 m2=10.0.0.2,m2 m3=10.0.0.3,m3 || return 1
   export PAXOSCTL_CONFIG_FILE=$PWD/paxosctl.conf
   printf '%s\n' "cacert = $PWD/tls/ca.crt" "cert = $PWD/tls/root.crt" "key = $PWD/tls/root.key" >.curlrc
 
-  mkdir bin
-  cat >bin/scp <<'SCRIPT'
-#!/bin/bash
-while [[ $1 == -* ]]; do shift; done
-target=${*: -1}
-target=${target#root@}
-cp "${@:1:$#-1}" "${target%%:*}/tls/"
-SCRIPT
-  chmod +x bin/scp
-
+  sed -i -E 's/(consul|zookeeper) = false/\1 = true/' cluster.conf && ctl render hosts || return 1
   for member in "${members[@]}"; do
     cp -r "hosts/$member" "${address[$member]}" && mkdir -p "$logs/data/$member" &&
-      sed -i -E "s#/etc/paxosstore#$PWD/${address[$member]}#; s#/var/(lib|backups)/paxosstore#$logs/data/$member/\1#
-        s/(consul|zookeeper) = false/\1 = true/" "${address[$member]}/paxosstore.conf" &&
+      sed -i -E "s#/etc/paxosstore#$PWD#; s#/var/(lib|backups)/paxosstore#$logs/data/$member/\1#" \
+        "${address[$member]}/paxosstore.conf" &&
       ctl offline found --config-file "${address[$member]}/paxosstore.conf" && start_member "$member" || return 1
   done
 }
@@ -125,7 +116,7 @@ close_all_apis() {
 }
 
 start_store() {
-  PATH=$PWD/bin:$tools/patroni/usr/bin:$tools/kubernetes/bin:$postgres_bin:$PATH
+  PATH=$tools/patroni/usr/bin:$tools/kubernetes/bin:$postgres_bin:$PATH
   check "paxosctl init prepares three members" install_members
   check "all vote" eventually all_members_vote
   check "all three APIs need credentials" close_all_apis
@@ -296,11 +287,11 @@ refuses_old_certificate() {
 rotate_ca() {
   rm -rf old-tls
   cp -r tls old-tls
-  check "the members trust a second CA" ctl tls rotate-ca
+  check "the members trust a second CA" ctl tls rotate-ca --no-copy
   check "both Patronis restart with new certificates" restart_patronis
   check "kube-apiserver stops" stop api-server KILL
   check "it starts with its new certificate" run_api_server
-  check "the members leave the old CA" eventually ctl tls rotate-ca
+  check "the members leave the old CA" eventually ctl tls rotate-ca --no-copy
   check "they refuse its certificates" refuses_old_certificate
 }
 

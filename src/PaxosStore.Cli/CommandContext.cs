@@ -13,6 +13,7 @@ internal sealed class CommandContext : IDisposable
     private readonly ParseResult _parsed;
     private readonly IReadOnlyDictionary<string, string> _environment;
     private readonly Lazy<Dictionary<Option, string>> _config;
+    private Dictionary<Option, string>? _ownCluster;
 
     internal CommandContext(
         ParseResult parsed,
@@ -54,12 +55,19 @@ internal sealed class CommandContext : IDisposable
     /// </summary>
     internal string? GetSetting(Option<string> option) =>
         Get(option)
+        ?? _ownCluster?.GetValueOrDefault(option)
         ?? GetVariable("PAXOSCTL_" + option.Name.TrimStart('-').Replace('-', '_').ToUpperInvariant())
-        ?? _config.Value.GetValueOrDefault(option);
+        ?? (_ownCluster ?? _config.Value).GetValueOrDefault(option);
 
     /// <summary>Returns an environment variable, or null if it is missing or empty.</summary>
     internal string? GetVariable(string name) =>
         _environment.GetValueOrDefault(name) is { Length: > 0 } value ? value : null;
+
+    /// <summary>Prefers a file to the variables, which may be left from work on another cluster.</summary>
+    internal void UseClientFile(string path) => _ownCluster = ClientConfig.Read(path);
+
+    /// <summary>Returns a context with the same settings and connections of its own, which do not sign in.</summary>
+    internal CommandContext Fork() => new(_parsed, _environment, Terminal, Cancellation) { _ownCluster = _ownCluster };
 
     public void Dispose() => Cluster.Dispose();
 }

@@ -149,6 +149,25 @@ public sealed class Diagnosis
         };
     }
 
+    /// <summary>
+    /// Returns whether a member has itself answered that it follows a leader and keeps up. Its peers would repeat that
+    /// for seconds after it has stopped.
+    /// </summary>
+    public bool Serves(MemberCondition member) =>
+        member is { MayVote: true, Lag: 0, Status: { State: not null, LeaderId: not 0, StuckSlot: null } }
+        && Observations.Any(seen => ReferenceEquals(seen.Own, member.Status));
+
+    /// <summary>Returns whether the other voters are known to form a quorum without a member.</summary>
+    public bool CanSpare(MemberCondition member)
+    {
+        var others = Members.Where(other => other.IsVoter && other.Id != member.Id && Serves(other)).ToList();
+        return !member.IsVoter
+            || others.Exists(leader =>
+                others.Count(other => other.Id == leader.Id || GetLink(leader.Id, other.Id).State == LinkState.Up)
+                >= Quorum
+            );
+    }
+
     internal static string Names(IEnumerable<MemberCondition> members) =>
         string.Join(", ", members.Select(member => member.Name));
 

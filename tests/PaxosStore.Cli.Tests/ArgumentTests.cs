@@ -18,6 +18,8 @@ public sealed class ArgumentTests
             "role grant-permission",
             "auth enable",
             "init",
+            "deploy",
+            "render",
             "tls issue",
             "tls revoke",
             "tls rotate-ca",

@@ -63,7 +63,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task A_renewal_keeps_the_key_and_the_addresses_and_updates_the_folder()
+    public async Task A_renewal_keeps_the_key_and_the_addresses()
     {
         await InitAsync("n1=10.0.0.1", "--days=1");
         using var old = Load("n1");
@@ -75,10 +75,6 @@ public sealed class CertificateTests : IDisposable
         Assert.Equal(old.GetPublicKey(), renewed.GetPublicKey());
         Assert.True(renewed.MatchesHostname("10.0.0.1"));
         Assert.Equal(authority.NotAfter, renewed.NotAfter);
-        Assert.Equal(
-            await File.ReadAllTextAsync(At("n1.crt")),
-            await File.ReadAllTextAsync(_folder.At("hosts/n1/tls/n1.crt"))
-        );
     }
 
     [Fact]
@@ -121,8 +117,8 @@ public sealed class CertificateTests : IDisposable
         var run = await TlsAsync("revoke", "app", "root", "n1", "--gone", Run.GetEndpoints(stranger));
 
         run.AssertFailure(Ctl.Failure, "The revocation is incomplete");
-        Assert.DoesNotContain("scp", run.Error, StringComparison.Ordinal);
-        var list = RevocationList.Parse("", "", await File.ReadAllBytesAsync(_folder.At("hosts/n1/tls/ca.crl")));
+        Assert.DoesNotContain("ssh", run.Error, StringComparison.Ordinal);
+        var list = RevocationList.Parse("", "", await File.ReadAllBytesAsync(At("ca.crl")));
         using var newRoot = Load("root");
         using var other = Load("other");
         Assert.Equal(
@@ -136,6 +132,23 @@ public sealed class CertificateTests : IDisposable
         Assert.Empty(Directory.GetFiles(At(""), "n1.*"));
         (await TlsAsync("revoke", "other", "n2", Run.GetEndpoints(stranger))).AssertFailure(Ctl.Failure, "for n2");
         Assert.True(File.Exists(At("other.crt")));
+    }
+
+    [Fact]
+    public async Task A_members_old_certificate_stays_valid_until_the_second_step_of_its_revocation()
+    {
+        await InitAsync("n1=10.0.0.1");
+        var authority = new CertificateAuthority(At(""));
+        using var old = Load("n1");
+
+        Assert.Single(authority.Revoke(["n1"], days: 1, keepsMembers: true));
+        Assert.Empty(authority.Revoke(["n1"], days: 1, keepsMembers: true));
+        Assert.Equal(0, authority.Files.ReadRevocations().Status.Count);
+
+        authority.RevokePending(authority.ListPending());
+        Assert.True(authority.Files.ReadRevocations().Contains(RevocationList.KeyOf(old)));
+        Assert.Equal(1, authority.Files.ReadRevocations().Status.Count);
+        Assert.Empty(authority.ListPending());
     }
 
     [Fact]

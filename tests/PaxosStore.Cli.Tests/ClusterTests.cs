@@ -79,7 +79,7 @@ public sealed class ClusterTests : IAsyncLifetime
             .AssertSuccess()
             .Output;
         Assert.StartsWith("added member 100 at http://127.0.0.1:2390", output, StringComparison.Ordinal);
-        Assert.Contains("paxosctl init --join", output, StringComparison.Ordinal);
+        Assert.Contains("paxosctl init --add", output, StringComparison.Ordinal);
         Assert.Contains(then, output, StringComparison.Ordinal);
         Assert.Equal(
             "100 - http://127.0.0.1:2390 - no no",

@@ -4,7 +4,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;
 
-/// <summary>Tests <c>paxosctl init</c> and the configuration files. Cluster.Tests installs the folders.</summary>
+/// <summary>Tests <c>paxosctl init</c> and the configuration files. Cluster.Tests deploys them.</summary>
 public sealed class InitTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();
@@ -29,16 +29,42 @@ public sealed class InitTests : IDisposable
     }
 
     [Fact]
-    public async Task Only_the_first_installation_founds_a_cluster()
+    public async Task No_host_bootstraps_by_itself_and_only_voters_are_initial_members()
     {
-        var first = (await InitAsync("n1=10.0.0.1")).AssertSuccess().Output;
-        var later = (await InitAsync("n2=10.0.0.2", "--join=10.0.0.1")).AssertSuccess().Output;
+        (await InitAsync("n1=10.0.0.1")).AssertSuccess();
+        (await InitAsync("db.r1=10.0.0.2", "--add=standby")).AssertSuccess();
 
-        Assert.Contains("  auto-found = false", await File.ReadAllLinesAsync(_folder.At("hosts/n1/paxosstore.conf")));
-        Assert.Contains("n1/install.sh --new-cluster paxosstore-", first, StringComparison.Ordinal);
-        Assert.DoesNotContain("--new-cluster", later, StringComparison.Ordinal);
-        var found = await Run.Async("offline", "found", "--config-file", _folder.At("hosts/n2/paxosstore.conf"));
-        found.AssertFailure(Ctl.Failure, "install it without --new-cluster");
+        Assert.Equal("false", ReadConfig("n1").Get("auto-found"));
+        Assert.Equal("n1=https://10.0.0.1:2380", ReadConfig("n1").Get("initial-cluster"));
+        var found = await Run.Async("offline", "found", "--config-file", ReadConfig("db.r1").Path);
+        found.AssertFailure(Ctl.Failure, "joins a running cluster");
+    }
+
+    [Theory]
+    [InlineData("paxosstore.backup-kep = 1", "backup-kep is unknown")]
+    [InlineData("paxosstore.backup-keep = many", "backup-keep")]
+    [InlineData("paxosstore.backup-bucket = s3://b", "quotation marks")]
+    [InlineData("backup-keep = 1", "options belong in paxosstore")]
+    [InlineData("paxosstore.auto-found = true", "which deploy sets itself")]
+    [InlineData("members.n2.ui = true", "n2 needs one address")]
+    [InlineData("members.n2.host = db2", "n2 needs /")]
+    [InlineData("members.n1.role = agent", "the role of n1 must be")]
+    [InlineData("paxosstore.key-file = /etc/paxosstore/tls/ca.key", "must reach no host")]
+    public async Task A_mistake_in_the_description_reaches_no_host(string line, string message)
+    {
+        (await InitAsync("n1=10.0.0.1")).AssertSuccess();
+        await EditAsync(text => text + line);
+
+        (await Run.Async("deploy", "--dir", _folder.Path)).AssertFailure(Ctl.Failure, message);
+    }
+
+    [Fact]
+    public async Task A_certificate_without_its_key_reaches_no_host()
+    {
+        (await InitAsync("n1=10.0.0.1")).AssertSuccess();
+        File.Copy(_folder.At("tls/root.key"), _folder.At("tls/n1.key"), overwrite: true);
+
+        (await Run.Async("deploy", "--dir", _folder.Path)).AssertFailure(Ctl.Failure, "is not the key of n1.crt");
     }
 
     [Theory]
@@ -79,14 +105,14 @@ public sealed class InitTests : IDisposable
 
     [Theory]
     [InlineData("root.crt exists", "n2=10.0.0.2")]
-    [InlineData("n1.crt exists", "n2=10.0.0.2", "n1=10.0.0.9", "--join=10.0.0.1")]
-    [InlineData("old exists", "old=10.0.0.2", "--join=10.0.0.1")]
+    [InlineData("n1.crt exists", "n2=10.0.0.2", "n1=10.0.0.9", "--add=voter")]
+    [InlineData("gets its ports", "n2=10.0.0.2", "--add=voter", "--peer-port=2480")]
     [InlineData("specify the address of alice", "alice")]
-    [InlineData("is the name of a user", "root=10.0.0.2", "--join=10.0.0.1")]
-    [InlineData("two members have the address 10.0.0.1", "n2=10.0.0.1", "--join=10.0.0.1")]
+    [InlineData("is the name of a user", "root=10.0.0.2", "--add=voter")]
+    [InlineData("two members have the address 10.0.0.1", "n2=10.0.0.1", "--add=voter")]
     [InlineData("nobody can connect to 0.0.0.0", "n2=0.0.0.0")]
     [InlineData("nobody can connect to *.example.com", "n2=*.example.com")]
-    [InlineData("omit the scheme and the port", "n2=10.0.0.2", "--join=https://10.0.0.1:2380")]
+    [InlineData("omit the scheme and the port", "n2=https://10.0.0.1:2380")]
     [InlineData("must differ", "n2=10.0.0.2", "--from-etcd", "--client-port=2379")]
     [InlineData("need --from-etcd", "n2=10.0.0.2", "--etcd-port=2379")]
     [InlineData("can't load missing/ca.crt", "n2=10.0.0.2", "--from-etcd", "--etcd-tls=missing")]
@@ -94,7 +120,6 @@ public sealed class InitTests : IDisposable
     public async Task A_refusal_changes_no_file(string message, params string[] arguments)
     {
         (await InitAsync("n1=10.0.0.1")).AssertSuccess();
-        Directory.CreateDirectory(_folder.At("hosts/old"));
         var before = ReadAll();
 
         var run = await InitAsync(arguments);
@@ -113,7 +138,7 @@ public sealed class InitTests : IDisposable
         Assert.Contains("  take-over-client-urls = \"http://10.0.0.1:2379,http://127.0.0.1:2379\"", lines);
         Assert.Contains("  advertise-client-urls = \"http://10.0.0.1:2479\"", lines);
         Assert.Contains("  initial-cluster = \"n1=https://10.0.0.1:2480\"", lines);
-        Assert.DoesNotContain("  client-cert-auth = true", lines);
+        Assert.Null(ReadConfig("n1").Get("client-cert-auth"));
         Assert.DoesNotContain(
             "cert",
             await File.ReadAllTextAsync(_folder.At("paxosctl.conf")),
@@ -144,7 +169,7 @@ public sealed class InitTests : IDisposable
     public async Task No_option_lets_a_new_member_drop_the_certificates_that_the_others_require()
     {
         var etcd = await InitBesideEtcdAsync();
-        string[] join = ["--join=10.0.0.1", "--from-etcd"];
+        string[] join = ["--add=voter", "--from-etcd"];
         File.Delete(Path.Combine(etcd, "client.crt"));
 
         (await InitAsync(["n2=10.0.0.2", .. join])).AssertFailure(Ctl.Usage, "add --from-etcd and --etcd-tls");
@@ -152,45 +177,43 @@ public sealed class InitTests : IDisposable
         Assert.Equal("/etc/paxosstore/tls/etcd-ca.crt", ReadConfig("n2").Get("trusted-ca-file"));
 
         // The cluster leaves etcd's CA.
-        await EditAsync("n1", text => text.Replace("etcd-server", "n1").Replace("etcd-ca", "ca"));
+        await EditAsync(text => text.Replace("etcd-server-", "").Replace("etcd-ca", "ca"));
         (await InitAsync(["n3=10.0.0.3", .. join])).AssertSuccess();
         Assert.Equal("/etc/paxosstore/tls/ca.crt", ReadConfig("n3").Get("trusted-ca-file"));
         Assert.Equal("https://10.0.0.3:2479", ReadConfig("n3").Get("listen-client-urls"));
-
-        Directory.Delete(_folder.At("hosts"), recursive: true);
-        (await InitAsync(["n4=10.0.0.4", .. join])).AssertFailure(Ctl.Failure, "no folder shows");
     }
 
     [Fact]
-    public async Task A_new_member_gets_the_ports_and_the_options_of_the_member_that_it_joins()
+    public async Task A_new_member_gets_the_ports_and_the_options_that_all_share()
     {
         (await InitAsync("n1=10.0.0.1", "n2=10.0.0.2", "--from-etcd")).AssertSuccess();
         const string Added = """
             paxosstore.consul = true
             paxosstore.backup-recipients = [age1a, age1b]
-            paxosstore.listen-metrics-urls = "http://10.0.0.2:2381"
+            paxosstore.listen-metrics-urls = "http://{listen}:2381"
+            members.n2.consul = false
             paxosstore.initial-cluster-token = "a \"b\" ä"
             """;
-        await EditAsync("n2", text => text + Added);
-        await File.WriteAllTextAsync(_folder.At("hosts/n2/paxosstore.env"), "A=1");
+        await EditAsync(text => text + Added);
+        await File.WriteAllTextAsync(_folder.At("paxosstore.env"), "A=1");
 
-        (await InitAsync("n3=10.0.0.3", "--join=10.0.0.2,10.0.0.1")).AssertSuccess();
+        (await InitAsync("n3=10.0.0.3", "--add=voter")).AssertSuccess();
 
         var config = ReadConfig("n3");
-        Assert.Equal("https://10.0.0.2:2480,https://10.0.0.1:2480", config.Get("join"));
+        Assert.EndsWith(",n3=https://10.0.0.3:2480", config.Get("initial-cluster"), StringComparison.Ordinal);
         Assert.Equal("http://10.0.0.3:2479", config.Get("listen-client-urls"));
         Assert.Equal("http://10.0.0.3:2379,http://127.0.0.1:2379", config.Get("take-over-client-urls"));
         Assert.Equal("http://10.0.0.3:2381", config.Get("listen-metrics-urls"));
         Assert.Equal(("true", "age1a,age1b"), (config.Get("consul"), config.Get("backup-recipients")));
         Assert.Equal("a \"b\" ä", config.Get("initial-cluster-token"));
-        Assert.Null(config.Get("initial-cluster"));
+        Assert.Equal("false", ReadConfig("n2").Get("consul"));
         Assert.Equal("A=1", await File.ReadAllTextAsync(_folder.At("hosts/n3/paxosstore.env")));
     }
 
     [Fact]
-    public async Task A_new_member_needs_the_CA_of_its_cluster()
+    public async Task A_new_member_needs_the_directory_of_its_cluster()
     {
-        (await InitAsync("n4=10.0.0.4", "--join=10.0.0.1")).AssertFailure(Ctl.Failure, "ca.crt is missing");
+        (await InitAsync("n4=10.0.0.4", "--add=voter")).AssertFailure(Ctl.Failure, "cluster.conf is missing");
 
         Assert.Empty(Directory.GetFileSystemEntries(_folder.Path));
     }
@@ -234,13 +257,18 @@ public sealed class InitTests : IDisposable
     private ConfigFile ReadConfig(string name) =>
         ConfigFile.Read(_folder.At($"hosts/{name}/paxosstore.conf"), "paxosstore");
 
-    private async Task EditAsync(string name, Func<string, string> edit)
+    private async Task EditAsync(Func<string, string> edit)
     {
-        var file = ReadConfig(name).Path;
+        var file = _folder.At("cluster.conf");
         await File.WriteAllTextAsync(file, edit(await File.ReadAllTextAsync(file)));
     }
 
-    private Task<Run> InitAsync(params string[] arguments) => Run.Async(["init", .. arguments, "--dir", _folder.Path]);
+    /// <summary>Runs init, and after a success writes each host's files to the directory hosts.</summary>
+    private async Task<Run> InitAsync(params string[] arguments)
+    {
+        var run = await Run.Async(["init", .. arguments, "--dir", _folder.Path]);
+        return run.Code == Ctl.Success ? await Run.Async("render", _folder.At("hosts"), "--dir", _folder.Path) : run;
+    }
 
     private string[] ReadAll() =>
         [.. Directory.GetFiles(_folder.Path, "*", SearchOption.AllDirectories).Order().Select(File.ReadAllText)];

@@ -118,7 +118,7 @@ internal static class MemberCommands
             added member {added.Id:x} at {url}; {role}
 
             Start it with an empty data directory. Its configuration must name a running member, in
-            'initial-cluster' or in 'join'; 'paxosctl init --join' writes the folder of a new member.
+            'initial-cluster' or in 'join'; 'paxosctl init --add' and 'paxosctl deploy' see to that.
 
             {promotion}
             """,

@@ -199,7 +199,7 @@ internal static class SnapshotCommands
 
     private static async Task<int> ListAsync(CommandContext context)
     {
-        var identities = await BackupSource.ReadIdentitiesAsync(context);
+        var identities = BackupSource.ReadIdentities(context);
         ListedBackup[] backups = [.. await BackupListing.ListAsync(context, context.Get(Place), identities)];
         if (backups.Length == 0)
         {

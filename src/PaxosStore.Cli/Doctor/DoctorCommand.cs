@@ -40,7 +40,7 @@ internal static class DoctorCommand
                 + "finds a problem, and 3 if it finds none but could not make a check."
         );
 
-    private static async Task<int> RunAsync(CommandContext context)
+    internal static async Task<int> RunAsync(CommandContext context)
     {
         var skipped = context.Get(Skip) ?? [];
         var bundle = context.Get(BundleFile);

@@ -44,7 +44,7 @@ internal static class EtcdSettings
         {
             lines.Add(
                 "the members may admit certificates that etcd refuses: if etcd has client-crl-file, append that list "
-                    + "to tls/ca.crl and run 'paxosctl tls deploy'; also compare client-cert-allowed-hostname"
+                    + "to tls/ca.crl and run 'paxosctl deploy'; also compare client-cert-allowed-hostname"
             );
         }
 

@@ -14,7 +14,7 @@ internal static class FoundCommand
             Run,
             [.. MemberDirectory.Options],
             "A member with 'auto-found = false' founds a cluster only after this command. Run it for every member in "
-                + "initial-cluster, and start them; 'install.sh --new-cluster' does both. Never run it for a member "
+                + "initial-cluster, and start them; the first 'deploy' does both. Never run it for a member "
                 + "that has lost its disk: that one replaces itself."
         );
 
@@ -25,7 +25,7 @@ internal static class FoundCommand
         {
             throw new CtlException(
                 $"{config.Path} has 'join', so this member joins a running cluster and founds none: start it without "
-                    + "this command, or install it without --new-cluster"
+                    + "this command"
             );
         }
 

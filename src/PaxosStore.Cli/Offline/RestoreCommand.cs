@@ -29,11 +29,11 @@ internal static class RestoreCommand
         "Discard writes that are in etcd's WAL but not in its database."
     );
 
-    private static readonly Option<bool> Replace = Symbols.Switch(
+    internal static readonly Option<bool> Replace = Symbols.Switch(
         "--replace",
         "Take the place of the cluster that wrote the backup. Its members are fenced when they meet the new ones."
     );
-    private static readonly Option<bool> Copy = Symbols.Switch(
+    internal static readonly Option<bool> Copy = Symbols.Switch(
         "--copy",
         "Make another store, as for a restore drill. It and the original never disturb each other."
     );

@@ -3,6 +3,7 @@ using System.CommandLine.Help;
 using System.CommandLine.Parsing;
 using System.Reflection;
 using PaxosStore.Cli.Commands;
+using PaxosStore.Cli.Deploy;
 using PaxosStore.Cli.Doctor;
 using PaxosStore.Cli.History;
 using PaxosStore.Cli.Migration;
@@ -72,6 +73,8 @@ internal static class CommandTree
                 "Installation",
                 [
                     InitCommand.Create(),
+                    DeployCommand.Create(),
+                    RenderCommand.Create(),
                     MigrateCommands.Create(),
                     ConsulCommands.Create(),
                     CompletionCommands.Create(),

@@ -30,6 +30,6 @@ internal sealed record ConfigFile(string Path, IReadOnlyDictionary<string, strin
     /// <summary>Returns the text of a key, or null if it is missing or empty.</summary>
     internal string? Get(string key) => Values.GetValueOrDefault(key) is { Length: > 0 } value ? value : null;
 
-    private static string? GetText(HoconValue value) =>
+    internal static string? GetText(HoconValue value) =>
         value.IsArray() ? string.Join(',', value.GetStringList()) : value.GetString();
 }

@@ -17,8 +17,8 @@ internal sealed record EtcdSite(int Port, string? TlsDirectory)
     /// <summary>The file that trusts both etcd's CA and that of <c>init</c>.</summary>
     internal const string Authorities = "etcd-ca.crt";
 
-    /// <summary>The name of the server certificate in a host's folder.</summary>
-    internal const string Server = "etcd-server";
+    /// <summary>The start of the name of a server certificate. The name of its member follows.</summary>
+    internal const string ServerPrefix = "etcd-server-";
 
     /// <summary>The name of the certificate with which paxosctl calls etcd.</summary>
     internal const string Client = "etcd-client";
@@ -44,9 +44,6 @@ internal sealed record EtcdSite(int Port, string? TlsDirectory)
         "If etcd serves TLS: its ca.crt, NAME.crt and NAME.key for each member's host, and client.crt and client.key "
             + "if it requires certificates of its clients."
     );
-
-    /// <summary>Gets the options that give a member the certificate of an etcd.</summary>
-    internal static string CertificateOptions => $"{FromEtcd.Name} and {EtcdTls.Name}";
 
     internal static Option[] Options => [FromEtcd, EtcdPort, EtcdTls];
 
@@ -90,12 +87,12 @@ internal sealed record EtcdSite(int Port, string? TlsDirectory)
         }
     }
 
-    /// <summary>Writes a member's files into its folder, so that a lost host comes back with them.</summary>
-    internal void WriteHostFiles(Subject member, string hostTls)
+    /// <summary>Copies the certificate and the key of the etcd on a member's host into the CA's directory.</summary>
+    internal void WriteHostFiles(Subject member, string tls)
     {
         if (TlsDirectory is not null)
         {
-            Copy(member.Name, Path.Combine(hostTls, Server));
+            Copy(member.Name, Path.Combine(tls, ServerPrefix + member.Name));
         }
     }
 

@@ -4,16 +4,15 @@ using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Snapshots;
 using PaxosStore.Cli.Tls;
-using PaxosStore.Formats;
 using PaxosStore.Formats.Age;
 
 namespace PaxosStore.Cli.Setup;
 
-/// <summary>Writes everything that the hosts of a cluster need.</summary>
+/// <summary>Writes the directory that describes a cluster, or adds hosts to it.</summary>
 internal static class InitCommand
 {
     private const string RootUser = CertificateAuthority.RootUser;
-    private const string BackupKeyName = "backup.key";
+    private const string BackupKeyName = ClusterDirectory.BackupKeyName;
     private const int DefaultClientPort = 2379;
     private const int DefaultPeerPort = 2380;
 
@@ -25,25 +24,14 @@ internal static class InitCommand
         Description = "A member and its address or host name. Further ones go only into its certificate.",
         Arity = ArgumentArity.OneOrMore,
     };
-    private static readonly Option<string> Folder = Symbols.Text(
-        "--dir",
-        "DIR",
-        "Directory for the files (default: the current one)."
-    );
-    private static readonly Option<string> Join = Symbols.Text(
-        "--join",
-        "HOST,...",
-        "Hosts of a running cluster, to which the members add themselves. The directory must have its CA. The members "
-            + "get the ports, the TLS settings and the options in the folder of the first host."
-    );
-    private static readonly Option<bool> Agent = Symbols.Switch(
-        "--agent",
-        "Prepare hosts for the Consul agent instead of members. NAME is the node, and --join names the members."
-    );
+    private static readonly Option<string> Add = new Option<string>("--add")
+    {
+        Description = "Add the hosts to the directory's cluster, in this role. An agent's NAME is its node in Consul.",
+    }.AcceptOnlyFromAmong([.. Enum.GetValues<HostRole>().Select(ClusterFile.NameOf)]);
     private static readonly Option<string> Bucket = Symbols.Text(
         "--backup-bucket",
         "ADDRESS",
-        $"Upload encrypted backups to s3://BUCKET/FOLDER. The key is {BackupKeyName}, which the command creates."
+        $"Upload encrypted backups to s3://BUCKET/FOLDER. The key is {BackupKeyName}, which is created if missing."
     );
     private static readonly Option<string> Recipient = Symbols.Text(
         "--backup-recipient",
@@ -56,13 +44,12 @@ internal static class InitCommand
     internal static CtlCommand Create() =>
         CtlCommand.Offline(
             "init",
-            "Write a folder for each host of a cluster: certificates, configuration and systemd unit.",
+            "Describe a cluster in a directory: its hosts, options and certificates.",
             Run,
             [
                 Members,
-                Folder,
-                Join,
-                Agent,
+                ClusterDirectory.Option,
+                Add,
                 Bucket,
                 Recipient,
                 ClientPort,
@@ -70,87 +57,26 @@ internal static class InitCommand
                 TlsCommands.Days,
                 .. EtcdSite.Options,
             ],
-            "Example: paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n\nThe command writes tls/ with a CA that is "
-                + "valid for ten years, hosts/NAME/ for each member, and paxosctl.conf. It replaces no file. Run it "
-                + "on a machine that is not a member, and keep the directory private."
+            "Example: paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3\n\nThe command writes cluster.conf, "
+                + "paxosctl.conf, and tls/ with a CA that is valid for ten years. It touches no host: 'paxosctl "
+                + "deploy' does that. Run it on a machine that is not a member, and keep the directory private."
         );
 
     private static Task<int> Run(CommandContext context)
     {
-        if (context.Get(Agent))
-        {
-            var servers = context.Get(Join)
-                ?? throw new UsageException($"{Agent.Name} needs the members in {Join.Name}");
-            var nodes = Subject.ParseAll(context.Get(Members));
-            AgentSetup.Run(context, context.Get(Folder) ?? ".", nodes, Subject.ParseHosts(servers));
-            return Task.FromResult(Ctl.Success);
-        }
-
-        var directory = Path.GetFullPath(context.Get(Folder) ?? ".");
-        var tls = Path.Combine(directory, HostFolder.TlsName);
-        var clientFile = Path.Combine(directory, Installation.ClientFileName);
-        var layout = ReadLayout(context, directory);
-        var isNew = layout.Join.Count == 0;
-        Subject[] subjects = isNew ? [.. layout.Members, new Subject(RootUser, [])] : [.. layout.Members];
-        string[] folders = [.. layout.Members.Select(member => HostFolder.GetPath(directory, member.Name))];
-
-        var advice = isNew
-            ? "choose another --dir for a new cluster, or add a member with --join"
-            : "choose another name, or delete the files with this one";
-        CertificateAuthority.RequireUnused(tls, subjects, advice);
-        var needsKey = isNew && layout is { Bucket: not null, Recipient: null };
-        var keyFile = needsKey ? Path.Combine(directory, BackupKeyName) : null;
-        string?[] files = isNew ? [.. folders, clientFile, keyFile] : [.. folders];
-        if (Array.Find(files, Path.Exists) is { } existing)
-        {
-            throw new CtlException($"{existing} exists, so nothing was written: {advice}");
-        }
-
-        var needed = HostFolder.SharedFiles.Append("ca.key").Select(name => Path.Combine(tls, name));
-        if (!isNew && needed.FirstOrDefault(file => !File.Exists(file)) is { } missing)
-        {
-            throw new CtlException($"{missing} is missing: specify the directory of the first 'init' with --dir");
-        }
-
-        var authority = isNew ? CertificateAuthority.Create(tls, advice) : new CertificateAuthority(tls);
-        foreach (var subject in subjects)
-        {
-            authority.Issue(subject, TlsCommands.GetDays(context), isMember: layout.Members.Contains(subject));
-        }
-
-        if (keyFile is not null)
-        {
-            layout = layout with { Recipient = BackupKey.Create(keyFile) };
-            context.Output.Warn(BackupKey.Advise(keyFile));
-        }
-
-        if (isNew)
-        {
-            layout.Etcd?.WriteOperatorFiles(tls);
-            Durable.WriteFile(clientFile, layout.FormatClientFile(isForHost: false));
-        }
-
-        foreach (var member in layout.Members)
-        {
-            HostFolder.Write(directory, layout, member);
-        }
-
-        context.Output.Result(
-            DescribeNextSteps(context.Get(Folder) ?? "", layout, clientFile),
-            new JsonObject
-            {
-                ["hosts"] = new JsonArray([.. folders]),
-                ["tls"] = tls,
-                ["config_file"] = clientFile,
-            }
-        );
+        var hosts = ReadHosts(context);
+        var etcd = EtcdSite.Read(context, hosts);
+        var directory = context.Get(Add) is { } role
+            ? Extend(context, hosts, etcd, Enum.Parse<HostRole>(role, ignoreCase: true))
+            : CreateDirectory(context, hosts, etcd);
+        context.Output.Result(DescribeNextSteps(context, directory), new JsonObject { ["directory"] = directory.Path });
         return Task.FromResult(Ctl.Success);
     }
 
-    private static ClusterLayout ReadLayout(CommandContext context, string directory)
+    private static List<Subject> ReadHosts(CommandContext context)
     {
-        var members = Subject.ParseAll(context.Get(Members));
-        if (members.Find(member => member.Hosts.Length == 0) is { } user)
+        var hosts = Subject.ParseAll(context.Get(Members));
+        if (hosts.Find(host => host.Hosts.Length == 0) is { } user)
         {
             throw new UsageException(
                 $"specify the address of {user.Name}, such as {user.Name}=10.0.0.1; 'paxosctl tls issue' adds users"
@@ -158,132 +84,150 @@ internal static class InitCommand
         }
 
         // A member's certificate would sign in as that user.
-        if (members.Exists(member => member.Name.Equals(RootUser, StringComparison.OrdinalIgnoreCase)))
-        {
-            throw new UsageException($"{RootUser} is the name of a user; choose another for the member");
-        }
-
-        var join = context.Get(Join) is { } hosts ? Subject.ParseHosts(hosts) : [];
-        var model = join.Length > 0 ? ModelMember.Find(directory, join) : null;
-        var etcd = EtcdSite.Read(context, members);
-        var hasEtcdAuthority = File.Exists(Path.Combine(directory, HostFolder.TlsName, EtcdSite.Authorities));
-        if (join.Length > 0)
-        {
-            etcd = FollowModel(model, etcd, hasEtcdAuthority);
-        }
-
-        var offset = etcd is null ? 0 : PortOffsetBesideEtcd;
-        var layout = new ClusterLayout(
-            [.. members.Select(member => etcd?.AddNames(member) ?? member)],
-            join,
-            (int)(context.Get(ClientPort) ?? model?.ClientUrl?.Port ?? DefaultClientPort + offset),
-            (int)(context.Get(PeerPort) ?? model?.PeerUrl?.Port ?? DefaultPeerPort + offset),
-            etcd
-        )
-        {
-            Model = model,
-            KnowsEtcdAuthority = join.Length > 0 ? hasEtcdAuthority : etcd?.TlsDirectory is not null,
-            Bucket = context.Get(Bucket) is { } bucket ? BackupListing.ParseAddress(bucket) : null,
-            Recipient = context.Get(Recipient) is { } key ? ParseRecipient(key) : null,
-        };
-        if (
-            layout is { Join.Count: > 0, Bucket: not null, Recipient: null }
-            && model?.Config.Get("backup-recipients") is null
-        )
-        {
-            throw new UsageException($"a new member needs the backup-recipients of the others: add {Recipient.Name}");
-        }
-
-        if (layout.Hosts.FirstOrDefault(host => host is "0.0.0.0" or "::" or ['*', ..]) is { } wildcard)
-        {
-            throw new UsageException($"nobody can connect to {wildcard}; begin with the address of one host");
-        }
-
-        var sharing = layout.Hosts.CountBy(host => host, StringComparer.OrdinalIgnoreCase);
-        if (sharing.FirstOrDefault(host => host.Value > 1).Key is { } shared)
-        {
-            throw new UsageException($"two members have the address {shared}; each needs its own");
-        }
-
-        var taken = layout.TakeOverPort;
-        return layout.ClientPort != layout.PeerPort && layout.ClientPort != taken && layout.PeerPort != taken
-            ? layout
-            : throw new UsageException($"{ClientPort.Name}, {PeerPort.Name} and the port of an etcd must differ");
+        return hosts.Exists(host => host.Name.Equals(RootUser, StringComparison.OrdinalIgnoreCase))
+            ? throw new UsageException($"{RootUser} is the name of a user; choose another for the member")
+            : hosts;
     }
 
-    /// <summary>
-    /// Returns the etcd whose certificates the joining members need, or null. The model decides, not the options: one
-    /// member without TLS would open the whole cluster.
-    /// </summary>
-    private static EtcdSite? FollowModel(ModelMember? model, EtcdSite? etcd, bool hasEtcdAuthority) =>
-        model switch
+    private static ClusterTemplate ReadTemplate(CommandContext context, EtcdSite? etcd)
+    {
+        var offset = etcd is null ? 0 : PortOffsetBesideEtcd;
+        var client = context.Get(ClientPort) ?? DefaultClientPort + offset;
+        var peer = context.Get(PeerPort) ?? DefaultPeerPort + offset;
+        if (client == peer || client == etcd?.Port || peer == etcd?.Port)
         {
-            null when etcd is not null || hasEtcdAuthority => throw new CtlException(
-                "no folder shows the ports and the TLS settings that this cluster has from etcd: copy a member's "
-                    + $"{Installation.ServerFile} into {HostFolder.ParentName}/NAME"
-            ),
-            not { HasEtcdCertificate: true } => null,
-            _ when etcd?.TlsDirectory is not null => etcd,
-            _ => throw new UsageException(
-                $"{model.Config.Path} serves a certificate of etcd's CA: add {EtcdSite.CertificateOptions} with one "
-                    + "for each new member"
-            ),
-        };
+            throw new UsageException($"{ClientPort.Name}, {PeerPort.Name} and the port of an etcd must differ");
+        }
+
+        return new ClusterTemplate(
+            client,
+            peer,
+            etcd,
+            context.Get(Bucket) is { } bucket ? BackupListing.ParseAddress(bucket) : null,
+            context.Get(Recipient) is { } key ? ParseRecipient(key) : null
+        );
+    }
+
+    private static ClusterDirectory CreateDirectory(CommandContext context, List<Subject> members, EtcdSite? etcd)
+    {
+        const string Advice = "choose another --dir for a new cluster, or add a member with '--add voter'";
+        var directory = new ClusterDirectory(context.Get(ClusterDirectory.Option) ?? ".");
+        var template = ReadTemplate(context, etcd);
+        var hosts = ClusterFile.Parse(template.Format(members)).Hosts;
+        var tls = directory.PathOf(Installation.TlsName);
+        var root = new Subject(RootUser, []);
+        CertificateAuthority.RequireUnused(tls, [.. members, root], Advice);
+        string[] files = [ClusterDirectory.FileName, Installation.ClientFileName];
+        if (files.Select(directory.PathOf).FirstOrDefault(Path.Exists) is { } existing)
+        {
+            throw new CtlException($"{existing} exists, so nothing was written: {Advice}");
+        }
+
+        if (template is { Bucket: not null, Recipient: null })
+        {
+            template = template with { Recipient = ProvideBackupKey(context, directory) };
+        }
+
+        CertificateAuthority.Create(tls, Advice).Issue(root, TlsCommands.GetDays(context), isMember: false);
+        Issue(context, directory.Authority, members, etcd);
+        etcd?.WriteOperatorFiles(tls);
+        directory.WriteClientFile(hosts);
+        directory.Phase = BootstrapPhase.New;
+
+        // The operator's shell would create the file for all to read.
+        Durable
+            .OpenPrivate(directory.PathOf(Installation.EnvironmentName), FileMode.OpenOrCreate, FileShare.None)
+            .Dispose();
+        Durable.WriteFile(directory.PathOf(ClusterDirectory.FileName), template.Format(members));
+        return directory;
+    }
+
+    /// <summary>After the loss of a site, the key may be all that is left of the directory.</summary>
+    private static AgeRecipient ProvideBackupKey(CommandContext context, ClusterDirectory directory)
+    {
+        var file = directory.PathOf(BackupKeyName);
+        if (File.Exists(file))
+        {
+            return BackupKey.Read(file)[0].Recipient;
+        }
+
+        Durable.CreateDirectory(directory.Path);
+        context.Output.Warn(BackupKey.Advise(file));
+        return BackupKey.Create(file);
+    }
+
+    private static ClusterDirectory Extend(CommandContext context, List<Subject> hosts, EtcdSite? etcd, HostRole role)
+    {
+        if (
+            (context.Get(Bucket) ?? context.Get(Recipient)) is not null
+            || (context.Get(ClientPort) ?? context.Get(PeerPort)) is not null
+        )
+        {
+            throw new UsageException($"a new host gets its ports and its bucket from {ClusterDirectory.FileName}");
+        }
+
+        var directory = ClusterDirectory.Find(context);
+        var holders =
+            role == HostRole.Agent
+                ? hosts.ConvertAll(host => new Subject(HostSpec.AgentPrefix + host.Name, []))
+                : hosts;
+        CertificateAuthority.RequireUnused(
+            directory.Authority.Files.Path,
+            holders,
+            "choose another name, or delete the files with this one"
+        );
+        var text = $"{directory.ReadText().TrimEnd()}\n{ClusterTemplate.FormatHosts(hosts, role)}";
+        var added = ClusterFile.Parse(text).Hosts.First(host => host.Name == holders[0].Name);
+        var certificate = Path.GetFileName(added.Options.GetValueOrDefault("cert-file", ""));
+        if (certificate.StartsWith(EtcdSite.ServerPrefix, StringComparison.Ordinal) && etcd?.TlsDirectory is null)
+        {
+            throw new UsageException(
+                "the members serve certificates of etcd's CA: add --from-etcd and --etcd-tls with one for each new host"
+            );
+        }
+
+        Issue(context, directory.Authority, holders, role == HostRole.Agent ? null : etcd);
+        Durable.WriteFile(directory.PathOf(ClusterDirectory.FileName), text);
+        return directory;
+    }
+
+    private static void Issue(
+        CommandContext context,
+        CertificateAuthority authority,
+        List<Subject> holders,
+        EtcdSite? etcd
+    )
+    {
+        foreach (var holder in holders)
+        {
+            var isMember = holder.Hosts.Length > 0;
+            authority.Issue(etcd?.AddNames(holder) ?? holder, TlsCommands.GetDays(context), isMember);
+            etcd?.WriteHostFiles(holder, authority.Files.Path);
+        }
+    }
 
     private static AgeRecipient ParseRecipient(string text) =>
         AgeRecipient.TryParse(text)
         ?? throw new UsageException($"{Recipient.Name} is invalid; expected a public key that begins with age1");
 
-    private static string DescribeNextSteps(string directory, ClusterLayout layout, string clientFile)
+    private static string DescribeNextSteps(CommandContext context, ClusterDirectory directory)
     {
-        const string Archive = "paxosstore-*.tar.gz";
-        var copies =
-            from member in layout.Members
-            let folder = Format.Quote(HostFolder.GetPath(directory, member.Name))
-            let target = Format.Quote($"root@{ClusterLayout.Bracket(member.Hosts[0])}:")
-            select $"  scp -r {folder} {Archive} {target}";
-        var isNew = layout.Join.Count == 0;
-        var installs = layout.Members.Select(member =>
-            $"  ssh root@{member.Hosts[0]} {member.Name}/install.sh {(isNew ? "--new-cluster " : "")}{Archive}"
-        );
-        var export = $"export {Installation.ClientFileVariable}={Format.Quote(clientFile)}";
-        var last = layout switch
+        var file = directory.PathOf(ClusterDirectory.FileName);
+        var option = context.Get(ClusterDirectory.Option) is { } path ? $" --dir {Format.Quote(path)}" : "";
+        if (context.Get(Add) is not null)
         {
-            { Join.Count: > 0 } => """
-                A new member adds itself without a vote. Unless 'paxosctl member add' came first, promote it once
-                it has caught up:
+            return $"Added the hosts to {file}. Now run 'paxosctl deploy{option}'.";
+        }
 
-                  paxosctl member promote NAME
-                """,
-            { Etcd.Port: var port } => $"""
-                Then rehearse the migration. Add no user, because etcd brings its own:
-
-                  {export}
-                  paxosctl migrate etcd {ClusterLayout.Bracket(layout.Members[0].Hosts[0])}:{port} --dry-run
-                """,
-            _ => $"""
-                Then enable authentication, and check the cluster:
-
-                  {export}
-                  paxosctl user add root
-                  paxosctl auth enable
-                  paxosctl doctor
-                """,
-        };
-        var once = isNew ? "\n\nUse --new-cluster only now. Omit it before a restore, and to replace a lost host." : "";
-        var credentials = layout.Bucket is null
+        var credentials = context.Get(Bucket) is null
             ? ""
-            : $"\nUnless the hosts have a role for the bucket, write its credentials to the file "
-                + $"{HostFolder.EnvironmentName} in each folder.";
-        var origin = layout.Model is { } model ? $"\nThe options are those of {model.Config.Path}." : "";
-        var notes = origin + credentials;
+            : $"\nUnless the hosts have a role for the bucket, put its credentials in {Installation.EnvironmentName}.";
         return $"""
-            Wrote a folder for each host. The directories tls and hosts hold keys, so keep them private.{notes}
-            Copy each folder and the release archive to its host, and install them:
+            {file} describes the cluster. Keep its directory, and keep it private.{credentials}
+            With the release archive or the Debian package in that directory, run:
 
-            {string.Join('\n', copies.Concat(installs))}{once}
-
-            {last}
+              paxosctl deploy{option}
+              export {Installation.ClientFileVariable}={Format.Quote(directory.PathOf(Installation.ClientFileName))}
             """;
     }
 

@@ -1,11 +1,20 @@
 namespace PaxosStore.Cli.Setup;
 
-/// <summary>The paths on a member's host. install.sh and config/paxosstore.service use the same.</summary>
+/// <summary>The paths on a member's host. host.sh and config/paxosstore.service use the same.</summary>
 internal static class Installation
 {
     internal const string ConfigDirectory = "/etc/paxosstore";
     internal const string DataDirectory = "/var/lib/paxosstore/data";
     internal const string BackupDirectory = "/var/backups/paxosstore";
+
+    internal const string Service = "paxosstore";
+    internal const string AgentService = "paxosstore-agent";
+
+    /// <summary>The directory of certificates, on a host and in the directory of <c>init</c>.</summary>
+    internal const string TlsName = "tls";
+
+    /// <summary>The file with the variables of the service, such as the credentials for a bucket.</summary>
+    internal const string EnvironmentName = "paxosstore.env";
 
     internal const string ServerFileName = "paxosstore.conf";
     internal const string ClientFileName = "paxosctl.conf";
@@ -14,6 +23,13 @@ internal static class Installation
 
     internal const string ServerFileVariable = "PAXOSSTORE_CONFIG_FILE";
     internal const string ClientFileVariable = "PAXOSCTL_CONFIG_FILE";
+
+    /// <summary>Returns an embedded script or systemd unit.</summary>
+    internal static string ReadResource(string name)
+    {
+        using var resource = new StreamReader(typeof(Installation).Assembly.GetManifestResourceStream(name)!);
+        return resource.ReadToEnd().ReplaceLineEndings("\n");
+    }
 
     /// <summary>Names the installed configuration files in the variables that are not set.</summary>
     internal static void AddDefaults(Dictionary<string, string> environment)

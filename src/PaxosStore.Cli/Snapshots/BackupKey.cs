@@ -20,6 +20,19 @@ internal static class BackupKey
         return identity.Recipient;
     }
 
+    /// <exception cref="CtlException">The file has no key.</exception>
+    internal static IReadOnlyList<AgeIdentity> Read(string file)
+    {
+        try
+        {
+            return AgeIdentity.ParseFile(File.ReadAllText(file));
+        }
+        catch (FormatException e)
+        {
+            throw new CtlException($"{file} is no private key: {e.Message}");
+        }
+    }
+
     internal static string Advise(string file) =>
         $"Only {file} can decrypt the backups. Keep it in two places that outlive the site,\n"
         + "such as a password manager and a safe, and never on a member's host or in the bucket.";

@@ -53,7 +53,7 @@ internal static class BackupSource
     /// <exception cref="IOException">The bucket can't be read.</exception>
     internal static async Task<SnapshotFile> OpenAsync(CommandContext context, string source)
     {
-        var identities = await ReadIdentitiesAsync(context);
+        var identities = ReadIdentities(context);
         var file = await OpenAsync(context, await ChooseAsync(context, source, identities), identities);
         var expectsEncryption = identities.Count > 0 || BucketAddress.HasScheme(source);
         if (expectsEncryption && !file.IsEncrypted && !context.Get(AllowPlaintext))
@@ -99,7 +99,7 @@ internal static class BackupSource
     }
 
     /// <summary>Returns the keys of <see cref="Identity"/>, or none.</summary>
-    internal static async Task<IReadOnlyList<AgeIdentity>> ReadIdentitiesAsync(CommandContext context)
+    internal static IReadOnlyList<AgeIdentity> ReadIdentities(CommandContext context)
     {
         var path = context.GetSetting(Identity);
         if (path?.Contains("AGE-SECRET-KEY-", StringComparison.OrdinalIgnoreCase) == true)
@@ -107,14 +107,7 @@ internal static class BackupSource
             throw new UsageException($"{Identity.Name} takes the path of a file, and not the key itself");
         }
 
-        try
-        {
-            return path is null ? [] : AgeIdentity.ParseFile(await File.ReadAllTextAsync(path, context.Cancellation));
-        }
-        catch (FormatException e)
-        {
-            throw new CtlException($"{path} is no private key: {e.Message}");
-        }
+        return path is null ? [] : BackupKey.Read(path);
     }
 
     /// <summary>Returns the source itself, or else the backup that is meant in a folder.</summary>

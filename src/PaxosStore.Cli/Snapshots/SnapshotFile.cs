@@ -180,6 +180,13 @@ internal sealed class SnapshotFile : IDisposable
     internal async Task CopyAsync(string target, CancellationToken cancellation)
     {
         await using var copy = Durable.Create(target);
+        await CopyAsync(copy, cancellation);
+        Durable.Flush(copy);
+    }
+
+    /// <summary>Writes the database and its hash to a stream.</summary>
+    internal async Task CopyAsync(Stream copy, CancellationToken cancellation)
+    {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         var buffer = new byte[1 << 20];
         for (long at = 0; at < ImageBytes; )
@@ -192,7 +199,6 @@ internal sealed class SnapshotFile : IDisposable
         }
 
         await copy.WriteAsync(hash.GetHashAndReset(), cancellation);
-        Durable.Flush(copy);
     }
 
     public void Dispose()

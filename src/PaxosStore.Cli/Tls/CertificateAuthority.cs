@@ -17,6 +17,9 @@ internal sealed class CertificateAuthority(string directory)
     /// <summary>The user whose certificate paxosctl uses, on every host too.</summary>
     internal const string RootUser = "root";
 
+    // In the history of a holder: the serials to revoke once its new certificate works.
+    private const string PendingFile = "to-revoke";
+
     private const string ServerAuth = "1.3.6.1.5.5.7.3.1";
     private const string ClientAuth = "1.3.6.1.5.5.7.3.2";
 
@@ -160,7 +163,8 @@ internal sealed class CertificateAuthority(string directory)
 
     /// <summary>
     /// Revokes all certificates that holders have had, because a renewal keeps the key. The cluster can't work without
-    /// those of root and of its members, so they get new ones. The files of the others are deleted.
+    /// those of root and of its members, so they get new ones, and their old ones wait for <see cref="RevokePending"/>.
+    /// The files of the others are deleted.
     /// </summary>
     /// <param name="names">The holders.</param>
     /// <param name="days">The days of validity of new certificates.</param>
@@ -169,34 +173,68 @@ internal sealed class CertificateAuthority(string directory)
     /// <exception cref="CtlException">A name is unknown, or its CA's key is missing. No file has changed.</exception>
     internal IssuedCertificate[] Revoke(IReadOnlyList<string> names, long days, bool keepsMembers)
     {
+        // This proves that the second step will be possible too.
+        SignRevocations(names, (_, _) => true);
+        var isKept = names.ToLookup(name =>
+            Files.Has($"{name}.crt") && (name == RootUser || (keepsMembers && Describe(name).IsMember))
+        );
+        foreach (var name in isKept[true].Except(ListPending()))
+        {
+            var history = GetHistory(name);
+            history.WritePrivate(PendingFile, string.Join('\n', history.ListNames().Append(Describe(name).Serial)));
+        }
+
+        Files.WriteRevocations(SignRevocations(isKept[false], (_, _) => true));
+        RevokePending([.. ListPending().Intersect(isKept[false])]);
+        foreach (var name in isKept[false])
+        {
+            Array.ForEach(Extensions, extension => File.Delete(Files.PathOf(name + extension)));
+        }
+
+        return ReplacePending(days);
+    }
+
+    /// <summary>Returns the holders whose old certificates are still to be revoked.</summary>
+    internal string[] ListPending() => [.. Files.ListNames().Where(name => GetHistory(name).Has(PendingFile))];
+
+    /// <summary>Gives a new key to each holder whose present certificate is to be revoked.</summary>
+    internal IssuedCertificate[] ReplacePending(long days) =>
+        [.. ListPending().Where(name => IsPending(name, Describe(name).Serial)).Select(name => Replace(name, days))];
+
+    /// <summary>Completes <see cref="Revoke"/> for holders whose new certificates are known to work.</summary>
+    internal void RevokePending(string[] names)
+    {
+        Files.WriteRevocations(SignRevocations(names, IsPending));
+        Array.ForEach(names, name => File.Delete(GetHistory(name).PathOf(PendingFile)));
+    }
+
+    private bool IsPending(string name, string serial) =>
+        GetHistory(name).Read(PendingFile).Split('\n').Contains(serial);
+
+    /// <summary>Returns the revocation lists with more certificates, which are selected by holder and serial.</summary>
+    private List<byte[]> SignRevocations(IEnumerable<string> names, Func<string, string, bool> isRevoked)
+    {
         Files.ReadRevocations();
         var trusted = ListTrusted();
-        var certificates = names.SelectMany(LoadHistory).ToList();
+        var all = names.SelectMany(LoadHistory, (name, certificate) => (name, certificate)).ToList();
         try
         {
             var lists = RevocationList.Split(File.ReadAllBytes(Files.PathOf(PemDirectory.Revocations)));
-            foreach (var issued in certificates.GroupBy(c => c.Issuer).Where(issued => trusted.Contains(issued.Key)))
+            var byIssuer =
+                from held in all
+                where trusted.Contains(held.certificate.Issuer) && isRevoked(held.name, held.certificate.SerialNumber)
+                group held.certificate by held.certificate.Issuer;
+            foreach (var issued in byIssuer)
             {
                 using var signer = Rotation.OpenSigner(issued.Key);
                 lists = signer.Revoke(lists, issued);
             }
 
-            // This order leaves no revoked certificate for root in the directory after a crash.
-            var isKept = names.ToLookup(name =>
-                Files.Has($"{name}.crt") && (name == RootUser || (keepsMembers && Describe(name).IsMember))
-            );
-            IssuedCertificate[] replaced = [.. isKept[true].Select(name => Replace(name, days))];
-            Files.WriteRevocations(lists);
-            foreach (var name in isKept[false])
-            {
-                Array.ForEach(Extensions, extension => File.Delete(Files.PathOf(name + extension)));
-            }
-
-            return replaced;
+            return lists;
         }
         finally
         {
-            certificates.ForEach(certificate => certificate.Dispose());
+            all.ForEach(held => held.certificate.Dispose());
         }
     }
 

@@ -1,8 +1,7 @@
 using System.CommandLine;
-using System.ComponentModel;
 using System.Diagnostics;
 using PaxosStore.Cli.Connections;
-using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Deploy;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Kv;
@@ -12,29 +11,64 @@ namespace PaxosStore.Cli.Tls;
 /// <summary>Brings the files of the CA's directory to the members, and checks that the members use them.</summary>
 internal sealed class MemberFiles(CommandContext context, CertificateAuthority authority)
 {
-    internal const string Target = $"{Installation.ConfigDirectory}/{HostFolder.TlsName}";
+    internal const string Target = $"{Installation.ConfigDirectory}/{Installation.TlsName}";
 
     internal static readonly Option<bool> NoCopy = Symbols.Switch(
         "--no-copy",
-        "Run no scp. List the files that the members lack, for your own way of copying."
+        "Run no ssh. List the files that the members lack, for your own way of copying."
     );
 
     // A member reads its files every second.
     private static readonly TimeSpan ReloadTime = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan CopyTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.25);
 
     private readonly PemDirectory _files = authority.Files;
 
+    /// <summary>Returns the files in the CA's directory that a member's host gets.</summary>
+    internal static IEnumerable<string> ListFiles(PemDirectory files, string member)
+    {
+        string[] shared = [PemDirectory.Authorities, PemDirectory.Revocations, EtcdSite.Authorities];
+        string[] holders = [CertificateAuthority.RootUser, member];
+        return shared.Concat(holders.SelectMany(name => (string[])[$"{name}.crt", $"{name}.key"])).Where(files.Has);
+    }
+
     /// <summary>Returns the names of the members, once all of them use the directory's files.</summary>
+    /// <remarks>
+    /// A replaced certificate is revoked in a second round, once its successor works. Suppose that n2 is down, and the
+    /// copy to n3 fails: if n1 refused the old certificate of n3 at once, the cluster would have no quorum.
+    /// </remarks>
     /// <exception cref="CtlException">A member does not use them. The others have got them.</exception>
     internal async Task<string[]> DeployAsync()
     {
-        var members = await CheckAsync();
-        RequireMatchingKeys([.. members.Select(member => member.Name), CertificateAuthority.RootUser]);
-        HostFolder.UpdateAll(_files.Path);
+        authority.ReplacePending(TlsCommands.GetDays(context));
+        var (members, problems) = await DistributeAsync();
+        var proven = Array.FindAll(authority.ListPending(), name =>
+            members.All(member => member.Name != name || FindDifference(member) is null)
+        );
+        if (proven.Length > 0)
+        {
+            authority.RevokePending(proven);
+            (members, problems) = await DistributeAsync();
+        }
 
-        // A member on this machine reads its folder. No status shows root's files, so every other host gets a copy.
+        problems.AddRange(
+            authority.ListPending().Select(name => $"\n  {name}: its old certificate is not revoked yet")
+        );
+        return problems.Count == 0
+            ? Array.ConvertAll(members, member => member.Name)
+            : throw new CtlException(
+                $"not all members use the files of {_files.Path}. Repair their hosts, or remove a member that is lost:"
+                    + string.Concat(problems)
+            );
+    }
+
+    /// <summary>Copies the files, and returns what is wrong once the members have had time to read them.</summary>
+    private async Task<(Member[] Members, List<string> Problems)> DistributeAsync()
+    {
+        var members = await CheckAsync();
+        _files.RequireMatchingKeys([.. members.Select(member => member.Name), CertificateAuthority.RootUser]);
+
+        // A member on this machine reads the directory. No status shows root's files, so every other host gets a copy.
         // All go at once, so that a host that hangs does not keep a member from its new key.
         var copies = members
             .Where(member => IsEntitled(member) && !member.PeerUrl.IsLoopback && !context.Get(NoCopy))
@@ -49,17 +83,9 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
                 .Select(member => DescribeProblem(member, failures[member.Name].FirstOrDefault()))
                 .OfType<string>()
                 .ToList();
-            if (problems.Count == 0)
+            if (problems.Count == 0 || isLastRound)
             {
-                return Array.ConvertAll(members, member => member.Name);
-            }
-
-            if (isLastRound)
-            {
-                throw new CtlException(
-                    $"not all members use the files of {_files.Path}. Copy them, or remove a member that is lost:"
-                        + string.Concat(problems)
-                );
+                return (members, problems);
             }
         }
     }
@@ -70,7 +96,11 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
     {
         context.Cluster.Reset();
         var members = await AskAsync();
-        Array.ForEach(members, RequireNothingLost);
+        foreach (var status in members.Select(member => member.Answer?.Seen?.Own).OfType<MemberStatus>())
+        {
+            RequireNothingLost(status);
+        }
+
         return members;
     }
 
@@ -111,7 +141,7 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
     }
 
     /// <summary>An older copy of the directory would bring revoked certificates back, or lock clients out.</summary>
-    private void RequireNothingLost(Member member)
+    internal void RequireNothingLost(MemberStatus member)
     {
         var rotation = authority.Rotation;
         var known = ListTrustFiles().SelectMany(names => names).ToHashSet();
@@ -120,7 +150,7 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
             known.UnionWith(rotation.OldNames);
         }
 
-        if (member.Answer?.Seen?.Own.PeerTls is { } peerPort && rotation.IsBehind(peerPort))
+        if (member.PeerTls is { } peerPort && rotation.IsBehind(peerPort))
         {
             throw new CtlException(
                 $"{member.Name} is in a later phase of the CA's rotation than {_files.Path}, so nothing was changed: "
@@ -129,7 +159,7 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         }
 
         var revoked = _files.ReadRevocations().Status;
-        foreach (var port in member.Ports)
+        foreach (var port in GetPorts(member))
         {
             var (file, loss) = port switch
             {
@@ -149,25 +179,6 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
                 throw new CtlException(
                     $"{member.Name} {loss} that {_files.PathOf(file)} lacks, so nothing was changed: use the newest "
                         + $"copy of the directory, or fetch {Target}/{file} from that member"
-                );
-            }
-        }
-    }
-
-    /// <summary>A member would keep its last good files, and fail only at its next start.</summary>
-    private void RequireMatchingKeys(string[] names)
-    {
-        foreach (var name in names.Where(name => _files.Has($"{name}.crt") && _files.Has($"{name}.key")))
-        {
-            try
-            {
-                _files.Load(name, withKey: true).Dispose();
-            }
-            catch (CtlException)
-            {
-                throw new CtlException(
-                    $"{_files.PathOf($"{name}.key")} is not the key of {name}.crt, so no file was copied: fetch both "
-                        + $"from {Target} on a host that has them"
                 );
             }
         }
@@ -199,9 +210,8 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
                 + member.PeerUrl.Host;
         }
 
-        return (copyFailure ?? FindDifference(member)) is { } problem
-            ? $"\n  {member.Name}: {problem}\n    scp {string.Join(' ', GetArguments(member).Select(Format.Quote))}"
-            : null;
+        var files = context.Get(NoCopy) ? $"; copy {string.Join(' ', ListFiles(_files, member.Name))}" : "";
+        return (copyFailure ?? FindDifference(member)) is { } problem ? $"\n  {member.Name}: {problem}{files}" : null;
     }
 
     private string? FindDifference(Member member)
@@ -219,7 +229,7 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         var own = authority.Describe(member.Name);
         var trusted = authority.ListTrusted();
         var revoked = _files.ReadRevocations().Status;
-        return member.Ports.Select(Compare).FirstOrDefault(difference => difference is not null);
+        return GetPorts(member.Answer.Seen.Own).Select(Compare).FirstOrDefault(difference => difference is not null);
 
         // After a move from etcd, the client port has a certificate of etcd's CA.
         string? Compare(TlsStatus port) =>
@@ -235,34 +245,24 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
             };
     }
 
-    private string[] GetArguments(Member member)
-    {
-        string[] names = [.. HostFolder.SharedFiles, $"{member.Name}.crt", $"{member.Name}.key", EtcdSite.Authorities];
-        var paths = names.Where(_files.Has).Select(name => Path.GetRelativePath(".", _files.PathOf(name)));
-        return [.. paths, $"root@{member.PeerUrl.Host}:{Target}"];
-    }
+    private static IEnumerable<TlsStatus> GetPorts(MemberStatus status) =>
+        new[] { status.PeerTls, status.ClientTls }.OfType<TlsStatus>();
 
     /// <summary>Returns why the copy has failed, or null.</summary>
     private async Task<string?> CopyAsync(Member member)
     {
-        using var limit = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation);
-        limit.CancelAfter(CopyTimeout);
+        var user = new ClusterDirectory(_files.PathOf("..")).ReadSshUser();
+        var host = new RemoteHost(user, member.PeerUrl.DnsSafeHost, Installation.Service, context.Cancellation);
+        var files = ListFiles(_files, member.Name)
+            .ToDictionary(name => $"{Installation.TlsName}/{name}", name => File.ReadAllBytes(_files.PathOf(name)));
         try
         {
-            using var scp = Process.Start("scp", ["-q", "-B", "-oConnectTimeout=10", "--", .. GetArguments(member)]);
-            await scp.WaitForExitAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!scp.HasExited)
-            {
-                scp.Kill(entireProcessTree: true);
-                context.Cancellation.ThrowIfCancellationRequested();
-                return "scp has not ended in time";
-            }
-
-            return scp.ExitCode == 0 ? null : $"scp has ended with code {scp.ExitCode}; it can't ask for a password";
+            await host.WriteAsync(files, needsRestart: false);
+            return null;
         }
-        catch (Win32Exception e)
+        catch (CtlException e)
         {
-            return $"scp does not start ({e.Message})";
+            return e.Message;
         }
     }
 
@@ -272,8 +272,5 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         internal string Name => Info.Name;
 
         internal Uri PeerUrl => new(Info.PeerUrls[0]);
-
-        internal IEnumerable<TlsStatus> Ports =>
-            ((TlsStatus?[])[Answer?.Seen?.Own.PeerTls, Answer?.Seen?.Own.ClientTls]).OfType<TlsStatus>();
     }
 }

@@ -47,6 +47,30 @@ internal readonly record struct PemDirectory(string Path)
         }
     }
 
+    /// <summary>A member would keep its last good files, and fail only at its next start.</summary>
+    internal void RequireMatchingKeys(IEnumerable<string> names)
+    {
+        foreach (var name in names)
+        {
+            if (!Has($"{name}.crt") || !Has($"{name}.key"))
+            {
+                continue;
+            }
+
+            try
+            {
+                Load(name, withKey: true).Dispose();
+            }
+            catch (CtlException)
+            {
+                throw new CtlException(
+                    $"{PathOf($"{name}.key")} is not the key of {name}.crt, so no file was copied: fetch both "
+                        + $"from {MemberFiles.Target} on a host that has them"
+                );
+            }
+        }
+    }
+
     /// <summary>Returns the subject, the name in a status and the PEM text of each certificate in a file.</summary>
     /// <exception cref="CtlException">The file is missing or invalid.</exception>
     internal List<(string Subject, string Name, string Pem)> ReadAll(string file)

@@ -22,18 +22,17 @@ internal static class RotateCommand
         CtlCommand.Online(
             "rotate-ca",
             "Replace the CA and all certificates and keys, without interrupting a client.",
-            RunAsync,
+            context => RunAsync(context, TlsCommands.Open(context)),
             [TlsCommands.Folder, TlsCommands.Days, MemberFiles.NoCopy, Force],
-            "Run the command twice. The first run makes the members trust a new CA too, and gives each user a new "
-                + "certificate, which you then bring to its application. The second run checks that all clients use "
-                + "theirs, gives the members new certificates, and ends the trust in the old CA. Each phase copies "
-                + "files as 'tls deploy' does, and needs all members. After a failure, run the command again. It "
-                + "needs no key of the old CA."
+            "The command makes the members trust a new CA too, and gives each user a new certificate, which you then "
+                + "bring to its application. Then run 'paxosctl deploy', or this command again. That checks that all "
+                + "clients use theirs, gives the members new certificates, and ends the trust in the old CA. Each "
+                + "phase copies files over ssh, and needs all members. The rotation needs no key of the old CA."
         );
 
-    private static async Task<int> RunAsync(CommandContext context)
+    /// <summary>Begins or continues a rotation, until it is complete or the clients need their new files.</summary>
+    internal static async Task<int> RunAsync(CommandContext context, CertificateAuthority authority)
     {
-        var authority = TlsCommands.Open(context);
         var rotation = authority.Rotation;
         var members = new MemberFiles(context, authority);
         members.WarnOfEtcdAuthority();
@@ -74,7 +73,8 @@ internal static class RotateCommand
         }
     }
 
-    private static void WriteFiles(CommandContext context, CertificateAuthority authority)
+    /// <summary>Writes the files of the present phase that the directory still lacks.</summary>
+    internal static void WriteFiles(CommandContext context, CertificateAuthority authority)
     {
         var rotation = authority.Rotation;
         var outdated = authority
@@ -116,7 +116,7 @@ internal static class RotateCommand
             connect again. Its old files work until the next run.
               {trust}{string.Concat(files)}
 
-            Then run 'paxosctl tls rotate-ca' again.
+            Then run 'paxosctl deploy' to complete the rotation.
             """;
     }
 
@@ -167,8 +167,9 @@ internal static class RotateCommand
         {
             var more = problems.Length > MaxListed ? $"\n  and {problems.Length - MaxListed} more" : "";
             throw new CtlException(
-                "the next phase could lock clients out. Give them their new files and make them connect, or add "
-                    + $"{Force.Name}:{string.Concat(problems.Take(MaxListed).Select(text => $"\n  {text}"))}{more}"
+                "the next phase could lock clients out. Give them their new files and make them connect, or run "
+                    + $"'paxosctl tls rotate-ca {Force.Name}':"
+                    + $"{string.Concat(problems.Take(MaxListed).Select(text => $"\n  {text}"))}{more}"
             );
         }
 

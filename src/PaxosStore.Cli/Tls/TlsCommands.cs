@@ -22,7 +22,7 @@ internal static class TlsCommands
     internal static readonly Option<string> Folder = Symbols.Text(
         "--dir",
         "DIR",
-        $"Directory of the CA and the certificates (default {HostFolder.TlsName})."
+        $"Directory of the CA and the certificates (default {Installation.TlsName})."
     );
 
     private static readonly Argument<string[]> Subjects = new("NAME[=HOST,...]")
@@ -74,24 +74,16 @@ internal static class TlsCommands
                 "Extend certificates. Their keys and addresses stay the same.",
                 Renew,
                 [Names, All, Folder, Days],
-                "Then run 'paxosctl tls deploy' for the members, and give each application its new certificate."
-            ),
-            CtlCommand.Online(
-                "deploy",
-                "Copy the directory's files to the members, and wait until they use them.",
-                DeployAsync,
-                [Folder, MemberFiles.NoCopy],
-                $"The command runs scp as root, to {MemberFiles.Target} on each member's host. Each gets its own "
-                    + "certificate and key, those of root, the trusted CAs and the revocation list. Members need no "
-                    + "restart."
+                "Then run 'paxosctl deploy' for the members, and give each application its new certificate."
             ),
             CtlCommand.Online(
                 "revoke",
                 "End the certificates of users or members on all members, with their open connections.",
                 RevokeAsync,
                 [Holders, Gone, Folder, Days, MemberFiles.NoCopy],
-                "The command revokes every certificate that the holder has had, and continues as 'tls deploy'. The "
-                    + "user root and members get new keys and certificates. For another user, run 'tls issue' again."
+                "The command revokes every certificate that the holder has had, and copies the list to the members "
+                    + "over ssh. The user root and members first get new keys and certificates, and keep the old ones "
+                    + "until the new ones work. For another user, run 'tls issue' again."
             ),
             RotateCommand.Create()
         );
@@ -99,7 +91,7 @@ internal static class TlsCommands
     internal static long GetDays(CommandContext context) => context.Get(Days) ?? DefaultDays;
 
     internal static CertificateAuthority Open(CommandContext context) =>
-        new(Path.TrimEndingDirectorySeparator(Path.GetFullPath(context.Get(Folder) ?? HostFolder.TlsName)));
+        new(Path.TrimEndingDirectorySeparator(Path.GetFullPath(context.Get(Folder) ?? Installation.TlsName)));
 
     private static Task<int> Issue(CommandContext context)
     {
@@ -131,18 +123,7 @@ internal static class TlsCommands
         var authority = Open(context);
         var renewed = context.Get(All) ? authority.ListIssued().Select(issued => issued.Name) : names;
         Print(context, [.. renewed.Select(name => authority.Renew(name, GetDays(context)))]);
-        HostFolder.UpdateAll(authority.Files.Path);
         return Task.FromResult(Ctl.Success);
-    }
-
-    private static async Task<int> DeployAsync(CommandContext context)
-    {
-        var members = await new MemberFiles(context, Open(context)).DeployAsync();
-        context.Output.Result(
-            $"the files are in use on {string.Join(", ", members)}",
-            new JsonObject { ["members"] = new JsonArray([.. members]) }
-        );
-        return Ctl.Success;
     }
 
     private static async Task<int> RevokeAsync(CommandContext context)
@@ -164,7 +145,7 @@ internal static class TlsCommands
         }
         catch (CtlException e)
         {
-            throw new CtlException($"{e.Message}\nThe revocation is incomplete until 'paxosctl tls deploy' succeeds.");
+            throw new CtlException($"{e.Message}\nThe revocation is incomplete until 'paxosctl deploy' succeeds.");
         }
 
         context.Output.Result(

@@ -44,7 +44,7 @@ internal static class AgreementChecks
             where values is not null
             select Problem(
                 $"the members differ in --{option}: {values}",
-                "Give all of them the same value, also in their folders, and restart one member at a time."
+                "Give all of them the same value, and restart one member at a time."
             );
         return problems.Concat(cluster.NotChecked()).DefaultIfEmpty(Ok("the options that members must share agree"));
     }

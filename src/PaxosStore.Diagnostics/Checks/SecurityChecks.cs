@@ -143,7 +143,7 @@ internal static class SecurityChecks
             where longest.Count > 0 && found.Revoked != longest
             select Problem(
                 $"the {port} port of {found.Member.Name} admits certificates that another member has revoked",
-                "Give all members the same revocation list, for example with 'paxosctl tls deploy'.",
+                "Give all members the same revocation list, for example with 'paxosctl deploy'.",
                 found.Member
             );
     }
@@ -167,7 +167,7 @@ internal static class SecurityChecks
             group found.Member by authority into members
             select Problem(
                 $"only the {port} port of {Names(members)} trusts the CA {members.Key}",
-                "Give all members the same CAs, for example with 'paxosctl tls deploy', or continue "
+                "Give all members the same CAs, for example with 'paxosctl deploy', or continue "
                     + "'paxosctl tls rotate-ca'.",
                 [.. members]
             );
@@ -183,7 +183,7 @@ internal static class SecurityChecks
         {
             yield return Problem(
                 $"clients need a certificate at {Names(requires[true])}, but not at {Names(requires[false])}",
-                "Give all members the same --trusted-ca-file and --client-cert-auth, also in their folders.",
+                "Give all members the same --trusted-ca-file and --client-cert-auth.",
                 [.. requires[false]]
             );
         }
@@ -221,7 +221,7 @@ internal static class SecurityChecks
     private static Finding Explain(MemberCondition? member, CertificateExpiry file, Diagnosis cluster)
     {
         const string Renew = "Renew it, for example with 'paxosctl tls renew --all', and ";
-        const string CopyToMember = Renew + "run 'paxosctl tls deploy'. Members need no restart.";
+        const string CopyToMember = Renew + "run 'paxosctl deploy'. Members need no restart.";
         const string ReplaceAuthority = "Replace the CA, for example with 'paxosctl tls rotate-ca'.";
         var caller = file.Caller is null ? "" : $" ({file.Caller})";
         var (name, advice) = file.Kind switch

@@ -45,7 +45,7 @@ internal sealed class MemberStart
         "the data directory is empty and --auto-found is off, so this member waits for a running cluster. If its "
         + "cluster runs, check the network, and name a running member in --join unless --initial-cluster does. If the "
         + "cluster is lost, restore a backup (paxosctl offline restore --replace). Only for a new, empty cluster, run "
-        + "'install.sh --new-cluster' on each founder's host, or stop each founder and run 'paxosctl offline found'";
+        + "'paxosctl init' and 'paxosctl deploy', or stop each founder and run 'paxosctl offline found'";
 
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
 

@@ -1,11 +1,10 @@
-using System.Text.RegularExpressions;
 using Akka.Configuration;
 using PaxosStore.Node;
 
 namespace PaxosStore.Server.Options;
 
 /// <summary>Reads a HOCON file. Error messages name the file and, if possible, the line.</summary>
-internal static partial class ConfigFiles
+internal static class ConfigFiles
 {
     private const string Root = OptionFile.Root;
 
@@ -13,7 +12,7 @@ internal static partial class ConfigFiles
     internal static Config Parse(string text, string path)
     {
         // The parser silently misreads some of these mistakes.
-        if (FindSyntaxError(text) is { } error)
+        if (HoconSyntax.FindError(text) is { } error)
         {
             throw new MemberStartupException($"{path}{error}");
         }
@@ -81,78 +80,4 @@ internal static partial class ConfigFiles
             );
         }
     }
-
-    /// <summary>Finds mistakes that the HOCON parser ignores or reports without a line.</summary>
-    private static string? FindSyntaxError(string text)
-    {
-        var braces = 0;
-        var brackets = 0;
-        var number = 0;
-        foreach (var raw in text.ReplaceLineEndings("\n").Split('\n'))
-        {
-            number++;
-            if (raw.Contains("\"\"\"", StringComparison.Ordinal))
-            {
-                return null;
-            }
-
-            var line = QuotedPattern().Replace(raw, "\"\"");
-            line = CommentPattern().Replace(line, "");
-            if (line.Count(c => c == '"') % 2 != 0)
-            {
-                return $", line {number}: a quotation mark is not closed";
-            }
-
-            if (HasUrlWithoutQuotes(line))
-            {
-                return $", line {number}: put the address in quotation marks";
-            }
-
-            if (line.Contains("${", StringComparison.Ordinal) && EnvironmentPattern().IsMatch(line))
-            {
-                return $", line {number}: environment variables are not substituted in the file; set "
-                    + "PAXOSSTORE_<OPTION> instead";
-            }
-
-            if (IncludePattern().IsMatch(line))
-            {
-                return $", line {number}: 'include' is not supported";
-            }
-
-            braces += Balance(line, '{', '}');
-            brackets += Balance(line, '[', ']');
-            if (braces < 0 || brackets < 0)
-            {
-                return $", line {number}: this closing {(braces < 0 ? "brace" : "bracket")} is unmatched";
-            }
-        }
-
-        if (braces > 0)
-        {
-            return $": {braces} closing brace(s) missing";
-        }
-
-        return brackets > 0 ? $": {brackets} closing bracket(s) missing" : null;
-    }
-
-    private static int Balance(string line, char opening, char closing) =>
-        line.Count(c => c == opening) - line.Count(c => c == closing);
-
-    // HOCON treats the "//" of an unquoted URL as a comment, so only the scheme remains.
-    private static bool HasUrlWithoutQuotes(string line) => SchemePattern().IsMatch(line);
-
-    [GeneratedRegex("\"(\\\\.|[^\"\\\\])*\"")]
-    private static partial Regex QuotedPattern();
-
-    [GeneratedRegex("(#|//).*$")]
-    private static partial Regex CommentPattern();
-
-    [GeneratedRegex(@"https?:\s*$")]
-    private static partial Regex SchemePattern();
-
-    [GeneratedRegex(@"\$\{\??[A-Z_]{2,}[A-Z0-9_]*\}")]
-    private static partial Regex EnvironmentPattern();
-
-    [GeneratedRegex(@"^\s*include\s")]
-    private static partial Regex IncludePattern();
 }

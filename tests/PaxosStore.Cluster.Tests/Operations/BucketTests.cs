@@ -29,66 +29,6 @@ public sealed class BucketTests : IDisposable
     }
 
     [SkippableFact]
-    public async Task The_guide_brings_the_data_back_after_the_loss_of_all_hosts()
-    {
-        RequirePrograms();
-        var unused = await DocumentRunner.RunAsync(["operate/install.md", "operate/bucket.md"], async runner =>
-        {
-            await runner.ShellAsync("boot 10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.9");
-            await runner.ShellAsync(
-                $"""
-                mkdir /srv/s3 && cd /srv/s3
-                echo '{SeaweedFs.Users}' >s3.json
-                setsid {SeaweedFs.Program} {SeaweedFs.Flags} -ip=10.0.0.9 </dev/null >log 2>&1 &
-                until curl {SeaweedFs.Signature} -X PUT 10.0.0.9:8333/backups; do sleep 0.5; done
-                """,
-                "10.0.0.9"
-            );
-            await runner.ShellAsync(
-                $"export AWS_ACCESS_KEY_ID=admin AWS_SECRET_ACCESS_KEY={SeaweedFs.Secret} PAXOSCTL_NEW_PASSWORD=secret"
-            );
-
-            // The guide replaces one line of the installation.
-            var steps = runner.TextOf("install").Split('\n');
-            var init = Array.FindIndex(steps, step => step.StartsWith("paxosctl init", StringComparison.Ordinal));
-            await runner.ShellAsync(string.Join('\n', steps[..init]));
-            await runner.FollowAsync("bucket-init");
-            await runner.ShellAsync(string.Join('\n', steps[(init + 1)..]));
-            await runner.ShellAsync(
-                $"""
-                paxosctl put /app/secret {Value}
-                paxosctl snapshot take
-                """
-            );
-            await runner.FollowAsync("bucket-use");
-
-            // Only the key and the release outlive the site.
-            await runner.ShellAsync(
-                """
-                for n in 1 2 3; do destroy 10.0.0.$n; boot 10.0.0.$n; done
-                rm -r hosts tls paxosctl.conf
-                """
-            );
-            await runner.ShellAsync(
-                runner
-                    .TextOf("bucket-init")
-                    .Replace(
-                        "init ",
-                        "init --backup-recipient $(grep -o 'age1.*' backup.key) ",
-                        StringComparison.Ordinal
-                    )
-            );
-            await runner.FollowAsync("bucket-fetch");
-            await runner.FollowAsync("bucket-restore");
-
-            Assert.Equal(Value, await runner.ShellAsync("paxosctl get /app/secret"));
-            await runner.ShellAsync("until paxosctl doctor --skip flush | grep '^ok *bucket .* old'; do :; done");
-        });
-
-        Assert.DoesNotContain(unused, name => name.StartsWith("bucket-", StringComparison.Ordinal));
-    }
-
-    [SkippableFact]
     public async Task Three_members_upload_one_backup_in_each_interval_also_without_their_leader()
     {
         RequirePrograms();

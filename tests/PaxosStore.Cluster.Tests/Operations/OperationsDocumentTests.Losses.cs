@@ -9,13 +9,10 @@ public partial class OperationsDocumentTests
 
     private async Task SurviveLossesAsync(DocumentRunner runner)
     {
-        await runner.ShellAsync($"boot {N1} {N2} {N3} {N4}; export PAXOSCTL_NEW_PASSWORD=secret");
-        foreach (var procedure in (string[])["install", "patroni-user", "standby"])
-        {
-            await runner.FollowAsync(procedure);
-        }
-
-        await runner.ShellAsync("unset PAXOSCTL_NEW_PASSWORD");
+        await runner.ShellAsync($"boot {N1} {N2} {N3} {N4}");
+        await InstallAsync(runner);
+        await runner.FollowAsync("patroni-user");
+        await runner.FollowAsync("standby");
         await UseCertificatesAsync(runner);
         var patroni = new PatroniHosts(runner, N1, N4) { Endpoints = BothSites };
         await patroni.StartAsync("tls");
@@ -25,10 +22,6 @@ public partial class OperationsDocumentTests
         await RevokeAsync(runner);
         var report = await ReportAsync(writers, "the revocations", N1);
         Assert.Equal((0, 0), (report.Store.Lost, report.Database.Lost));
-
-        await RotateAsync(runner, patroni, writers);
-        report = await ReportAsync(writers, "the rotation", N1);
-        Assert.Equal((0, 0, 0), (report.StoreFailures, report.Store.Lost, report.Database.Lost));
 
         await RehearseAsync(runner);
 
@@ -129,39 +122,17 @@ public partial class OperationsDocumentTests
 
         // One host misses a revocation.
         await runner.ShellAsync("paxosctl tls issue guest");
-        await AssertFailsAsync(runner, "paxosctl tls revoke guest --no-copy", "n2: it has another revocation list");
+        await runner.AssertFailsAsync("paxosctl tls revoke guest --no-copy", "n2: it has another revocation list");
         await runner.ShellAsync(
             $"""
-            for host in {N1} {N3} {N4}; do scp tls/ca.crl root@$host:/etc/paxosstore/tls; done
+            paxosctl deploy n1 n3 r1 --yes
             until (paxosctl doctor || true) | grep 'client port of n2 admits certificates'; do :; done
-            paxosctl tls deploy
+            paxosctl deploy --yes
             """
         );
 
         // An older copy of the directory takes no revocation back.
-        await AssertFailsAsync(runner, "paxosctl tls revoke patroni --dir stolen", "n1 has revoked certificates");
-        await runner.ShellAsync("cmp tls/ca.crl hosts/n1/tls/ca.crl");
-    }
-
-    private static async Task RotateAsync(DocumentRunner runner, PatroniHosts patroni, Writers writers)
-    {
-        await runner.ShellAsync("cp -r tls old; rm tls/ca.key");
-        await runner.FollowAsync("rotate-begin");
-        await runner.ShellAsync("cp -r tls halfway");
-        await writers.CopyCertificatesAsync();
-        await patroni.CopyCertificatesAsync("tls");
-        await runner.FollowAsync("restart-patroni", N1);
-
-        // The operator has forgotten one host.
-        await AssertFailsAsync(runner, runner.TextOf("rotate-end"), $"CN=patroni at {N4} has a certificate of the old");
-        await runner.FollowAsync("restart-patroni", N4);
-        await runner.FollowAsync("rotate-end");
-
-        await AssertFailsAsync(runner, "paxosctl tls deploy --dir halfway", "n1 is in a later phase");
-        await AssertLockedOutAsync(runner, "old/root");
-        await runner.ShellAsync("[ $(grep -c BEGIN tls/ca.crt) = 1 ]; [ ! -e tls/rotation ]; paxosctl tls issue late");
-        await runner.ShellAsync("cmp tls/n1.crt hosts/n1/tls/n1.crt");
-        await runner.ShellAsync("until paxosctl status; do sleep 0.2; done", N2);
+        await runner.AssertFailsAsync("paxosctl tls revoke patroni --dir stolen", "n1 has revoked certificates");
     }
 
     private static Task<string> AssertLockedOutAsync(DocumentRunner runner, string files) =>

@@ -83,13 +83,13 @@ public partial class OperationsDocumentTests
     private static async Task SkipEtcdsCertificateAsync(DocumentRunner runner)
     {
         const string Serve =
-            "cd /etc/paxosstore/tls; for type in crt key; do cat $source.$type >etcd-server.$type; done";
+            "cd /etc/paxosstore/tls; for type in crt key; do cat $source.$type >etcd-server-n2.$type; done";
         await runner.ShellAsync($"source=n2; {Serve}", N2);
         await runner.ShellAsync(
             $"until (paxosctl migrate etcd {N1}:2379 --dry-run 2>&1 || true) | "
                 + "grep 'the certificate of n2 is from'; do :; done"
         );
-        await runner.ShellAsync($"source=/root/n2/tls/etcd-server; {Serve}", N2);
+        await runner.ShellAsync($"source=/etc/etcd-tls/n2; {Serve}", N2);
         await runner.ShellAsync($"until paxosctl migrate etcd {N1}:2379 --dry-run; do :; done");
     }
 
@@ -110,7 +110,7 @@ public partial class OperationsDocumentTests
         );
         await runner.ShellAsync("systemctl start paxosstore", N2);
         await runner.ShellAsync("until (paxosctl doctor || true) | grep \"n2 can't listen on\"; do :; done");
-        await AssertFailsAsync(runner, $"paxosctl migrate thaw {N2}:2379", "etcd stays frozen");
+        await runner.AssertFailsAsync($"paxosctl migrate thaw {N2}:2379", "etcd stays frozen");
         await runner.ShellAsync("kill -KILL $(pgrep -x etcd)", N2);
     }
 

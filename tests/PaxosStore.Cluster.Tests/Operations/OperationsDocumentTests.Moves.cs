@@ -13,8 +13,8 @@ public partial class OperationsDocumentTests
 
     private static async Task MoveConsulAndZooKeeperAsync(DocumentRunner runner)
     {
-        await runner.ShellAsync($"boot {N1} {N2} {N3} {N4}; export PAXOSCTL_NEW_PASSWORD=secret");
-        await Task.WhenAll(runner.FollowAsync("install"), InstallSourcesAsync(runner));
+        await runner.ShellAsync($"boot {N1} {N2} {N3} {N4}");
+        await Task.WhenAll(InstallAsync(runner), InstallSourcesAsync(runner));
         await MoveConsulAsync(runner);
         await MoveZooKeeperAsync(runner);
     }
@@ -62,11 +62,9 @@ public partial class OperationsDocumentTests
         // The default token of a member must not take the place of root's certificate.
         await runner.ShellAsync(
             $"""
-            cd /etc/paxosstore
             echo {DefaultToken} >default.token
-            echo 'paxosstore.consul-default-token-file = /etc/paxosstore/default.token' >>paxosstore.conf
-            """,
-            N1
+            echo 'members.n1.consul-default-token-file = /etc/paxosstore/default.token' >>cluster.conf
+            """
         );
         await runner.FollowAsync("enable-consul");
         await runner.ShellAsync($"export {{PAXOSCTL_SOURCE,AGENT}}_TOKEN={AdminToken} DEFAULT_TOKEN={DefaultToken}");
@@ -83,13 +81,12 @@ public partial class OperationsDocumentTests
         await AssertBackedUpAsync(runner, "app/color");
 
         // The operator has forgotten the token.
-        await AssertFailsAsync(
-            runner,
+        await runner.AssertFailsAsync(
             $"(unset AGENT_TOKEN\n{runner.TextOf("install-agent")})",
             "the agent needs a token"
         );
         await runner.ShellAsync("systemctl is-active consul", N4);
-        await runner.ShellAsync("rm -r hosts/agent-web1 tls/agent-web1.*");
+        await runner.ShellAsync("sed -i /^agents/d cluster.conf; rm tls/agent-web1.*");
         await runner.FollowAsync("install-agent");
         await runner.ShellAsync(
             $"""

@@ -14,7 +14,6 @@ namespace PaxosStore.Cluster.Tests.Operations;
 [Trait("Suite", "Long")]
 public partial class OperationsDocumentTests(ITestOutputHelper output)
 {
-    private const int MaxInstallCommands = 15;
     private const string N1 = "10.0.0.1";
     private const string N2 = "10.0.0.2";
     private const string N3 = "10.0.0.3";
@@ -24,12 +23,12 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
 
     private static readonly string[] Hosts = [N1, N2, N3];
 
-    // Any page may have a procedure, and each must run. scripts/kubernetes.sh and BucketTests run the other two.
-    private static readonly string[] Pages =
+    // Any page may have a procedure, and each must run. scripts/kubernetes.sh runs those of its page.
+    internal static readonly string[] Pages =
     [
         .. Directory
             .GetFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories)
-            .Where(page => Path.GetFileName(page) is not ("containers.md" or "bucket.md")),
+            .Where(page => Path.GetFileName(page) != "containers.md"),
     ];
 
     [SkippableFact]
@@ -52,7 +51,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
             DocumentRunner.RunAsync(Pages, SurviveLossesAsync)
         );
 
-        Assert.Empty(unused[0].Intersect(unused[1]).Intersect(unused[2]));
+        Assert.Empty(unused[0].Intersect(unused[1]).Intersect(unused[2]).Except(DeployTests.Procedures));
     }
 
     /// <summary>Runs two scenarios on machines of their own, and returns the procedures that neither has run.</summary>
@@ -63,7 +62,9 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
 
     private static async Task OperateAsync(DocumentRunner runner)
     {
+        await runner.ShellAsync($"boot {N1} {N2} {N3} {N4}");
         await InstallAsync(runner);
+        await runner.ShellAsync("paxosctl --user root:first-secret put first 1");
         await UseCertificatesAsync(runner);
         await ChangeMembersAsync(runner);
         await MaintainAsync(runner);
@@ -72,34 +73,14 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         await RestoreAsync(runner, patroni);
         await RestoreWithoutMajorityAsync(runner, patroni);
         await LoseMajorityAsync(runner);
-        await ForgetNewClusterAsync(runner);
     }
 
+    /// <summary>Installs without a bucket. <see cref="DeployTests"/> runs the page as it is written.</summary>
     private static async Task InstallAsync(DocumentRunner runner)
     {
-        var commands = runner.TextOf("install").Split(['\n', ';', '&', '|'], StringSplitOptions.RemoveEmptyEntries);
-        Assert.InRange(commands.Length, 1, MaxInstallCommands);
-        await runner.ShellAsync($"boot {N1} {N2} {N3} {N4}; export PAXOSCTL_NEW_PASSWORD=first-secret");
-        await runner.FollowAsync("install");
-        await runner.ShellAsync("unset PAXOSCTL_NEW_PASSWORD; paxosctl put first 1");
-
+        await runner.FollowAsync("unpack");
         await runner.ShellAsync(
-            """
-            [ "$(ps -o user:20= -p "$(systemctl show --property MainPID --value paxosstore)")" = paxosstore ]
-            systemctl is-enabled paxosstore
-            [ -z "$(find /etc/paxosstore /root/n1 -name ca.key)" ]
-            [ "$(runuser -u paxosstore -- find /etc/paxosstore -name '*.key' -readable)" = /etc/paxosstore/tls/n1.key ]
-            [ -z "$(runuser -u nobody -- find /etc/paxosstore -name '*.key' -readable)" ]
-            ls /var/backups/paxosstore/n1-*.snapshot
-
-            (n1/install.sh --new-cluster 2>&1 || true) | grep 'has a cluster already'
-            systemctl is-active paxosstore
-
-            echo '# edited' >>/etc/paxosstore/paxosstore.conf
-            (n1/install.sh 2>&1 || true) | grep 'paxosstore.conf exists with another content'
-            grep edited /etc/paxosstore/paxosstore.conf
-            """,
-            N1
+            $"paxosctl init n1={N1} n2={N2} n3={N3}; PAXOSCTL_NEW_PASSWORD=first-secret paxosctl deploy --yes"
         );
     }
 
@@ -107,7 +88,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
     {
         await runner.FollowAsync("auth");
         await runner.FollowAsync("certificates");
-        await AssertFailsAsync(runner, "paxosctl --cert tls/app.crt --key tls/app.key get first", "permission denied");
+        await runner.AssertFailsAsync("paxosctl --cert tls/app.crt --key tls/app.key get first", "permission denied");
     }
 
     private static async Task<PatroniHosts> StartPatroniAsync(DocumentRunner runner)
@@ -126,16 +107,14 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
               openssl x509 -noout -serial
             """;
         var before = await runner.ShellAsync(Served);
-        await runner.ShellAsync("cp -r tls before-renewal");
+        await runner.ShellAsync("mkdir before-renewal; cp -r tls cluster.conf paxosstore-*.tar.gz before-renewal");
         await runner.FollowAsync("renew");
-        await AssertFailsAsync(runner, "paxosctl tls deploy --dir before-renewal", "n1 has a certificate that");
-        await runner.ShellAsync("cp -r tls mixed; cp tls/n2.key mixed/n1.key");
-        await AssertFailsAsync(runner, "paxosctl tls deploy --dir mixed", "is not the key of n1.crt");
+        await runner.AssertFailsAsync("paxosctl deploy --dir before-renewal", "n1 has a certificate that");
         await Poll.UntilAsync("n1 serves the new certificate", async () => await runner.ShellAsync(Served) != before);
         await runner.FollowAsync("use");
 
         // The operator has forgotten the application.
-        await AssertFailsAsync(runner, "paxosctl doctor", $"a client (CN=patroni at {N1}) expires in 5 days");
+        await runner.AssertFailsAsync("paxosctl doctor", $"a client (CN=patroni at {N1}) expires in 5 days");
         await patroni.CopyCertificatesAsync("tls");
         await runner.ShellAsync("systemctl restart patroni", patroni.Replica);
         await patroni.AssertFailsOverAsync();
@@ -150,18 +129,18 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         await AssertVotersAsync(runner, "n1", "n2", "n3", "n4");
         Assert.Equal("1", await runner.ShellAsync($"paxosctl --endpoints {N4}:2379 get first", N4));
         await runner.FollowAsync("remove", N4);
+        await runner.FollowAsync("remove-host");
         await AssertVotersAsync(runner, "n1", "n2", "n3");
     }
 
     private static async Task MaintainAsync(DocumentRunner runner)
     {
-        await runner.FollowAsync("upgrade", N1);
         await runner.FollowAsync("nospace");
         await runner.FollowAsync("auth-off", N1);
         await runner.ShellAsync("paxosctl auth status | grep 'is enabled'");
         await runner.FollowAsync("auth-off", N2);
         await runner.FollowAsync("auth-reset", N2);
-        await AssertFailsAsync(runner, "paxosctl --user root:first-secret get first", "invalid user ID or password");
+        await runner.AssertFailsAsync("paxosctl --user root:first-secret get first", "invalid user ID or password");
     }
 
     private static async Task RestoreAsync(DocumentRunner runner, PatroniHosts patroni)
@@ -171,11 +150,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
 
         // The operator has not stopped the replica.
         var (primary, replica) = (patroni.Primary, patroni.Replica);
-        await AssertFailsAsync(
-            runner,
-            runner.TextOf("restore"),
-            $"on replicas (/service/demo/members/pg{replica[^1]})"
-        );
+        await runner.AssertFailsAsync(runner.TextOf("restore"), $"on replicas (/service/demo/members/pg{replica[^1]})");
 
         await runner.FollowAsync("stop-replicas", replica);
         await runner.FollowAsync("restore");
@@ -197,11 +172,11 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
     {
         await runner.FollowAsync("stop-replicas", patroni.Replica);
         await runner.ShellAsync($"paxosctl put later 2; destroy {N2}; boot {N2}");
-        await runner.FollowAsync("reinstall");
-        await runner.ShellAsync("[ ! -e /var/lib/paxosstore/data ]", N2);
-        await runner.FollowAsync("stop-all");
+        await runner.ShellAsync("systemctl stop paxosstore", N1);
         await runner.FollowAsync("log", N1);
-        await Task.WhenAll(Hosts.Select(host => runner.FollowAsync("restore-offline", host)));
+        await runner.FollowAsync("set-aside", N1);
+        await runner.FollowAsync("set-aside", N3);
+        await runner.FollowAsync("restore-offline");
         foreach (var host in Hosts)
         {
             await AssertRestoredAsync(runner, host);
@@ -217,33 +192,12 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         await runner.ShellAsync($"paxosctl --endpoints {N3}:2379 put last 3; destroy {N1}; destroy {N2}; boot {N1}");
         await runner.FollowAsync("lost-majority", N3);
         await AssertVotersAsync(runner, "n3");
-        await AssertFailsAsync(runner, "paxosctl doctor --skip flush", "2 former members may still serve old data");
+        await runner.AssertFailsAsync("paxosctl doctor --skip flush", "2 former members may still serve old data");
         await runner.FollowAsync("rejoin");
         await AssertVotersAsync(runner, "n1", "n3");
         await runner.FollowAsync("forget");
         await runner.ShellAsync("(paxosctl doctor || true) | grep 'ok *fencing'");
         Assert.Equal("3", await runner.ShellAsync($"paxosctl --endpoints {N1}:2379 get last", N1));
-    }
-
-    /// <summary>A sole member is installed as a replacement would be.</summary>
-    private static async Task ForgetNewClusterAsync(DocumentRunner runner)
-    {
-        await runner.ShellAsync(
-            $"""
-            boot {N2}
-            paxosctl init solo={N2} --dir solo
-            scp -r solo/hosts/solo paxosstore-*.tar.gz root@{N2}:
-            """
-        );
-        await runner.ShellAsync(
-            """
-            solo/install.sh paxosstore-*.tar.gz | grep 'directory is empty.*install.sh --new-cluster'
-            [ ! -e /var/lib/paxosstore/data/identity ]
-            solo/install.sh --new-cluster
-            until paxosctl put first 1; do sleep 1; done
-            """,
-            N2
-        );
     }
 
     /// <summary>Checks that a member has the data of the backup, nothing later, and none of the old history.</summary>
@@ -254,7 +208,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
             ["/app/greeting", "first"],
             keys.Split('\n').Where(key => !key.StartsWith("/service/", StringComparison.Ordinal))
         );
-        await AssertFailsAsync(runner, $"paxosctl --endpoints {host}:2379 get first --rev 4", "has been compacted");
+        await runner.AssertFailsAsync($"paxosctl --endpoints {host}:2379 get first --rev 4", "has been compacted");
     }
 
     private static async Task AssertVotersAsync(DocumentRunner runner, params string[] names)
@@ -263,7 +217,4 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         var voters = list.RootElement.EnumerateArray().Where(member => member.GetProperty("votes").GetBoolean());
         Assert.Equal(names, voters.Select(member => member.GetProperty("name").GetString()).Order());
     }
-
-    private static async Task AssertFailsAsync(DocumentRunner runner, string command, string message) =>
-        Assert.Contains(message, await runner.ShellAsync($"! {command} 2>&1"), StringComparison.Ordinal);
 }

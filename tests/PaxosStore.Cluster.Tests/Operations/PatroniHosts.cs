@@ -6,18 +6,20 @@ namespace PaxosStore.Cluster.Tests.Operations;
 /// <summary>Debian's Patroni service on two machines of a <see cref="DocumentRunner"/>.</summary>
 internal sealed class PatroniHosts(DocumentRunner runner, string first, string second)
 {
+    private const string DocumentedEndpoints = "10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379";
+
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     private bool _isSecondPrimary;
 
     /// <summary>Gets the addresses of the store's members.</summary>
-    public string Endpoints { get; init; } = "10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379";
+    public string Endpoints { get; init; } = DocumentedEndpoints;
 
     public string Primary => _isSecondPrimary ? second : first;
 
     public string Replica => _isSecondPrimary ? first : second;
 
-    /// <summary>Starts both. As in docs/use/patroni.md, they sign in by certificate and have no password.</summary>
+    /// <summary>Starts both. They sign in by certificate and have no password.</summary>
     /// <param name="tls">The operator's directory with ca.crt, patroni.crt and patroni.key.</param>
     public async Task StartAsync(string tls)
     {
@@ -72,18 +74,22 @@ internal sealed class PatroniHosts(DocumentRunner runner, string first, string s
         Assert.Equal(successor, Primary);
     }
 
+    /// <summary>Returns when the primary's PostgreSQL has started. A demotion restarts it.</summary>
+    public Task<string> ReadStartTimeAsync() => QueryAsync(Primary, "pg_postmaster_start_time()");
+
+    private string ReadStoreSection() =>
+        File.ReadAllText(Path.Combine(Repository.Root, "docs/operate/install.md"))
+            .Split("```yaml\n")[1]
+            .Split("\n```")[0]
+            .Replace(DocumentedEndpoints, Endpoints, StringComparison.Ordinal);
+
     private string FormatInstallation(string host) =>
         $$"""
             cat >/etc/patroni/config.yml <<'EOF'
             scope: demo
             name: pg{{host[^1]}}
             restapi: { listen: "{{host}}:8008", connect_address: "{{host}}:8008" }
-            etcd3:
-              hosts: {{Endpoints}}
-              protocol: https
-              cacert: /etc/patroni/ca.crt
-              cert: /etc/patroni/patroni.crt
-              key: /etc/patroni/patroni.key
+            {{ReadStoreSection()}}
             bootstrap:
               dcs: { ttl: 30, loop_wait: 1, retry_timeout: 10 }
               initdb: [no-sync]

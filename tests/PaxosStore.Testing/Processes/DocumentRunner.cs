@@ -44,7 +44,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
     public static async Task<IReadOnlyCollection<string>> RunAsync(string[] pages, Func<DocumentRunner, Task> scenario)
     {
         Programs.Require(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "root");
-        foreach (var program in (string[])["systemctl", "unshare", "ip", "pgrep"])
+        foreach (var program in (string[])["systemctl", "unshare", "ip", "pgrep", "ssh", "/usr/sbin/sshd"])
         {
             Programs.Require(program);
         }
@@ -73,11 +73,11 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
     /// <summary>Returns the commands of a procedure.</summary>
     public string TextOf(string procedure) => _procedures[procedure];
 
-    /// <summary>Runs a procedure as <see cref="ShellAsync"/> does.</summary>
-    public Task<string> FollowAsync(string procedure, string? host = null)
+    /// <summary>Runs a procedure as <see cref="ShellAsync"/> does, after the commands of a prelude.</summary>
+    public Task<string> FollowAsync(string procedure, string? host = null, string prelude = "")
     {
         _unused.Remove(procedure);
-        return ShellAsync(_procedures[procedure], host);
+        return ShellAsync($"{prelude}\n{_procedures[procedure]}", host);
     }
 
     /// <summary>Runs commands, all of which must succeed, and returns their output.</summary>
@@ -89,6 +89,10 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
         Assert.True(result.ExitCode == 0, $"on {host ?? "the operator's machine"}:\n{commands}\n{result}");
         return result.Output.Trim();
     }
+
+    /// <summary>Runs a command on the operator's machine, which must fail with a message.</summary>
+    public async Task AssertFailsAsync(string command, string message) =>
+        Assert.Contains(message, await ShellAsync($"! {command} 2>&1"), StringComparison.Ordinal);
 
     public async ValueTask DisposeAsync()
     {
@@ -139,12 +143,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
         const string Script = """
             cd "$1"
             mkdir operator release
-
-            # Programs can't call the shell's functions.
-            mkdir bin
-            for name in ssh scp; do printf '#!/bin/bash\n. %q\n%s "$@"\n' "$4" $name >bin/$name; done
-            chmod +x bin/*
-            printf 'export PATH=%q\n' "$PWD/bin:$PATH" >variables
+            touch variables
 
             add() {
               if [[ $2 == *.dll ]]; then
@@ -163,7 +162,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
         string[] programs = [Path.GetFullPath(Target.PaxosStore.Executable), Path.GetFullPath(Target.ControlProgram())];
         var result = await Programs.RunAsync(
             "bash",
-            ["-euo", "pipefail", "-c", Script, "bash", _root, .. programs, Library],
+            ["-euo", "pipefail", "-c", Script, "bash", _root, .. programs],
             timeout: Timeout
         );
         Assert.True(result.ExitCode == 0, result.ToString());

@@ -1,0 +1,244 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using PaxosStore.Cli.Offline;
+using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Restores;
+using PaxosStore.Cli.Setup;
+using PaxosStore.Cli.Snapshots;
+using PaxosStore.Cli.Tls;
+
+namespace PaxosStore.Cli.Deploy;
+
+/// <summary>Inspects the hosts, shows the plan of the <see cref="DeployPlanner"/>, and runs it.</summary>
+internal static class DeployCommand
+{
+    private const int MaxConnections = 8;
+
+    private static readonly Argument<string[]> Names = new("NAME")
+    {
+        Description = "Work only on these members or agents (default: all).",
+        Arity = ArgumentArity.ZeroOrMore,
+    };
+    private static readonly Option<bool> Overwrite = Symbols.Switch(
+        "--overwrite",
+        "Replace files that were changed on a host."
+    );
+    private static readonly Option<bool> AllowDowntime = Symbols.Switch(
+        "--allow-downtime",
+        "Restart a member that the quorum needs, as in a cluster of one or two."
+    );
+    private static readonly Option<bool> NoBackup = Symbols.Switch("--no-backup", "Take no backup before an upgrade.");
+    private static readonly Option<string> Restore = Symbols.Text(
+        "--restore",
+        "BACKUP",
+        "Create the cluster on empty hosts from a file or an s3:// address, as 'offline restore' does."
+    );
+    private static readonly Option<bool>[] RestoreSwitches =
+    [
+        RestoreCommand.Replace,
+        RestoreCommand.Copy,
+        AccessChange.Allow,
+    ];
+
+    internal static CtlCommand Create() =>
+        CtlCommand.Online(
+            "deploy",
+            "Make the hosts match the directory of 'init', over ssh.",
+            RunAsync,
+            [
+                Names,
+                ClusterDirectory.Option,
+                Confirmation.DryRun,
+                Confirmation.Yes,
+                Overwrite,
+                AllowDowntime,
+                NoBackup,
+                Restore,
+                .. RestoreSwitches,
+                .. BackupSource.Options,
+            ],
+            "The first run installs the release in the directory, bootstraps the cluster, enables authentication, "
+                + "takes a backup and runs doctor. Later runs roll out options, certificates and releases, and add or "
+                + "bring back hosts. The command shows its plan and asks. It restarts one member at a time, and only "
+                + "while the others can spare it. It stops at the first failure, can always be run again, and deletes "
+                + "no data. Exit code 0 means that the hosts match, whatever doctor finds."
+        );
+
+    private static async Task<int> RunAsync(CommandContext context)
+    {
+        var directory = ClusterDirectory.Find(context);
+        using var directoryLock = directory.Lock();
+        CompleteCertificates(context, directory.Authority);
+        var hosts = directory.ReadHosts();
+        context.UseClientFile(directory.WriteClientFile(hosts));
+        using var backup = await OpenBackupAsync(context);
+        var deployment = new Deployment(context, directory)
+        {
+            Backup = backup,
+            RestoreOptions = [.. RestoreSwitches.Where(context.Get).Select(option => option.Name)],
+            AllowsDowntime = context.Get(AllowDowntime),
+        };
+        var steps = await PlanAsync(context, directory, deployment, hosts);
+        var plan = string.Join('\n', steps.Select((step, i) => $"{i + 1}. {step.Describe()}"));
+        var result = new JsonObject
+        {
+            ["steps"] = new JsonArray([.. steps.Select(step => step.Describe())]),
+            ["dry_run"] = context.Get(Confirmation.DryRun),
+        };
+        if (steps.Count == 0)
+        {
+            directory.Phase = BootstrapPhase.Done;
+            context.Output.Result("nothing differs", result);
+            return Ctl.Success;
+        }
+
+        if (context.Get(Confirmation.DryRun))
+        {
+            context.Output.Result($"{plan}\nno changes were made", result);
+            return Ctl.Success;
+        }
+
+        context.Output.Warn($"{plan}\n");
+        await Confirmation.RequireAsync(context, "This changes the hosts as listed.");
+        foreach (var (i, step) in steps.Index())
+        {
+            var names = step.Hosts.Length > 0 ? $": {string.Join(", ", step.Hosts.Select(host => host.Name))}" : "";
+            context.Output.Warn($"[{i + 1}/{steps.Count}] {step.Title}{names}");
+            await deployment.RunAsync(step);
+        }
+
+        directory.Phase = BootstrapPhase.Done;
+        if (steps[^1].Kind is not (StepKind.Doctor or StepKind.Rotate))
+        {
+            context.Output.Result("done", result);
+        }
+
+        return Ctl.Success;
+    }
+
+    /// <summary>A command that was killed may have left a new key beside its old certificate.</summary>
+    private static void CompleteCertificates(CommandContext context, CertificateAuthority authority)
+    {
+        authority.ReplacePending(TlsCommands.GetDays(context));
+        if (authority.Rotation.Phase != RotationPhase.None)
+        {
+            RotateCommand.WriteFiles(context, authority);
+        }
+    }
+
+    private static async Task<SnapshotFile?> OpenBackupAsync(CommandContext context)
+    {
+        var source = context.Get(Restore);
+        if (source is null)
+        {
+            BackupSource.RequireUnused(context);
+            return Array.Find(RestoreSwitches, context.Get) is { } unused
+                ? throw new UsageException($"{unused.Name} needs {Restore.Name}")
+                : null;
+        }
+
+        if (context.Get(RestoreCommand.Replace) == context.Get(RestoreCommand.Copy))
+        {
+            throw new UsageException("add either --replace, for a lost cluster, or --copy, for a drill");
+        }
+
+        var backup = await BackupSource.OpenAsync(context, source);
+        backup.CheckLog();
+        return backup;
+    }
+
+    private static async Task<List<DeployStep>> PlanAsync(
+        CommandContext context,
+        ClusterDirectory directory,
+        Deployment deployment,
+        List<HostSpec> hosts
+    )
+    {
+        var names = context.Get(Names);
+        if (names.Except(hosts.Select(host => host.Name)).FirstOrDefault() is { } unknown)
+        {
+            throw new UsageException($"{ClusterDirectory.FileName} has no member or agent {unknown}");
+        }
+
+        var chosen = hosts.FindAll(host => names.Length == 0 || names.Contains(host.Name));
+        var differences = await InspectAsync(deployment, chosen, Release.Find(directory.Path));
+        var cluster = await deployment.DiagnoseAsync();
+        if (cluster is not null)
+        {
+            var files = new MemberFiles(context, directory.Authority);
+            foreach (var member in cluster.Members.Where(member => member is { Status: not null, Port: null }))
+            {
+                files.RequireNothingLost(member.Status!);
+            }
+
+            WarnOfOtherMembers(context, cluster, hosts);
+        }
+
+        var steps = new DeployPlanner(differences, cluster)
+        {
+            Phase = directory.Phase,
+            IsPartial = chosen.Count < hosts.Count,
+            Restores = deployment.Backup is not null,
+            Overwrites = context.Get(Overwrite),
+            SkipsBackup = context.Get(NoBackup),
+            IsRotating = directory.Authority.Rotation.Phase != RotationPhase.None,
+            IsRevoking = directory.Authority.ListPending().Length > 0,
+        }.Plan();
+        var canSignIn = hosts[0].Options.ContainsKey("trusted-ca-file") || context.Cluster.Credentials is not null;
+        return canSignIn || !steps.Exists(step => step.Kind == StepKind.Secure)
+            ? steps
+            : throw new UsageException("without client certificates, root needs a password: add --user root");
+    }
+
+    /// <summary>Only the operator removes or promotes a member, because a typo must not change the quorum.</summary>
+    private static void WarnOfOtherMembers(CommandContext context, Diagnosis cluster, List<HostSpec> hosts)
+    {
+        var roles = hosts
+            .Where(host => host.Role != HostRole.Agent)
+            .ToLookup(host => DeployPlanner.FindMember(cluster, host)?.Id, host => host.Role);
+        foreach (var member in cluster.Members)
+        {
+            var role = member.Info switch
+            {
+                { IsStandby: true } => HostRole.Standby,
+                { IsReplica: true } => HostRole.Replica,
+                _ => HostRole.Voter,
+            };
+            if (!roles[member.Id].Contains(role))
+            {
+                context.Output.Warn(
+                    $"warning: {member.Name} is a {ClusterFile.NameOf(role)} of the cluster, but not in "
+                        + $"{ClusterDirectory.FileName}: correct that file, or use 'paxosctl member'"
+                );
+            }
+        }
+    }
+
+    private static async Task<HostDifference[]> InspectAsync(
+        Deployment deployment,
+        List<HostSpec> hosts,
+        Release release
+    )
+    {
+        var differences = new HostDifference[hosts.Count];
+        var failures = new string?[hosts.Count];
+        var limit = new ParallelOptions { MaxDegreeOfParallelism = MaxConnections };
+        await Parallel.ForAsync(0, hosts.Count, limit, async (i, _) =>
+        {
+            try
+            {
+                differences[i] = new(hosts[i], await deployment.Connect(hosts[i]).InspectAsync(hosts[i]), release);
+            }
+            catch (CtlException e)
+            {
+                failures[i] = $"\n  {hosts[i].Name}: {e.Message}";
+            }
+        });
+        var others = string.Join(' ', differences.OfType<HostDifference>().Select(host => host.Name));
+        var advice = others.Length > 0 ? $"\nTo work only on the others, run 'paxosctl deploy {others}'" : "";
+        return string.Concat(failures) is { Length: > 0 } reasons
+            ? throw new CtlException($"nothing was changed, because not all hosts can be inspected:{reasons}{advice}")
+            : differences;
+    }
+}

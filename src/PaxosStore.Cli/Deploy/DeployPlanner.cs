@@ -1,0 +1,223 @@
+using PaxosStore.Cli.Setup;
+
+namespace PaxosStore.Cli.Deploy;
+
+/// <summary>
+/// Decides the steps of a deploy, without I/O. A plan follows only from the present state, so the run after an
+/// interruption plans what is left.
+/// </summary>
+/// <param name="Hosts">The hosts to work on.</param>
+/// <param name="Cluster">What the members report, or null if none answers.</param>
+internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagnosis? Cluster)
+{
+    // A member would start with an empty directory, or as another member.
+    private static readonly string[] FixedOptions = ["name", "data-dir"];
+
+    internal BootstrapPhase Phase { get; init; }
+
+    /// <summary>Gets whether the operator has left out some hosts.</summary>
+    internal bool IsPartial { get; init; }
+
+    internal bool Restores { get; init; }
+
+    internal bool Overwrites { get; init; }
+
+    internal bool SkipsBackup { get; init; }
+
+    internal bool IsRotating { get; init; }
+
+    internal bool IsRevoking { get; init; }
+
+    private bool HasQuorum => Cluster is { HasQuorum: true };
+
+    private IEnumerable<HostDifference> Members => Hosts.Where(host => host.Wanted.Role != HostRole.Agent);
+
+    private HostDifference[] Voters => [.. Hosts.Where(host => host.Wanted.Role == HostRole.Voter)];
+
+    private bool CreatesCluster => Restores || Phase == BootstrapPhase.New;
+
+    /// <summary>Gets whether the first run is unfinished. A backup or an etcd brings its own users.</summary>
+    private bool Secures => Phase != BootstrapPhase.Done && !Restores && !Members.Any(host => host.Wanted.ReplacesEtcd);
+
+    private bool TakesBackups => !SkipsBackup && Members.Any(host => host.Wanted.Options.ContainsKey("backup-dir"));
+
+    /// <summary>
+    /// Returns a host's entry in the member list, or null. The name proves nothing: a mistyped address may lead to the
+    /// n2 of another cluster.
+    /// </summary>
+    internal static MemberCondition? FindMember(Diagnosis? cluster, HostSpec host) =>
+        cluster?.Members.FirstOrDefault(member =>
+            member.Info.PeerUrls.Select(url => new Uri(url)).Contains(new Uri(host.PeerUrl))
+        );
+
+    /// <summary>Returns whether a host's member serves, and has its vote if it is to get one.</summary>
+    internal static bool IsReady(Diagnosis? cluster, HostSpec host) =>
+        FindMember(cluster, host) is { } member && cluster!.Serves(member) && (member.IsVoter || member.Info.IsReplica);
+
+    /// <summary>Returns whether a quorum is known to go on while a host's member restarts.</summary>
+    internal static bool CanSpare(Diagnosis? cluster, HostSpec host) =>
+        FindMember(cluster, host) is { } member && cluster!.CanSpare(member);
+
+    /// <summary>Returns the steps, of which there are none if nothing differs.</summary>
+    /// <exception cref="CtlException">The operator must decide something first.</exception>
+    internal List<DeployStep> Plan()
+    {
+        if ((FindDataConflict() ?? FindFileConflict()) is { } refusal)
+        {
+            throw new CtlException($"nothing was changed, because {refusal}");
+        }
+
+        return [.. CreatesCluster ? PlanCreation() : PlanChanges(), .. PlanEnd()];
+    }
+
+    private static string? Names(IEnumerable<HostDifference> hosts) =>
+        string.Join(", ", hosts.Select(host => host.Name)) is { Length: > 0 } names ? names : null;
+
+    private static bool HasData(HostDifference host) => host.Found.Data >= DataState.Present;
+
+    private static bool IsEmpty(HostDifference host) => host.Found.Data == DataState.Empty;
+
+    private static DeployStep[] Together(StepKind kind, IEnumerable<HostDifference> hosts) =>
+        hosts.ToArray() is [_, ..] some ? [new(kind, some)] : [];
+
+    private static IEnumerable<DeployStep> InTurn(StepKind kind, IEnumerable<HostDifference> hosts) =>
+        hosts.Select(host => new DeployStep(kind, host));
+
+    private static DeployStep[] If(bool isNeeded, StepKind kind) => isNeeded ? [new(kind)] : [];
+
+    private string? FindDataConflict()
+    {
+        if (CreatesCluster)
+        {
+            return Names((Restores ? Voters : Members).Where(HasData)) switch
+            {
+                _ when IsPartial => "a new cluster needs all its hosts: name none",
+                null => null,
+                var used when Restores => $"there is data on {used}. A running cluster takes a backup with 'paxosctl "
+                    + "restore'. To continue an interrupted restore, omit --restore. Otherwise stop those members, and "
+                    + "move their data directories away",
+                var used => $"this directory describes a new cluster, but there is data on {used}. Check the "
+                    + $"addresses. If it is this cluster's data, delete the file '{ClusterDirectory.BootstrapName}'",
+            };
+        }
+
+        if (Names(Members.Where(HasOtherAddress)) is { } moved)
+        {
+            return $"the cluster knows {moved} at another address. Correct {ClusterDirectory.FileName}, or see "
+                + "'Changing addresses' in docs/operate/members.md";
+        }
+
+        if (Names(Members.Where(IsOutsider)) is { } outsiders)
+        {
+            return $"the data on {outsiders} is that of a removed or fenced member, or of another cluster. Delete the "
+                + $"host from {ClusterDirectory.FileName}, or stop its member and move its data directory away";
+        }
+
+        if (HasQuorum || Names(Voters.Where(IsEmpty)) is not { } empty)
+        {
+            return null;
+        }
+
+        // A second bootstrap would give the clients an empty store, in which every lock is free.
+        if (!IsPartial && !Members.Any(HasData))
+        {
+            return "no host has data, and a cluster is bootstrapped only once. Restore a backup with 'paxosctl deploy "
+                + "--restore BACKUP --replace'";
+        }
+
+        return 2 * Voters.Count(IsEmpty) >= Voters.Length
+            ? $"there is no data on {empty}, and no quorum to join. Start the other members. If a majority has lost "
+                + "its data, see 'Lost majority' in docs/operate/recovery.md"
+            : null;
+    }
+
+    private bool HasOtherAddress(HostDifference host) =>
+        HasQuorum
+        && FindMember(Cluster, host.Wanted) is null
+        && Cluster!.Members.Any(member => member.Name == host.Name);
+
+    private bool IsOutsider(HostDifference host) =>
+        host.Found.Data == DataState.Fenced || (HasData(host) && HasQuorum && FindMember(Cluster, host.Wanted) is null);
+
+    private string? FindFileConflict()
+    {
+        var installed = Members.Where(host => HasData(host) && host.Found.Options.Length > 0).ToList();
+        if (Names(installed.Where(host => host.Options.Intersect(FixedOptions).Any())) is { } moved)
+        {
+            return $"the name or the data-dir of {moved} would change, and the member would lose its data. Check the "
+                + "addresses, or stop the member and move its data directory first";
+        }
+
+        if (Overwrites)
+        {
+            return null;
+        }
+
+        var edits = string.Concat(
+            Hosts.SelectMany(host => host.EditedFiles.Select(file => $"\n  {host.Name}: {host.DescribeFile(file)}"))
+        );
+        if (edits.Length > 0)
+        {
+            return $"files were changed on their hosts:{edits}\nPut what must stay into this directory, and then add "
+                + "--overwrite";
+        }
+
+        // An outdated copy of the directory can't connect either, and would bring revoked certificates back.
+        return Cluster is null && Names(installed.Where(host => host.ChangesCertificates)) is { } others
+            ? $"no member answers, and there are other certificates on {others}. If this is the newest copy of the "
+                + "directory, add --overwrite"
+            : null;
+    }
+
+    private List<DeployStep> PlanCreation() =>
+        [
+            new(Restores ? StepKind.Restore : StepKind.Bootstrap, Voters),
+            .. If(Secures, StepKind.Secure),
+            .. InTurn(StepKind.Join, Members.Except(Voters).Where(IsEmpty)),
+        ];
+
+    /// <summary>Repairs come before restarts: each member that returns lets the cluster spare another.</summary>
+    private List<DeployStep> PlanChanges()
+    {
+        var starting = Members.Where(MustStart).ToList();
+        var running = Members.Where(host => !IsEmpty(host)).Except(starting).ToLookup(host => host.NeedsRestart);
+        var upgrades = HasQuorum && Members.Any(host => HasData(host) && host.NeedsRelease);
+        return
+        [
+            .. Together(StepKind.Copy, running[false].Where(host => host.Files.Any())),
+            .. If(upgrades && TakesBackups, StepKind.Backup),
+            .. Together(StepKind.Start, starting),
+            .. Together(StepKind.Await, running[false].Where(host => !IsReady(Cluster, host.Wanted))),
+            .. InTurn(StepKind.Join, Members.Where(IsEmpty)),
+            .. InTurn(StepKind.Restart, running[true].OrderBy(GetRestartOrder)),
+            .. If(Secures, StepKind.Secure),
+        ];
+
+        static bool MustStart(HostDifference host) =>
+            !IsEmpty(host) && (!host.Found.IsRunning || (!HasData(host) && host.NeedsRestart));
+    }
+
+    /// <summary>
+    /// A member without a vote stops if the voters raise the feature level before its upgrade. The leader is last, so
+    /// that clients see one election.
+    /// </summary>
+    private (bool IsReady, bool Votes, bool Leads) GetRestartOrder(HostDifference host)
+    {
+        var member = FindMember(Cluster, host.Wanted);
+        return (IsReady(Cluster, host.Wanted), member is { IsVoter: true }, member?.Id == Cluster?.LeaderId);
+    }
+
+    private List<DeployStep> PlanEnd()
+    {
+        var agents = Hosts.Except(Members).Where(host => host.NeedsRestart || !host.Found.IsRunning);
+        var hasNewCertificates = IsRevoking || Members.Any(host => HasData(host) && host.ChangesCertificates);
+        return
+        [
+            .. InTurn(StepKind.Restart, agents),
+            .. If(!IsPartial && !IsRotating && hasNewCertificates, StepKind.Certificates),
+            .. If(!IsPartial && IsRotating, StepKind.Rotate),
+            .. If((Secures || Restores) && TakesBackups, StepKind.Backup),
+            .. If(Secures, StepKind.Doctor),
+        ];
+    }
+}

@@ -1,0 +1,213 @@
+using System.Diagnostics;
+using System.Security.Cryptography;
+using PaxosStore.Cli.Connections;
+using PaxosStore.Cli.Doctor;
+using PaxosStore.Cli.Setup;
+using PaxosStore.Cli.Snapshots;
+using PaxosStore.Cli.Tls;
+
+namespace PaxosStore.Cli.Deploy;
+
+/// <summary>Carries out the steps of a plan. Each waits for its effect, and throws if that does not come.</summary>
+internal sealed class Deployment(CommandContext context, ClusterDirectory directory)
+{
+    // The limits of the waits, as multiples of --timeout.
+    private const int SpareTimeouts = 2;
+    private const int StartTimeouts = 12;
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.25);
+
+    private readonly string _sshUser = directory.ReadSshUser();
+
+    /// <summary>Gets the backup for <see cref="StepKind.Restore"/>.</summary>
+    internal SnapshotFile? Backup { get; init; }
+
+    /// <summary>Gets the options of <c>paxosctl offline restore</c>.</summary>
+    internal string[] RestoreOptions { get; init; } = [];
+
+    internal bool AllowsDowntime { get; init; }
+
+    internal RemoteHost Connect(HostSpec host) => new(_sshUser, host.Address, host.Service, context.Cancellation);
+
+    /// <summary>Asks all members. Returns null if none answers that has a cluster.</summary>
+    internal async Task<Diagnosis?> DiagnoseAsync()
+    {
+        // Each round has connections of its own, so that a long wait does not collect them.
+        using var round = context.Fork();
+        var cluster = HealthAnswer.Diagnose(await HealthAnswer.AskAllMembersAsync(round));
+        return cluster is { Reference.Own.HasStarted: true } ? cluster : null;
+    }
+
+    internal Task RunAsync(DeployStep step) =>
+        step.Kind switch
+        {
+            StepKind.Bootstrap => BootstrapAsync(step.Hosts),
+            StepKind.Restore => RestoreAsync(step.Hosts),
+            StepKind.Copy => UpdateAsync(step.Hosts),
+            StepKind.Start => UpdateAndStartAsync(step.Hosts),
+            StepKind.Await => AwaitAsync(step.Hosts),
+            StepKind.Join => JoinAsync(step.Hosts[0]),
+            StepKind.Secure => SecureAsync(),
+            StepKind.Backup => BackUpAsync(),
+            StepKind.Restart => RestartAsync(step.Hosts[0]),
+            StepKind.Certificates => new MemberFiles(context, directory.Authority).DeployAsync(),
+            StepKind.Rotate => RotateCommand.RunAsync(context, directory.Authority),
+            _ => DoctorCommand.RunAsync(context),
+        };
+
+    private async Task BootstrapAsync(HostDifference[] hosts)
+    {
+        await UpdateAsync(hosts);
+        await Task.WhenAll(hosts.Select(host => Connect(host.Wanted).RunOfflineAsync(["found"])));
+
+        // This precedes the first start, so no run can bootstrap again after the cluster has taken a write.
+        directory.Phase = BootstrapPhase.Marked;
+        await StartAsync(hosts);
+    }
+
+    private async Task RestoreAsync(HostDifference[] hosts)
+    {
+        directory.Phase = BootstrapPhase.Done;
+        await UpdateAsync(hosts);
+        foreach (var host in hosts)
+        {
+            await Connect(host.Wanted)
+                .RunOfflineAsync(["restore", BackupSource.Pipe, .. RestoreOptions], input =>
+                    Backup!.CopyAsync(input, context.Cancellation)
+                );
+        }
+
+        await StartAsync(hosts);
+    }
+
+    /// <summary>A member that is still in the list replaces itself.</summary>
+    private async Task JoinAsync(HostDifference host)
+    {
+        await UpdateAsync(host);
+        var cluster = await WaitAsync(now => now.HasQuorum, SpareTimeouts, $"there is no quorum for {host.Name}");
+        if (DeployPlanner.FindMember(cluster, host.Wanted) is null)
+        {
+            var members = context.Client.Members;
+            var addition = host.Wanted.Role switch
+            {
+                HostRole.Standby => members.AddStandbyAsync(host.Wanted.PeerUrl, context.Cancellation),
+                HostRole.Replica => members.AddReplicaAsync(host.Wanted.PeerUrl, context.Cancellation),
+                _ => members.AddAsync(host.Wanted.PeerUrl, isVoting: true, context.Cancellation),
+            };
+            await addition;
+        }
+
+        await StartAsync(host);
+    }
+
+    /// <summary>A host gets new options only at its turn, so that a wrong one stops a single member.</summary>
+    private async Task RestartAsync(HostDifference host)
+    {
+        await RequireSpareAsync(host.Wanted);
+        await UpdateAndStartAsync(host);
+    }
+
+    private async Task UpdateAndStartAsync(params HostDifference[] hosts)
+    {
+        await UpdateAsync(hosts);
+        await StartAsync(hosts);
+    }
+
+    private Task UpdateAsync(params HostDifference[] hosts) =>
+        Task.WhenAll(
+            hosts.Select(async host =>
+            {
+                var remote = Connect(host.Wanted);
+                if (host.NeedsRelease)
+                {
+                    await remote.InstallAsync(host.Release);
+                }
+
+                if (host.Files.Any())
+                {
+                    await remote.WriteAsync(
+                        host.Wanted.Files.IntersectBy(host.Files, file => file.Key),
+                        host.NeedsRestart
+                    );
+                }
+            })
+        );
+
+    private async Task StartAsync(params HostDifference[] hosts)
+    {
+        await Task.WhenAll(hosts.Select(host => Connect(host.Wanted).RestartAsync(() => GuardAsync(host))));
+        await AwaitAsync(hosts);
+
+        // Two members that have come up since the plan could each be spared, but not both.
+        Task GuardAsync(HostDifference host) =>
+            hosts.Length == 1
+                ? RequireSpareAsync(host.Wanted)
+                : throw new CtlException($"{host.Name} has started since the plan was made");
+    }
+
+    private async Task AwaitAsync(HostDifference[] hosts)
+    {
+        foreach (var host in hosts.Select(host => host.Wanted).Where(host => host.Role != HostRole.Agent))
+        {
+            var failure = $"{host.Name} does not serve yet; see 'journalctl -u {host.Service}' on {host.Address}";
+            await WaitAsync(cluster => DeployPlanner.IsReady(cluster, host), StartTimeouts, failure);
+        }
+    }
+
+    private Task RequireSpareAsync(HostSpec host) =>
+        AllowsDowntime || host.Role == HostRole.Agent
+            ? Task.CompletedTask
+            : WaitAsync(
+                cluster => DeployPlanner.CanSpare(cluster, host),
+                SpareTimeouts,
+                $"the cluster can't spare {host.Name}: repair the other members first, or add --allow-downtime"
+            );
+
+    private async Task<Diagnosis> WaitAsync(Func<Diagnosis, bool> condition, int timeouts, string failure)
+    {
+        for (var elapsed = Stopwatch.StartNew(); ; await Task.Delay(PollInterval, context.Cancellation))
+        {
+            var cluster = await DiagnoseAsync();
+            if (cluster is not null && condition(cluster))
+            {
+                return cluster;
+            }
+
+            if (elapsed.Elapsed > timeouts * context.Cluster.Timeout)
+            {
+                var problems = cluster?.Problems.Where(found => !found.IsSetup).Select(found => found.Message)
+                    ?? ["no member of a cluster answers on its client port"];
+                throw new CtlException(string.Join("\n  ", problems.Prepend(failure)));
+            }
+        }
+    }
+
+    private async Task SecureAsync()
+    {
+        const string Root = CertificateAuthority.RootUser;
+        var auth = context.Client.Auth;
+        if (await auth.IsEnabledAsync(context.Cancellation))
+        {
+            return;
+        }
+
+        if (!(await auth.ListUsersAsync(context.Cancellation)).Contains(Root))
+        {
+            // A user without a password could never get one.
+            var password = context.GetVariable("PAXOSCTL_NEW_PASSWORD")
+                ?? context.Cluster.Credentials?.Password
+                ?? RandomNumberGenerator.GetHexString(32);
+            await auth.AddUserAsync(Root, password, context.Cancellation);
+        }
+
+        await auth.GrantRoleAsync(Root, Root, context.Cancellation);
+        await auth.EnableAsync(context.Cancellation);
+        context.Cluster.Reset();
+    }
+
+    private async Task BackUpAsync()
+    {
+        var (revision, location) = await ImmediateBackup.TakeAsync(context);
+        context.Output.Warn($"a backup of revision {revision} is in {location}");
+    }
+}

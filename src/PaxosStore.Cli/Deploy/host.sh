@@ -1,0 +1,195 @@
+# shellcheck shell=sh
+# The part of "paxosctl deploy" that runs as root on a host: host.sh SERVICE ACTION [ARGUMENT...]
+# Every action can be repeated after an interruption, and none deletes data.
+set -eu
+umask 022
+service=$1
+shift
+config=/etc/$service
+packaged=/lib/systemd/system/$service.service
+
+# Has the release, the digest of each file as it was written, and the mark "restart" until the service uses them.
+record=$config/.deployed
+
+fail() {
+  echo "$*" >&2
+  exit 1
+}
+
+show() { systemctl show --value --property "$1" "$service"; }
+is_running() { [ "$(show MainPID)" != 0 ]; }
+digest() { sha256sum <"$1" | cut -d ' ' -f 1; }
+
+path_of() {
+  case $1 in
+    *.service) echo "/etc/systemd/system/$1" ;;
+    *) echo "$config/$1" ;;
+  esac
+}
+
+# describe_data DIRECTORY
+describe_data() {
+  if [ -e "$1/fenced" ]; then
+    echo fenced
+  elif [ -e "$1/identity" ]; then
+    echo present
+  elif [ -e "$1/found.json" ] || [ -e "$1/restore.json" ]; then
+    echo prepared
+  else
+    echo empty
+  fi
+}
+
+# inspect DATA-DIRECTORY FILE...
+inspect() {
+  echo "data $(describe_data "${data:-$1}")"
+  shift
+  ! is_running || echo running
+  [ ! -e "$record/restart" ] || echo restart
+  [ ! -s "$record/release" ] || ! command -v paxosstore >/dev/null || echo "release $(cat "$record/release")"
+  [ ! -e "$config/paxosstore.conf" ] || echo "options $(base64 -w 0 "$config/paxosstore.conf")"
+  for name; do
+    [ -e "$(path_of "$name")" ] || continue
+    sum=$(digest "$(path_of "$name")")
+    echo "file $name $sum"
+    grep -qsx "$sum" "$record/files/$name" || echo "edited $name"
+  done
+}
+
+mark_for_restart() {
+  mkdir -p "$config"
+  install -d -m 700 "$record"
+  touch "$record/restart"
+  sync "$record"
+}
+
+# release DIGEST NAME, with the file on standard input
+release() {
+  mkdir -p /opt
+  stage=$(mktemp -d /opt/paxosstore.XXXXXX)
+  cat >"$stage/$2"
+  [ "$(digest "$stage/$2")" = "$1" ] || fail "$2 has not arrived completely"
+  case $2 in
+    *.deb)
+      forget_release
+      dpkg --install "$stage/$2"
+      ;;
+    *) unpack "$stage/$2" ;;
+  esac
+  echo "$1 $2" >"$record/release"
+}
+
+forget_release() {
+  mark_for_restart
+  rm -f "$record/release"
+}
+
+unpack() {
+  # The archive's programs would hide those of the package.
+  [ ! -e "$packaged" ] || fail "the Debian package is installed: deploy a package, or remove it first"
+  mkdir "$stage/new"
+  tar -xzf "$1" --no-same-owner --strip-components=1 -C "$stage/new"
+  "$stage/new/paxosstore" --version || fail "the archive has no paxosstore that runs on this host"
+  forget_release
+  [ ! -e /opt/paxosstore ] || mv /opt/paxosstore "$stage/old"
+  mv "$stage/new" /opt/paxosstore
+  ln -sf /opt/paxosstore/paxosstore /opt/paxosstore/paxosctl /usr/local/bin/
+  sync --file-system /opt/paxosstore
+}
+
+# files restart|reload, with lines "NAME BASE64" and a last line "." on standard input
+files() {
+  id "$service" >/dev/null 2>&1 ||
+    useradd --system --user-group --home-dir "/var/lib/$service" --shell /usr/sbin/nologin "$service"
+  mkdir -p "$config"
+  install -d -m 700 "$record"
+  stage=$(mktemp -d "$record/new.XXXXXX")
+  names=
+  while read -r name content && [ "$name" != . ]; do
+    # The service can read its configuration and its own key, and change neither.
+    case $name in
+      *.crt | *.crl | *.service | paxosctl.conf) mode=644 ;;
+      tls/root.key | paxosstore.env | cluster.conf) mode=600 ;;
+      *) mode=640 ;;
+    esac
+    echo "$content" | base64 -d >"$stage/.part"
+    install -D -m $mode -g "$service" "$stage/.part" "$stage/$name"
+    mkdir -p "$(dirname "$config/$name")" "$(dirname "$record/files/$name")"
+
+    # Until the file is replaced, both its old and its new content are ours.
+    digest "$stage/$name" >>"$record/files/$name"
+    sync "$stage/$name" "$record/files/$name"
+    names="$names $name"
+  done
+
+  # A certificate without its key would keep the member from starting.
+  [ "$name" = . ] || fail "the files have not arrived completely"
+  [ "$1" = reload ] || mark_for_restart
+  for name in $names; do mv "$stage/$name" "$(path_of "$name")"; done
+  for name in $names; do sed -i '$!d' "$record/files/$name"; done
+}
+
+create_directories() { install -d -o paxosstore -g paxosstore -m 700 /var/lib/paxosstore /var/backups/paxosstore; }
+
+# offline ARGUMENT...
+# A member without data may be running, and waiting for a cluster.
+offline() {
+  [ ! -e "$data/identity" ] || fail "$data has a member's data"
+  ! is_running || systemctl stop "$service"
+  create_directories
+
+  # An interrupted run may have prepared another backup.
+  [ ! -e "$data/restore.snapshot" ] || mv -T --backup=numbered "$data" "$data.unfinished"
+  TMPDIR=/var/lib/paxosstore paxosctl offline "$@" --config-file "$config/paxosstore.conf"
+}
+
+restart_member() {
+  create_directories
+  systemctl restart "$service" ||
+    fail "the service did not start: $(journalctl --unit "$service" --lines 8 --output cat)"
+}
+
+# The unit stops Consul's agent. A host must not be left without either.
+restart_agent() {
+  mkdir -p /etc/consul.d
+  ! getent group consul >/dev/null || usermod --append --groups consul "$service"
+  consul=$(systemctl is-active consul || true) seconds=0
+  systemctl restart "$service" || seconds=20
+  until show StatusText | grep -q ^serving; do
+    if [ $((seconds += 1)) -gt 20 ]; then
+      reason=$(show StatusText)
+      if [ "$consul" = active ]; then
+        systemctl disable --quiet --now "$service"
+        systemctl start consul
+      fi
+      fail "the agent does not work (${reason:-it did not start}); see 'journalctl -u $service'"
+    fi
+    sleep 1
+  done
+  ! systemctl is-enabled --quiet consul 2>/dev/null || systemctl disable --quiet consul
+}
+
+restart() {
+  systemctl enable --quiet --no-reload "$service"
+  systemctl daemon-reload
+  if [ "$service" = paxosstore ]; then restart_member; else restart_agent; fi
+  rm -f "$record/restart"
+}
+
+[ -d /run/systemd/system ] || fail "systemd is not running; see docs/operate/files.md for other ways to run a member"
+stage=
+trap '[ -z "$stage" ] || rm -rf "$stage"' EXIT
+
+# The ssh of a killed paxosctl goes on. Its restart must not coincide with that of another member by the next run. So
+# the next run waits here for an action that has begun, and an action begins only on the word of a living paxosctl.
+exec 9>/run/paxosstore-deploy.lock
+flock --wait 300 9 || fail "an earlier deploy still works on this host"
+data=
+[ ! -e "$config/paxosstore.conf" ] || data=$(sed -n 's/^ *data-dir *= *"\(.*\)" *$/\1/p' "$config/paxosstore.conf")
+if is_running && { [ -z "$data" ] || [ -e "$data/identity" ]; }; then
+  echo "paxosctl: may vote"
+else
+  echo "paxosctl: idle"
+fi
+read -r _
+"$@"

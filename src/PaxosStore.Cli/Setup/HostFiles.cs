@@ -1,0 +1,138 @@
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using PaxosStore.Cli.Tls;
+
+namespace PaxosStore.Cli.Setup;
+
+/// <summary>Derives the files of each host from the directory of <c>init</c>.</summary>
+internal sealed partial class HostFiles(ClusterDirectory directory, List<HostSpec> hosts)
+{
+    private const string Tls = Installation.TlsName;
+    private const string AgentDirectory = $"/etc/{Installation.AgentService}";
+    private const string Notice = $"# Written by paxosctl from {ClusterDirectory.FileName}. Make changes there.";
+    private const int ConsulPort = 8500;
+
+    private readonly List<HostSpec> _members = hosts.FindAll(host => host.Role != HostRole.Agent);
+    private readonly PemDirectory _tls = directory.Authority.Files;
+
+    /// <summary>After a migration from etcd, the members may serve certificates of etcd's CA.</summary>
+    private string Authorities => _tls.Has(EtcdSite.Authorities) ? EtcdSite.Authorities : PemDirectory.Authorities;
+
+    /// <exception cref="CtlException">A file is missing, or would keep the service from starting.</exception>
+    internal SortedDictionary<string, byte[]> Render(HostSpec host)
+    {
+        var files = new SortedDictionary<string, byte[]>(StringComparer.Ordinal);
+        var (texts, copies) = host.Role == HostRole.Agent ? DescribeAgent(host) : DescribeMember(host);
+        foreach (var name in copies)
+        {
+            files[name] = Read(name, host);
+        }
+
+        texts[host.Unit] = Installation.ReadResource(host.Unit);
+        foreach (var (name, text) in texts)
+        {
+            files[name] = Encoding.UTF8.GetBytes(text);
+        }
+
+        _tls.RequireMatchingKeys(_tls.ListNames().Where(name => files.ContainsKey($"{Tls}/{name}.key")));
+        return files;
+    }
+
+    /// <summary>Returns the content of paxosctl.conf. A member's host has no certificate for etcd.</summary>
+    internal string FormatClientFile(bool isForHost)
+    {
+        var values = new Dictionary<string, string>
+        {
+            ["endpoints"] = string.Join(',', _members.Select(member => member.ClientUrl)),
+        };
+        if (_members.Exists(member => member.ServesTls))
+        {
+            values["cacert"] = $"{Tls}/{Authorities}";
+            values["cert"] = $"{Tls}/{CertificateAuthority.RootUser}.crt";
+            values["key"] = $"{Tls}/{CertificateAuthority.RootUser}.key";
+        }
+
+        if (!isForHost && _tls.Has($"{EtcdSite.Client}.crt"))
+        {
+            values["source-cert"] = $"{Tls}/{EtcdSite.Client}.crt";
+            values["source-key"] = $"{Tls}/{EtcdSite.Client}.key";
+        }
+
+        return FormatSection("paxosctl", values);
+    }
+
+    private static string FormatSection(string name, IReadOnlyDictionary<string, string> values)
+    {
+        var lines =
+            from pair in values.OrderBy(pair => pair.Key, StringComparer.Ordinal)
+            let text = JsonEncodedText.Encode(pair.Value, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)
+            select $"  {pair.Key} = \"{text}\"\n";
+        return $"{Notice}\n{name} {{\n{string.Concat(lines)}}}\n";
+    }
+
+    // No part begins with a dot, so a path can't leave the directory.
+    [GeneratedRegex(Installation.ConfigDirectory + @"/(?<name>\w[\w@.-]*(/\w[\w@.-]*)*)")]
+    private static partial Regex FileRegex();
+
+    private (Dictionary<string, string> Texts, string[] Copies) DescribeMember(HostSpec member)
+    {
+        var texts = new Dictionary<string, string>
+        {
+            [Installation.ServerFileName] = FormatSection("paxosstore", member.Options),
+            [Installation.ClientFileName] = FormatClientFile(isForHost: true),
+            [Installation.EnvironmentName] = ReadOptional(Installation.EnvironmentName),
+        };
+        var named = member
+            .Options.Values.SelectMany(value => FileRegex().Matches(value))
+            .Select(match => match.Groups["name"].Value);
+        var certificates = MemberFiles.ListFiles(_tls, member.Name).Select(name => $"{Tls}/{name}");
+
+        // The description goes along, so that a lost directory can be rebuilt from the hosts.
+        return (texts, [ClusterDirectory.FileName, .. certificates, .. named]);
+    }
+
+    private (Dictionary<string, string> Texts, string[] Copies) DescribeAgent(HostSpec agent)
+    {
+        var node = agent.Name[HostSpec.AgentPrefix.Length..];
+        var usesTls = _members[0].ServesTls;
+        var scheme = usesTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+        var urls = _members.Select(member => $"{scheme}://{HostSpec.Bracket(member.Address)}:{ConsulPort}");
+        string[] tls = usesTls ? [$"{Tls}/{Authorities}", $"{Tls}/{agent.Name}.crt", $"{Tls}/{agent.Name}.key"] : [];
+        string[] flags =
+        [
+            $"--node {node} --advertise {agent.Address} --config-dir /etc/consul.d",
+            $"--servers {string.Join(',', urls)}",
+            $"--token-file {AgentDirectory}/agent.token",
+            $"--default-token-file {AgentDirectory}/default.token",
+            .. tls.Zip(["ca-file", "cert-file", "key-file"], (file, flag) => $"--{flag} {AgentDirectory}/{file}"),
+            .. agent.Options.Values,
+        ];
+        var texts = new Dictionary<string, string>
+        {
+            ["agent.env"] = $"{Notice}\nAGENT_FLAGS=\"{string.Join(" \\\n  ", flags)}\"\n",
+            ["agent.token"] = ReadOptional($"{agent.Name}.token"),
+            ["default.token"] = ReadOptional($"{agent.Name}.default.token"),
+        };
+        return (texts, tls);
+    }
+
+    private string ReadOptional(string name) =>
+        File.Exists(directory.PathOf(name)) ? File.ReadAllText(directory.PathOf(name)) : "";
+
+    private byte[] Read(string name, HostSpec host)
+    {
+        var path = directory.PathOf(name);
+        if (Path.GetFileName(name) is PemDirectory.AuthorityKey or ClusterDirectory.BackupKeyName)
+        {
+            throw new CtlException($"an option names {name}, which must reach no host: correct the option");
+        }
+
+        return File.Exists(path)
+            ? File.ReadAllBytes(path)
+            : throw new CtlException(
+                $"{host.Name} needs {path}, which is missing: add it, or correct {ClusterDirectory.FileName}"
+            );
+    }
+}
