@@ -23,6 +23,8 @@ jobs:
         with:
           global-json-file: global.json
       - run: dotnet tool restore
+      - run: scripts/lock-packages.sh --locked-mode
+        if: runner.os == 'Linux'
       - run: dotnet csharpier check .
       - run: dotnet build -c Release -p:WarningsNotAsErrors=
       # Linux is the supported system. The other two only have to compile.

@@ -25,6 +25,8 @@ jobs:
         with:
           global-json-file: global.json
       - run: dotnet tool restore
+      # The build then takes the verified packages from the cache.
+      - run: scripts/lock-packages.sh --locked-mode
       - run: dotnet test
       - run: dotnet cake --target=Release --release-version="${GITHUB_REF_NAME#v}"
       - run: sudo --preserve-env=PATH scripts/check-release.sh archive alone tools
