@@ -27,6 +27,8 @@ internal static class SecurityChecks
         return inUse
             .Where(found => found.File.Time - cluster.Now < ExpiryWarning)
             .Select(found => Explain(found.Member, found.File, cluster))
+            .Concat(FindUnusableFiles(cluster))
+            .Concat(FindUnfinishedRotation(cluster))
             .Concat(FindMissingRevocations(cluster, status => status.ClientTls, "client"))
             .Concat(FindMissingRevocations(cluster, status => status.PeerTls, "peer"))
             .Concat(FindExtraAuthorities(cluster, status => status.ClientTls, "client"))
@@ -97,6 +99,32 @@ internal static class SecurityChecks
         return named.Concat(all[false].ExceptBy(all[true].Select(file => file.Time), file => file.Time));
     }
 
+    private static IEnumerable<Finding> FindUnusableFiles(Diagnosis cluster) =>
+        from found in cluster.Reporting
+        where found.Status is { PeerTls.HasUnusableFiles: true } or { ClientTls.HasUnusableFiles: true }
+        select Problem(
+            $"member {found.Member.Name} can't load its TLS files, so it would not start again",
+            "Do not restart it: it still uses the last good ones. Its log names the file to correct.",
+            found.Member
+        );
+
+    /// <summary>Only a rotation gives a peer port two CAs of paxosctl. The old one may have been stolen.</summary>
+    private static IEnumerable<Finding> FindUnfinishedRotation(Diagnosis cluster)
+    {
+        var members = cluster.Members.Where(member => member.Status?.PeerTls?.Authorities.Count(IsOwn) > 1).ToList();
+        if (members.Count > 0)
+        {
+            yield return Problem(
+                $"the rotation of the CA is unfinished, so the old CA is still trusted by {Names(members)}",
+                "Give the clients their new files, and run 'paxosctl tls rotate-ca' again.",
+                members
+            );
+        }
+
+        static bool IsOwn(string name) =>
+            name.StartsWith($"CN={TlsStatus.OwnAuthorityPrefix}", StringComparison.Ordinal);
+    }
+
     /// <summary>A member that was down during a revocation still admits the certificate.</summary>
     private static IEnumerable<Finding> FindMissingRevocations(
         Diagnosis cluster,
@@ -115,7 +143,7 @@ internal static class SecurityChecks
             where longest.Count > 0 && found.Revoked != longest
             select Problem(
                 $"the {port} port of {found.Member.Name} admits certificates that another member has revoked",
-                "Give all members the same revocation list, for example with 'paxosctl tls deploy'.",
+                "Give all members the same revocation list, for example with 'paxosctl deploy'.",
                 found.Member
             );
     }
@@ -139,7 +167,7 @@ internal static class SecurityChecks
             group found.Member by authority into members
             select Problem(
                 $"only the {port} port of {Names(members)} trusts the CA {members.Key}",
-                "Give all members the same CAs, for example with 'paxosctl tls deploy', or continue "
+                "Give all members the same CAs, for example with 'paxosctl deploy', or continue "
                     + "'paxosctl tls rotate-ca'.",
                 [.. members]
             );
@@ -155,7 +183,7 @@ internal static class SecurityChecks
         {
             yield return Problem(
                 $"clients need a certificate at {Names(requires[true])}, but not at {Names(requires[false])}",
-                "Give all members the same --trusted-ca-file and --client-cert-auth, also in their folders.",
+                "Give all members the same --trusted-ca-file and --client-cert-auth.",
                 [.. requires[false]]
             );
         }
@@ -193,7 +221,7 @@ internal static class SecurityChecks
     private static Finding Explain(MemberCondition? member, CertificateExpiry file, Diagnosis cluster)
     {
         const string Renew = "Renew it, for example with 'paxosctl tls renew --all', and ";
-        const string CopyToMember = Renew + "run 'paxosctl tls deploy'. Members need no restart.";
+        const string CopyToMember = Renew + "run 'paxosctl deploy'. Members need no restart.";
         const string ReplaceAuthority = "Replace the CA, for example with 'paxosctl tls rotate-ca'.";
         var caller = file.Caller is null ? "" : $" ({file.Caller})";
         var (name, advice) = file.Kind switch
