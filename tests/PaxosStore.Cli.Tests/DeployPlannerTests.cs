@@ -43,7 +43,7 @@ public sealed class DeployPlannerTests
     [InlineData("tls/a", "renewed", "Copy n1 n2 n3, Certificates")]
     [InlineData("paxosstore.conf", "ui = 1\ninitial-cluster = more", "Copy n1 n2 n3")]
     [InlineData("paxosstore.conf", "ui = 0", "Restart n2, Restart n3, Restart n1")]
-    [InlineData("paxosstore.env", "A=1", "Restart n2, Restart n3, Restart n1")]
+    [InlineData("paxosstore.env", "A=1", "Restart n2, Restart n3, Restart n1, Backup")]
     public void Only_what_a_member_reads_at_its_start_restarts_it_and_the_leader_is_last(
         string file,
         string text,
@@ -116,6 +116,34 @@ public sealed class DeployPlannerTests
 
         var mistyped = new HostDifference(Describe(4) with { Name = "n2" }, _hosts[4], _release);
         AssertRefused("knows n2 at another address", Planner with { Hosts = [mistyped] });
+    }
+
+    [Fact]
+    public void A_directory_with_another_CA_or_without_a_secret_changes_no_host()
+    {
+        _files["paxosstore.env"] = "";
+        _hosts[1] = _hosts[1] with { Digests = _hosts[1].Digests.Add("paxosstore.env", "1"), Authorities = "old" };
+        AssertRefused("no content for paxosstore.env on n1", Planner);
+
+        _files["tls/ca.crt"] = "new";
+        AssertRefused("no CA in common", Planner with { Cluster = null, Overwrites = true });
+    }
+
+    [Fact]
+    public void A_copy_from_before_the_first_deploy_loses_its_permission_to_bootstrap()
+    {
+        var directory = new ClusterDirectory(Directory.CreateTempSubdirectory().FullName)
+        {
+            Phase = BootstrapPhase.New,
+        };
+        var file = directory.PathOf(ClusterDirectory.BootstrapName);
+        var today = directory.Phase;
+
+        File.WriteAllText(file, File.ReadAllText(file).Replace("until 2", "until 1", StringComparison.Ordinal));
+        var later = directory.Phase;
+
+        Directory.Delete(directory.Path, recursive: true);
+        Assert.Equal((BootstrapPhase.New, BootstrapPhase.Marked), (today, later));
     }
 
     [Fact]

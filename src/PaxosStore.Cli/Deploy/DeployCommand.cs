@@ -71,7 +71,9 @@ internal static class DeployCommand
         using var directoryLock = directory.Lock();
         CompleteCertificates(context, directory.Authority);
         var hosts = directory.ReadHosts();
-        context.UseClientFile(directory.WriteClientFile(hosts));
+        var clientFile = directory.PathOf(Installation.ClientFileName);
+        var keepsClientFile = context.Get(Confirmation.DryRun) && File.Exists(clientFile);
+        context.UseClientFile(keepsClientFile ? clientFile : directory.WriteClientFile(hosts));
         using var backup = await OpenBackupAsync(context);
         var deployment = new Deployment(context, directory)
         {

@@ -122,7 +122,8 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
         if (!IsPartial && !Members.Any(HasData))
         {
             return "no host has data, and a cluster is bootstrapped only once. Restore a backup with 'paxosctl deploy "
-                + "--restore BACKUP --replace'";
+                + "--restore BACKUP --replace'. Only if the cluster has never run, write 'New' into the file "
+                + $"'{ClusterDirectory.BootstrapName}'";
         }
 
         return 2 * Voters.Count(IsEmpty) >= Voters.Length
@@ -148,6 +149,13 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
                 + "addresses, or stop the member and move its data directory first";
         }
 
+        // A new 'init' for old hosts would replace their CA at once, and lock out every client.
+        if (Cluster is null && Names(installed.Where(host => host.HasOtherCa)) is { } foreign)
+        {
+            return $"{foreign} and this directory have no CA in common. Use the cluster's own directory, or see "
+                + "'A lost directory' in docs/operate/tls.md";
+        }
+
         if (Overwrites)
         {
             return null;
@@ -160,6 +168,15 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
         {
             return $"files were changed on their hosts:{edits}\nPut what must stay into this directory, and then add "
                 + "--overwrite";
+        }
+
+        if (
+            Hosts.SelectMany(host => host.EmptiedFiles.Select(file => $"{file} on {host.Name}")).ToList()
+            is [_, ..] lost
+        )
+        {
+            return $"this directory has no content for {string.Join(", ", lost)}. Copy it from there, or add "
+                + "--overwrite to erase it";
         }
 
         // An outdated copy of the directory can't connect either, and would bring revoked certificates back.
@@ -210,13 +227,14 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
     private List<DeployStep> PlanEnd()
     {
         var agents = Hosts.Except(Members).Where(host => host.NeedsRestart || !host.Found.IsRunning);
+        var changesBackups = Members.Any(host => HasData(host) && host.ChangesBackups);
         var hasNewCertificates = IsRevoking || Members.Any(host => HasData(host) && host.ChangesCertificates);
         return
         [
             .. InTurn(StepKind.Restart, agents),
             .. If(!IsPartial && !IsRotating && hasNewCertificates, StepKind.Certificates),
             .. If(!IsPartial && IsRotating, StepKind.Rotate),
-            .. If((Secures || Restores) && TakesBackups, StepKind.Backup),
+            .. If((Secures || Restores || changesBackups) && TakesBackups, StepKind.Backup),
             .. If(Secures, StepKind.Doctor),
         ];
     }

@@ -96,6 +96,11 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
             };
             await addition;
         }
+        else if (DeployPlanner.IsReady(cluster, host.Wanted))
+        {
+            // The host only seems empty, for example because a variable names another data directory.
+            await RequireSpareAsync(host.Wanted);
+        }
 
         await StartAsync(host);
     }

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using PaxosStore.Cli.Setup;
+using PaxosStore.Cli.Tls;
 
 namespace PaxosStore.Cli.Deploy;
 
@@ -9,6 +10,8 @@ internal sealed record HostDifference(HostSpec Wanted, HostState Found, Release 
 {
     // Only an empty data directory uses these, so a new member restarts none of the others.
     private static readonly string[] JoinOptions = ["initial-cluster", "join"];
+
+    private static readonly string[] BackupOptions = ["backup-dir", "backup-bucket", "backup-recipients"];
 
     internal string Name => Wanted.Name;
 
@@ -23,6 +26,19 @@ internal sealed record HostDifference(HostSpec Wanted, HostState Found, Release 
 
     /// <summary>Gets the files in which somebody's change would be lost.</summary>
     internal IEnumerable<string> EditedFiles => Files.Where(Found.Edited.Contains);
+
+    /// <summary>Gets the files whose content the directory lacks, such as a token that a copy has left out.</summary>
+    internal IEnumerable<string> EmptiedFiles =>
+        Files.Where(file => Wanted.Files[file].Length == 0 && Found.Digests.ContainsKey(file));
+
+    /// <summary>Gets whether the host trusts none of the directory's CAs.</summary>
+    internal bool HasOtherCa =>
+        Found.Authorities.Length > 0
+        && Wanted.Files.TryGetValue($"{Installation.TlsName}/{PemDirectory.Authorities}", out var ours)
+        && !SplitPem(Found.Authorities).Intersect(SplitPem(Encoding.UTF8.GetString(ours))).Any();
+
+    internal bool ChangesBackups =>
+        Options.Intersect(BackupOptions).Any() || Files.Contains(Installation.EnvironmentName);
 
     internal bool ChangesCertificates => Files.Any(IsCertificate);
 
@@ -53,6 +69,9 @@ internal sealed record HostDifference(HostSpec Wanted, HostState Found, Release 
 
     private static bool IsCertificate(string file) =>
         file.StartsWith($"{Installation.TlsName}/", StringComparison.Ordinal);
+
+    private static string[] SplitPem(string text) =>
+        text.Split("-----END CERTIFICATE-----", StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
 
     private static HashSet<string> ReadLines(string text) =>
         [.. text.Split('\n', StringSplitOptions.TrimEntries).Where(line => line is [not '#', ..])];

@@ -35,6 +35,9 @@ internal sealed record HostState
     /// <summary>Gets the text of paxosstore.conf, which is empty if there is none.</summary>
     internal string Options { get; init; } = "";
 
+    /// <summary>Gets the text of tls/ca.crt, which is empty if there is none.</summary>
+    internal string Authorities { get; init; } = "";
+
     /// <summary>Gets the SHA-256 of each wanted file that exists.</summary>
     internal ImmutableDictionary<string, string> Digests { get; init; } = ImmutableDictionary<string, string>.Empty;
 
@@ -45,6 +48,8 @@ internal sealed record HostState
     internal static HostState Parse(string output) =>
         output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Aggregate(new HostState(), Add);
 
+    private static string Decode(string base64) => Encoding.UTF8.GetString(Convert.FromBase64String(base64));
+
     private static HostState Add(HostState state, string line) =>
         line.Split(' ', 3) switch
         {
@@ -52,7 +57,8 @@ internal sealed record HostState
             ["running"] => state with { IsRunning = true },
             ["restart"] => state with { AwaitsRestart = true },
             ["release", var digest, var name] => state with { Release = new Release(name, digest) },
-            ["options", var text] => state with { Options = Encoding.UTF8.GetString(Convert.FromBase64String(text)) },
+            ["options", var text] => state with { Options = Decode(text) },
+            ["authorities", var text] => state with { Authorities = Decode(text) },
             ["file", var name, var digest] => state with { Digests = state.Digests.Add(name, digest) },
             ["edited", var name] => state with { Edited = state.Edited.Add(name) },
             _ => throw new CtlException($"a host has answered '{line}': make sure that its shell prints nothing"),

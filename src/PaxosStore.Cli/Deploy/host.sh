@@ -33,6 +33,9 @@ describe_data() {
     echo fenced
   elif [ -e "$1/identity" ]; then
     echo present
+  elif [ -e "$1/restore.json" ] && ls -d "$1".before-recovery-* >/dev/null 2>&1; then
+    # "offline recover" has prepared the survivor's data, which is newer than any backup.
+    echo present
   elif [ -e "$1/found.json" ] || [ -e "$1/restore.json" ]; then
     echo prepared
   else
@@ -48,6 +51,7 @@ inspect() {
   [ ! -e "$record/restart" ] || echo restart
   [ ! -s "$record/release" ] || ! command -v paxosstore >/dev/null || echo "release $(cat "$record/release")"
   [ ! -e "$config/paxosstore.conf" ] || echo "options $(base64 -w 0 "$config/paxosstore.conf")"
+  [ ! -s "$config/tls/ca.crt" ] || echo "authorities $(base64 -w 0 "$config/tls/ca.crt")"
   for name; do
     [ -e "$(path_of "$name")" ] || continue
     sum=$(digest "$(path_of "$name")")

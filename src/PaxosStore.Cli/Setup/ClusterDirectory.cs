@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Globalization;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Tls;
 
@@ -39,9 +40,16 @@ internal sealed class ClusterDirectory(string path)
         get
         {
             var file = PathOf(BootstrapName);
-            return !File.Exists(file) ? BootstrapPhase.Done
-                : Enum.TryParse<BootstrapPhase>(File.ReadAllText(file), out var phase) ? phase
-                : throw new CtlException($"{file} is damaged: delete it if the cluster has ever run");
+            return (File.Exists(file) ? File.ReadAllText(file).Trim().Split(" until ") : null) switch
+            {
+                null => BootstrapPhase.Done,
+                [nameof(BootstrapPhase.New)] => BootstrapPhase.New,
+                [nameof(BootstrapPhase.Marked)] => BootstrapPhase.Marked,
+                [nameof(BootstrapPhase.New), var text]
+                    when DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, out var end) =>
+                    DateTimeOffset.UtcNow < end ? BootstrapPhase.New : BootstrapPhase.Marked,
+                _ => throw new CtlException($"{file} is damaged: delete it if the cluster has ever run"),
+            };
         }
         set
         {
@@ -52,7 +60,10 @@ internal sealed class ClusterDirectory(string path)
             }
             else
             {
-                Durable.WriteFile(PathOf(BootstrapName), $"{value}\n");
+                // An operator may copy the directory before the first deploy. After the loss of the site, that copy
+                // must not create an empty store. So the permission expires.
+                var expiry = value == BootstrapPhase.New ? $" until {DateTimeOffset.UtcNow.AddDays(1):u}" : "";
+                Durable.WriteFile(PathOf(BootstrapName), $"{value}{expiry}\n");
             }
         }
     }

@@ -37,6 +37,9 @@ internal static partial class BackupListing
         var folder = ParseAddress(place);
         using var bucket = new BackupBucket(folder);
         var found = await bucket.ListAsync(folder, context.Cancellation);
+
+        // The chosen address is parsed again. A key with "?endpoint=" would send the download to another server.
+        found.RemoveAll(one => BucketAddress.TryParse($"{one.Address}")?.Path != one.Address.Path);
         var recipients = identities.Select(identity => identity.Recipient);
         if (identities.Count == 0)
         {
@@ -59,7 +62,7 @@ internal static partial class BackupListing
                 backup.Time.UtcDateTime,
                 backup.Bytes,
                 $"{backup.Address}",
-                Path.GetDirectoryName(backup.Address.Path) ?? ""
+                backup.Address.GetFolder().Name
             )
             {
                 Stored = backup.Stored.UtcDateTime,

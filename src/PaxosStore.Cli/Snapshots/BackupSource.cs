@@ -119,8 +119,10 @@ internal static class BackupSource
     {
         var before = ReadLimit(context);
         var isBucket = BucketAddress.HasScheme(source);
+
+        // Only the address decides. A forger could otherwise store an old backup under the name of the folder.
         var isFolder = isBucket
-            ? Path.GetExtension(BackupListing.ParseAddress(source).Path) != ".age"
+            ? Path.GetExtension(BackupListing.ParseAddress(source).Path) is not (".age" or ".snapshot" or ".db")
             : Directory.Exists(source);
         if (!isFolder)
         {
@@ -135,12 +137,6 @@ internal static class BackupSource
                     $"{source} is a directory: specify one backup, such as the newest, {latest.Address}"
                 )
                 : source;
-        }
-
-        // It may be an object that somebody else has uploaded.
-        if (all is [] && before is null && BackupListing.ParseAddress(source).Path.Length > 0)
-        {
-            return source;
         }
 
         // The newest of all may belong to an empty cluster that was founded after the loss.

@@ -131,6 +131,10 @@ public sealed class BucketTests : IDisposable
 
             (await _s3.CallAsync($"/{second}", "-T", replayed)).EnsureSuccess();
             await AssertRefusedAsync("has stored that content", "admin", $"s3://backups/{second}?endpoint={_s3.Url}");
+
+            // An object with the name of a folder does not stand in for that folder's backups.
+            (await _s3.CallAsync("/other", "-T", replayed)).EnsureSuccess();
+            await AssertRefusedAsync("has no backup", "admin", $"s3://backups/other?endpoint={_s3.Url}");
         });
 
         async Task<string> RunAsync(params string[] arguments) =>
