@@ -15,6 +15,9 @@ public sealed class MemoryAccount
     // Holders below this size count as equal, so that one request does not make a connection the largest.
     private const long SmallHolderBytes = 256 << 10;
 
+    // A connection with one small request.
+    private const long OrdinaryHolderBytes = 128 << 10;
+
     private const long CheckIntervalBytes = 1 << 20;
 
     private readonly Lock _gate = new();
@@ -25,6 +28,7 @@ public sealed class MemoryAccount
     private long _stateBytes;
     private long _discardedBytes;
     private long _checkedAtBytes;
+    private volatile string? _lastCancelledOwner;
 
     /// <summary>Gets or sets the limit of the heap in bytes. By default there is none.</summary>
     public long LimitBytes { get; set; } = long.MaxValue;
@@ -106,8 +110,26 @@ public sealed class MemoryAccount
     /// its memory only when its tasks end, so large holders cannot take all of its place before that.
     /// </summary>
     internal bool Admit(MemoryHolder requester) =>
-        (HeldBytes <= CapacityBytes || MakeRoom(requester))
+        !OutrunsItsEvictions(requester)
+        && (HeldBytes <= CapacityBytes || MakeRoom(requester))
         && (requester.Bytes <= CapacityBytes / 32 || HeldBytes + Volatile.Read(ref _closingBytes) <= UsableBytes / 2);
+
+    /// <summary>
+    /// Returns whether the requester's owner takes memory faster than its cancelled holders free theirs:
+    /// <list type="number">
+    /// <item>A caller sends 1 MB of compressed headers on each of 1,500 connections at once.</item>
+    /// <item>Each connection is small, and gets its memory by cancelling an earlier one.</item>
+    /// <item>The tasks that would free the cancelled ones wait behind all the others, and the heap runs out.</item>
+    /// </list>
+    /// That owner first gets only enough for an ordinary request, because new clients share the anonymous one, and
+    /// then nothing.
+    /// </summary>
+    private bool OutrunsItsEvictions(MemoryHolder requester)
+    {
+        var excessBytes = Math.Min(HeldBytes, CapacityBytes) + Volatile.Read(ref _closingBytes) - (UsableBytes / 2);
+        return excessBytes > (requester.Bytes > OrdinaryHolderBytes ? 0 : UsableBytes / 8)
+            && requester.Owner == _lastCancelledOwner;
+    }
 
     /// <summary>Cancels holders until the others fit. Returns false if the requester is next in line.</summary>
     private bool MakeRoom(MemoryHolder? requester)
@@ -127,6 +149,7 @@ public sealed class MemoryAccount
             foreach (var holder in Rank(requester).TakeWhile(holder => holder != requester && HeldBytes > targetBytes))
             {
                 holder.Close();
+                _lastCancelledOwner = holder.Owner;
                 cancelled.Add(holder);
                 if (holder.RetainedBytes > 0)
                 {

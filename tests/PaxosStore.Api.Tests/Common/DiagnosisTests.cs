@@ -377,7 +377,12 @@ public sealed class DiagnosisTests
     public void A_missing_or_old_backup_is_a_problem(int? minutes, bool hasFailed, Verdict verdict)
     {
         Start(1);
-        Change(1, s => s with { Backups = new(TimeSpan.FromHours(1), minutes * TimeSpan.FromMinutes(1), hasFailed) });
+        Change(1, s =>
+            s with
+            {
+                Backups = new(TimeSpan.FromHours(1), minutes * TimeSpan.FromMinutes(1), hasFailed ? "no space" : null),
+            }
+        );
 
         Assert.Equal(verdict, Assert.Single(Diagnose().Findings, found => found.Check == "backup").Verdict);
     }

@@ -64,6 +64,19 @@ public sealed class MemoryAccountTests
     }
 
     [Fact]
+    public void Small_holders_that_cancel_each_other_faster_than_they_end_are_refused_but_other_users_are_not()
+    {
+        var flood = Enumerable.Range(0, 1_500).Select(_ => Open(0)).ToList();
+        flood.ForEach(holder => holder.Stall());
+
+        var admitted = flood.Count(holder => holder.TryCharge(MiB));
+
+        Assert.InRange(admitted, Account.CapacityBytes / MiB, 165);
+        using var newClient = Open(64 << 10);
+        using var user = Open(MiB, "patroni");
+    }
+
+    [Fact]
     public void Many_small_connections_of_one_user_do_not_displace_a_large_one_of_another()
     {
         using var watches = Open(30 * MiB, "kubernetes");

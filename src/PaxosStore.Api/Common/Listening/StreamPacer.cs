@@ -21,6 +21,8 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     private const int FirstStreamsPerSlice = 2;
     private const int MaxStreamsPerSlice = 32;
 
+    private const int MaxHeaderBytesWithoutTurn = 128 << 10;
+
     // RFC 9113, section 3.4.
     private const int PrefaceBytes = 24;
 
@@ -29,6 +31,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     private readonly HpackMeter _fields = new();
     private ReadOnlySequence<byte> _slice;
     private long _unconsumedBytes;
+    private long _sliceHeaderBytes;
     private int _prefaceBytes = PrefaceBytes;
     private int _streamsPerSlice = FirstStreamsPerSlice;
     private int _streams;
@@ -81,7 +84,15 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
             await WaitForTurnAsync();
         }
 
-        return Cut(await reading);
+        // A slice of 3 KB can decode to a megabyte of headers. Those of 1,000 connections would hold up the pool for
+        // seconds, so they take turns too. Most of them lose their memory meanwhile, and are never decoded.
+        var slice = Cut(await reading);
+        if (_sliceHeaderBytes > MaxHeaderBytesWithoutTurn)
+        {
+            await WaitForTurnAsync();
+        }
+
+        return slice;
     }
 
     public override bool TryRead(out ReadResult result)
@@ -136,7 +147,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
         }
 
         // The transport learns that the client has left only after all its bytes, and nobody waits for their replies.
-        if (HasClientLeft())
+        if (!account.IsOpen || HasClientLeft())
         {
             throw new ConnectionAbortedException("The client left before its streams had their turn.");
         }
@@ -157,6 +168,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
     /// <summary>Follows the frames, and ends the input where the slice has its streams.</summary>
     private ReadResult Cut(ReadResult result)
     {
+        _sliceHeaderBytes = 0;
         var length = _unconsumedBytes;
         foreach (var segment in result.Buffer.Slice(length))
         {
@@ -187,7 +199,9 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
             {
                 if (_frame.ReadPayload(ref rest) is { IsEmpty: false } encoded)
                 {
-                    _ledger.OnInput(_frame.StreamId, _fields.Measure(encoded), bodyBytes: 0);
+                    var headerBytes = _fields.Measure(encoded);
+                    _sliceHeaderBytes += headerBytes;
+                    _ledger.OnInput(_frame.StreamId, headerBytes, bodyBytes: 0);
                 }
             }
             else if (_frame.ReadHeader(ref rest))
