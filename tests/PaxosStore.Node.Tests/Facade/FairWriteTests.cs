@@ -17,6 +17,9 @@ public sealed class FairWriteTests
     [Fact]
     public void A_renewal_and_the_writes_of_another_address_overtake_an_import()
     {
+        // Until one of its writes is measured, a caller has only eight on their way.
+        _harness.Write(From("10.0.0.2", Commands.Put("k", "v")));
+        _harness.Choose(_harness.ExpectProposal());
         for (var i = 0; i < 50; i++)
         {
             _harness.Write(From("10.0.0.1", Commands.Put($"import{i}", Large)));
