@@ -92,7 +92,7 @@ public class BatchBudgetTests
 
         var applied = _machine.Apply(small, Encode(3, LargePut), small);
 
-        Assert.Equal(applied[0] with { Repeat = true }, applied[2]);
+        Assert.Equal(applied[0] with { Repeat = true, Time = null }, applied[2]);
         Assert.Equal(1, Assert.Single(_machine.Get("small").Kvs).Version);
     }
 
