@@ -368,7 +368,9 @@ public class GoldenBytesTests
         ];
         Type[] kinds = [typeof(KvCommand), typeof(KvOp), typeof(ZnodeOp), typeof(KvResult), typeof(KvOpResult)];
         var all = typeof(KvCommand).Assembly.GetTypes().Where(t => !t.IsAbstract && kinds.Any(t.IsSubclassOf));
-        Assert.Equal([], all.Except(held.Select(h => h.GetType())));
+
+        // A selection has no encoding of its own: it is written as a RangeResult.
+        Assert.Equal([typeof(KeySelection)], all.Except(held.Select(h => h.GetType())));
     }
 
     private static ZnodeWriteCommand Multi(params ImmutableArray<ZnodeOp> ops) => new(Held, [], ops);

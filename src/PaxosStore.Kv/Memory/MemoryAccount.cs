@@ -58,12 +58,11 @@ public sealed class MemoryAccount
     /// <summary>Creates the account of a stateless process, with about this <see cref="CapacityBytes"/>.</summary>
     public static MemoryAccount WithCapacity(long bytes) => new() { LimitBytes = WorkingBytes + (bytes / 3 * 8) };
 
-    /// <summary>Returns the holders that have <see cref="MemoryHolder.PinnedValues"/>.</summary>
-    public List<MemoryHolder> FindValuePins()
+    internal List<T> FindHolders<T>()
     {
         lock (_gate)
         {
-            return [.. _holders.Where(holder => holder.PinnedValues is not null)];
+            return [.. _holders.OfType<T>()];
         }
     }
 

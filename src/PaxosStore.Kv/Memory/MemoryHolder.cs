@@ -1,5 +1,3 @@
-using PaxosStore.Kv.Primitives;
-
 namespace PaxosStore.Kv.Memory;
 
 /// <summary>
@@ -26,9 +24,6 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
 
     /// <summary>The size of the discarded history that this holder may keep in memory.</summary>
     public long RetainedBytes => Math.Min(DiscardedBytes, _retainedStateBytes);
-
-    /// <summary>The values whose files garbage collection must spare for this holder, or null.</summary>
-    public virtual IEnumerable<LargeValue>? PinnedValues => null;
 
     /// <summary>The size of all that was discarded since the holder took its view.</summary>
     internal long DiscardedBytes => Math.Max(0, Account.DiscardedBytes - Volatile.Read(ref _retainsFrom));

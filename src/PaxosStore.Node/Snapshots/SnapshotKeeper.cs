@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Storage;
@@ -36,7 +36,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private volatile SnapshotManifest? _kept;
     private long _coveredRepairs;
-    private List<MemoryHolder> _sparedReplies = [];
+    private List<ValuePin> _sparedReplies = [];
     private bool _mayHaveUnusedFiles = true;
     private bool _isDeleting;
     private TimeSpan _nextDeleteAt;

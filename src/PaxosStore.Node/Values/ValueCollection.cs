@@ -59,7 +59,7 @@ internal sealed class ValueCollection
     public bool HasSparedFiles { get; private set; }
 
     /// <summary>The unfinished replies whose files were spared.</summary>
-    public List<MemoryHolder> Replies { get; private set; } = [];
+    public List<ValuePin> Replies { get; private set; } = [];
 
     /// <summary>
     /// Whether the collection has made progress, but lacked the space to copy all that is due: the repaired values, and
@@ -198,7 +198,7 @@ internal sealed class ValueCollection
         {
             Spare(_awaitingHistory);
             _otherPins.ForEach(pin => Spare(StoredValues.Of(pin.View)));
-            Replies = _memory.FindValuePins();
+            Replies = ValuePin.FindAll(_memory);
             Replies.ForEach(reply => Spare(reply.PinnedValues ?? []));
         }
 

@@ -217,14 +217,14 @@ public sealed class ColdReadTests : IAsyncLifetime, IDisposable
         var read = Kv.RangeAsync(new RangeRequest { Key = Key(0) }).ResponseAsync;
         await isStuck;
 
-        var pin = Assert.Single(_host.Store.Memory.FindValuePins());
+        var pin = Assert.Single(ValuePin.FindAll(_host.Store.Memory));
         Assert.Equal(0, Assert.Single(pin.PinnedValues!).Location);
 
         // A pin ends after some minutes.
         Values.Free(0);
         _diskAnswers.Set();
         Assert.Equal(StatusCode.ResourceExhausted, (await Assert.ThrowsAsync<RpcException>(() => read)).StatusCode);
-        Assert.Empty(_host.Store.Memory.FindValuePins());
+        Assert.Empty(ValuePin.FindAll(_host.Store.Memory));
     }
 
     [Fact]

@@ -10,6 +10,7 @@ using PaxosStore.Api.Tests.Consul;
 using PaxosStore.Diagnostics;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using static PaxosStore.Testing.Expect;
@@ -132,8 +133,8 @@ public sealed class StreamedReplyTests : IAsyncLifetime
                 $"POST /v3/kv/range HTTP/1.1\r\nHost: a\r\nContent-Length: {Body.Length}\r\n\r\n{Body}"
             )
         );
-        await Poll.UntilAsync("the reply is pinned", () => Memory.FindValuePins().Count == 1);
-        Assert.Equal(Keys, Memory.FindValuePins()[0].PinnedValues!.Count());
+        await Poll.UntilAsync("the reply is pinned", () => ValuePin.FindAll(Memory).Count == 1);
+        Assert.Equal(Keys, ValuePin.FindAll(Memory)[0].PinnedValues!.Count());
         Assert.InRange(Memory.HeldBytes, ReplyStream.PieceBytes, 3 * ReplyStream.PieceBytes);
 
         await Poll.UntilAsync("the reply has ended", () =>
@@ -142,7 +143,7 @@ public sealed class StreamedReplyTests : IAsyncLifetime
             return Memory.HeldBytes < ReplyStream.PieceBytes;
         });
 
-        Assert.Empty(Memory.FindValuePins());
+        Assert.Empty(ValuePin.FindAll(Memory));
         Assert.Equal([new(RefusalCause.Stalled, 1)], _host.Services.GetRequiredService<RefusalLog>().GetRecent());
     }
 
@@ -152,11 +153,11 @@ public sealed class StreamedReplyTests : IAsyncLifetime
         var accounts = _host.Services.GetRequiredService<ClientAccounts>();
         using var connection = new ConnectionAccount(accounts, remote: null, abort: () => { });
         using var pin = new ReplyPin(connection, []);
-        Assert.Single(Memory.FindValuePins());
+        Assert.Single(ValuePin.FindAll(Memory));
 
         _time.Advance(ReplyPin.MaxAge);
 
-        Assert.Empty(Memory.FindValuePins());
+        Assert.Empty(ValuePin.FindAll(Memory));
     }
 
     /// <summary>The lengths differ, so that base64 has each kind of padding.</summary>

@@ -385,7 +385,7 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
         public void Delete(string path) => throw new UnauthorizedAccessException();
     }
 
-    private sealed class Reply : MemoryHolder
+    private sealed class Reply : ValuePin
     {
         private readonly List<LargeValue> _values;
 

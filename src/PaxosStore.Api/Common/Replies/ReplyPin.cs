@@ -1,4 +1,3 @@
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Common;
@@ -7,7 +6,7 @@ namespace PaxosStore.Api.Common;
 /// Keeps the records of an unfinished reply readable, although they may be overwritten and compacted meanwhile. Garbage
 /// collection spares their value files, and the memory account charges the compacted versions to the client.
 /// </summary>
-internal sealed class ReplyPin : MemoryHolder
+internal sealed class ReplyPin : ValuePin
 {
     /// <summary>
     /// The time after which the files are no longer spared. A client that reads a few bytes now and then could
