@@ -58,7 +58,7 @@ internal static class SnapshotCommands
             ),
             CtlCommand.Offline(
                 "fetch",
-                "Verify a backup, and write it to a new file in clear.",
+                "Verify a backup, and write it to a new plaintext file.",
                 FetchAsync,
                 [Backup, Copy, .. BackupSource.Options],
                 "Use it to give several hosts the same backup without the key, or for etcd's tools."

@@ -1,7 +1,7 @@
 namespace PaxosStore.Node.Storage;
 
 /// <summary>
-/// What a garbage collection and its snapshot have done, and what they have left undone. From these facts the
+/// Records the finished and the unfinished work of a garbage collection and its snapshot. From these facts the
 /// <see cref="StoragePolicy"/> decides when to repeat them.
 /// </summary>
 /// <param name="IsWritten">Whether the snapshot is durable.</param>

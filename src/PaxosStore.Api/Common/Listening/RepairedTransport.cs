@@ -58,7 +58,7 @@ internal sealed class RepairedTransport(IDuplexPipe inner, MemoryPool<byte>? poo
     private readonly RequestRepair _repair = new();
     private readonly Pipe _buffer = new(new PipeOptions(pool, pauseWriterThreshold: 0, resumeWriterThreshold: 0));
 
-    // What may have been headers since the last request began.
+    // Counts the bytes since the start of the last request that may be headers.
     private long _headBytes;
     private volatile bool _isUpgraded;
 
