@@ -69,6 +69,12 @@ public sealed class KvStateMachine
     /// <summary>Gets or sets the clock for <see cref="AppliedCommand.Time"/>. By default it stands still.</summary>
     public Func<TimeSpan> Clock { get; set; } = static () => TimeSpan.Zero;
 
+    /// <summary>
+    /// Gets whether a batch has ended halfway, because a command needed a damaged value. <see cref="View"/> stays at
+    /// the slot before that batch, and no further batch can be applied until <see cref="Install"/> replaces the state.
+    /// </summary>
+    public bool NeedsSnapshot { get; private set; }
+
     /// <summary>Gets the pins that have not ended, also those of a replaced state. Thread-safe.</summary>
     public IReadOnlyList<KvPin> Pins => _pins.GetAll();
 
@@ -85,11 +91,17 @@ public sealed class KvStateMachine
     /// <exception cref="FormatException">
     /// A command cannot be decoded. The state is unchanged. The member must stop rather than skip the command.
     /// </exception>
+    /// <exception cref="KvException">A value is damaged; see <see cref="NeedsSnapshot"/>.</exception>
     public IReadOnlyList<AppliedCommand> Apply(in LogBatch batch)
     {
         if (_isTransferred)
         {
             throw new InvalidOperationException("The state belongs to another machine now.");
+        }
+
+        if (NeedsSnapshot)
+        {
+            throw new InvalidOperationException($"Slot {_state.Slot} was applied only in part.");
         }
 
         if (batch.Slot != _state.Slot + 1)
@@ -105,7 +117,17 @@ public sealed class KvStateMachine
         var reloadedBytes = _state is { Restore: { } restore, RestoreLoader: null }
             ? restore.ReceivedBytes + restore.Offer.Size.MemoryBytes
             : 0;
-        var applied = Run(batch, envelopes);
+        AppliedCommand[] applied;
+        try
+        {
+            applied = Run(batch, envelopes);
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged)
+        {
+            NeedsSnapshot = true;
+            throw;
+        }
+
         if (measurement is not null)
         {
             var inputBytes = batch.Commands.Sum(command => (long)command.Length);
@@ -125,7 +147,7 @@ public sealed class KvStateMachine
     /// </summary>
     public bool TrimHistory()
     {
-        if (_isTransferred)
+        if (_isTransferred || NeedsSnapshot)
         {
             return false;
         }
@@ -179,8 +201,9 @@ public sealed class KvStateMachine
         newer.HistoryStore = HistoryStore;
         newer.Files = Files;
         _state = newer._state;
+        NeedsSnapshot = newer.NeedsSnapshot;
         _pins.Clear();
-        Watches.Install(_state.TakeView());
+        Watches.Install(NeedsSnapshot ? incoming : _state.TakeView());
         Memory.OnStateChanged(incoming.MemoryBytes, current.Used.MemoryBytes);
     }
 

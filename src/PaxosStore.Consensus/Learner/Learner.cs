@@ -48,6 +48,7 @@ public sealed class Learner
     // The member to fetch from.
     private MemberId _source;
     private bool _isRereading;
+    private bool _needsSnapshot;
 
     // Whether this member has been removed. It keeps running until a quorum of the new configuration releases it.
     private bool _isLeaving;
@@ -95,6 +96,9 @@ public sealed class Learner
     /// <summary>Gets whether the learner is fetching a snapshot.</summary>
     public bool IsFetchingSnapshot => _snapshotFetch.IsInProgress;
 
+    /// <summary>Gets the slot beyond which a snapshot must reach, so that the learner installs it.</summary>
+    public Slot SnapshotAbove => _needsSnapshot ? _lastDeliveredSlot + -1 : _lastDeliveredSlot;
+
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The member must stop.</exception>
     public Effects Step(MemberId from, Message message, TimeSpan now)
@@ -126,7 +130,7 @@ public sealed class Learner
                 _fetch?.OnPong(from, m, now);
                 _snapshotFetch.OnPong(from, m, now);
                 break;
-            case Entries m:
+            case Entries m when !_needsSnapshot:
                 OnEntries(from, m, now);
                 break;
             case Truncated m when m.Chosen > _lastDeliveredSlot:
@@ -139,7 +143,7 @@ public sealed class Learner
                 }
 
                 break;
-            case SnapshotPiece m when m.Base.Through > _lastDeliveredSlot:
+            case SnapshotPiece m when m.Base.Through > SnapshotAbove:
                 _snapshotFetch.OnPiece(from, m, now, _effects);
                 break;
             case PeerAhead m:
@@ -204,8 +208,9 @@ public sealed class Learner
     {
         BeginStep();
         _snapshotFetch.OnInstalled();
-        if (snapshot.Through > _lastDeliveredSlot)
+        if (snapshot.Through > SnapshotAbove)
         {
+            _needsSnapshot = false;
             _lastDeliveredSlot = snapshot.Through;
             _clock = snapshot.Clock;
             _hash = snapshot.Hash;
@@ -223,6 +228,17 @@ public sealed class Learner
 
         EndStep(now);
         return _effects;
+    }
+
+    /// <summary>
+    /// Reports that the host could not apply a delivered value. The learner delivers nothing more until it has fetched
+    /// a peer's snapshot that covers all delivered slots. The acceptor goes on voting, as on any member that lags.
+    /// </summary>
+    public void RequireSnapshot()
+    {
+        _needsSnapshot = true;
+        _fetch = null;
+        ChangeSource();
     }
 
     /// <summary>Cancels the snapshot transfer. The learner then fetches the missing slots again.</summary>
@@ -330,6 +346,12 @@ public sealed class Learner
             );
         }
 
+        if (_needsSnapshot)
+        {
+            FetchSnapshot(now);
+            return;
+        }
+
         if (_fetchThrough <= _lastDeliveredSlot)
         {
             _fetch = null;
@@ -430,7 +452,8 @@ public sealed class Learner
     private void DeliverVotes(Ballot leaderBallot, Slot chosen)
     {
         while (
-            _lastDeliveredSlot < chosen
+            !_needsSnapshot
+            && _lastDeliveredSlot < chosen
             && _votes.TryGetValue(_lastDeliveredSlot.Number + 1, out var vote)
             && _rules.LocalVoteIsChosen(vote.Ballot, leaderBallot)
         )
@@ -505,6 +528,16 @@ public sealed class Learner
 
         _fetch = new PendingReply(_options, _source, now + _options.HeartbeatInterval);
         _effects.Send(_source, Role.Acceptor, new Fetch(_lastDeliveredSlot.Next, CountMissing()));
+    }
+
+    /// <summary>Pauses between two attempts, because the peers may have to write the snapshot first.</summary>
+    private void FetchSnapshot(TimeSpan now)
+    {
+        if (!_snapshotFetch.IsInProgress && now - _behindSince >= _options.HeartbeatInterval)
+        {
+            _behindSince = now;
+            _snapshotFetch.Begin(_source, SnapshotAbove, now, _effects);
+        }
     }
 
     /// <summary>Returns the length of the gap before the next local vote that the learner can deliver.</summary>

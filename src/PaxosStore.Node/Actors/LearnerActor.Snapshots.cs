@@ -53,7 +53,7 @@ internal sealed partial class LearnerActor : ISnapshotHost
     void ISnapshotHost.Install(CompletedSnapshot snapshot)
     {
         var (covers, bytes) = (snapshot.Manifest.Base, snapshot.Manifest.FileBytes);
-        if (covers.Through > Learner.LastDeliveredSlot)
+        if (covers.Through > Learner.SnapshotAbove)
         {
             RequireSupportedLevel(snapshot.State.View);
             RequireMemory(MemoryLimit.Holds(_state.Memory, snapshot.State.View));

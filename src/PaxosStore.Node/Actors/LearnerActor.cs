@@ -74,7 +74,10 @@ internal sealed partial class LearnerActor : UntypedActor, IDisposable
             _stopping
         );
         _checksums = new ChecksumLedger(context.Self, context.Settings.HeartbeatInterval);
-        _checksums.Record(Learner.LastDeliveredSlot, Learner.Base.Hash, _state.View.Checksum);
+        if (MayCompare)
+        {
+            _checksums.Record(Learner.LastDeliveredSlot, Learner.Base.Hash, _state.View.Checksum);
+        }
 
         // The scheduler's thread runs this check, because a stuck learner handles no message.
         _watchdogTimer = Context.System.Scheduler.Advanced.ScheduleRepeatedlyCancelable(
@@ -88,11 +91,14 @@ internal sealed partial class LearnerActor : UntypedActor, IDisposable
             Dispatch(output);
         }
 
-        _checksums.Tick(context.Elapsed, context.ActiveConfigurations[^1]);
+        ReportChecksum();
         CompareChecksums();
     }
 
     private Learner Learner => _roles.Learner;
+
+    // A state that waits for a snapshot is behind the learner's slot, so the peers would take it for corrupt.
+    private bool MayCompare => !_state.NeedsSnapshot;
 
     /// <inheritdoc/>
     public void Dispose() => _snapshots.Dispose();
@@ -120,9 +126,14 @@ internal sealed partial class LearnerActor : UntypedActor, IDisposable
                 break;
             case Tick:
                 Dispatch(_roles.Tick(Role.Learner, _context.Now));
-                _checksums.Tick(_context.Elapsed, _context.ActiveConfigurations[^1]);
+                ReportChecksum();
                 TrimHistory();
                 _snapshots.Tick();
+                if (_snapshots.IsStuck)
+                {
+                    _parent.Tell(MemberFailures.LostValue(_context));
+                }
+
                 if (_state.CancelledPins > _loggedPins)
                 {
                     _loggedPins = _state.CancelledPins;
@@ -157,7 +168,7 @@ internal sealed partial class LearnerActor : UntypedActor, IDisposable
             // known voter gets its answer at once: it may need it to learn that the others have lost its writes.
             _context.Routes.Send(report);
         }
-        else
+        else if (MayCompare)
         {
             _checksums.OnReport(m.From, checksum);
         }
@@ -203,8 +214,13 @@ internal sealed partial class LearnerActor : UntypedActor, IDisposable
         var batch = chosen.ToBatch();
         var workBefore = _state.View.Work;
         _context.Watchdog.Begin(batch, _context.Elapsed);
-        var commands = ApplyFailedException.ApplyOrThrow(_state, batch);
+        var commands = ApplyFailedException.TryApply(_state, batch);
         _context.Watchdog.End(_context.Elapsed, _log);
+        if (commands is null)
+        {
+            return;
+        }
+
         var view = _state.View;
         RequireSupportedLevel(view);
         RequireMemory(MemoryLimit.Holds(_state.Memory, view));
@@ -295,6 +311,14 @@ internal sealed partial class LearnerActor : UntypedActor, IDisposable
         if (!suffices && !_context.Newest.IsVoter(_context.Self))
         {
             throw new MemberStartupException(MemberFailures.TooLittleMemory(_context, _state.Memory.LimitBytes).Reason);
+        }
+    }
+
+    private void ReportChecksum()
+    {
+        if (MayCompare)
+        {
+            _checksums.Tick(_context.Elapsed, _context.ActiveConfigurations[^1]);
         }
     }
 

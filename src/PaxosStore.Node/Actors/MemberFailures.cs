@@ -34,6 +34,13 @@ internal static class MemberFailures
                 + (context.Newest.IsVoter(context.Self) ? ", and run 'paxosctl alarm disarm'" : "")
         );
 
+    public static MemberFailure LostValue(MemberContext context) =>
+        new(
+            $"slot {context.View.AppliedSlot + 1} needs a damaged value, and no peer has sent the value or a snapshot. "
+                + "Check the disk, start the members that are down, and start this member again. If no other member "
+                + "has the data, run 'paxosctl offline recover'"
+        );
+
     public static MemberFailure TooLittleMemory(MemberContext context, long heapBytes) =>
         new(
             $"the cluster's data and history do not fit into the heap limit of {Units.Size(heapBytes)}, so member "

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using PaxosStore.Kv;
-using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Runtime;
 
@@ -42,23 +41,34 @@ internal sealed class ApplyFailedException(LogBatch batch, Exception cause)
     : Exception(
         $"slot {batch.Slot} ({batch.Describe()}) can't be applied: {cause.Message} "
             + (
-                cause switch
-                {
-                    OutOfMemoryException => "Raise the memory limit and start the member again.",
-                    KvException { Code: KvErrorCode.ValueDamaged } =>
-                        "No peer has the value any more. If the other members are a majority, start this one on an "
-                            + "empty directory; if there is no other, run 'paxosctl offline recover'.",
-                    _ => "If a newer version wrote it, run that version.",
-                }
+                cause is OutOfMemoryException
+                    ? "Raise the memory limit and start the member again."
+                    : "If a newer version wrote it, run that version."
             )
             + " Otherwise save the state before it with 'paxosctl offline export FILE --data-dir "
             + $"DIR --slot {batch.Slot - 1}' and give FILE to 'paxosctl offline restore --replace'",
         cause
     )
 {
-    /// <summary>Whether this thread is in <see cref="ApplyOrThrow"/>, where a failure stops the member.</summary>
+    /// <summary>Whether this thread is in <see cref="ApplyOrThrow"/>, where no read can be skipped.</summary>
     [field: ThreadStatic]
     public static bool IsApplying { get; private set; }
+
+    /// <summary>
+    /// Like <see cref="ApplyOrThrow"/>, but returns null while <see cref="KvStateMachine.NeedsSnapshot"/> is set.
+    /// </summary>
+    public static IReadOnlyList<AppliedCommand>? TryApply(KvStateMachine state, in LogBatch batch)
+    {
+        try
+        {
+            return state.NeedsSnapshot ? null : ApplyOrThrow(state, batch);
+        }
+        catch (ApplyFailedException) when (state.NeedsSnapshot)
+        {
+            // The snapshot keeper logs the failure, and replaces the state.
+            return null;
+        }
+    }
 
     /// <summary>Applies a batch and wraps any exception. The state must not be used after a failure.</summary>
     public static IReadOnlyList<AppliedCommand> ApplyOrThrow(KvStateMachine state, in LogBatch batch)

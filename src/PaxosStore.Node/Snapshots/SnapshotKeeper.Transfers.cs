@@ -1,25 +1,47 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Storage;
 
 namespace PaxosStore.Node.Snapshots;
 
 /// <summary>Sends the snapshot to peers, and receives theirs.</summary>
 internal sealed partial class SnapshotKeeper
 {
+    private static readonly TimeSpan MaxWaitForPeer = TimeSpan.FromMinutes(1);
+
     private SnapshotReceiver? _receiver;
     private SnapshotManifest? _damaged;
 
     // Whether background work uses the receiver.
     private bool _isReceiving;
 
+    // While the state needs a snapshot: when that need arose, or when the last piece was stored.
+    private TimeSpan? _waitsForPeerSince;
+
+    /// <summary>
+    /// Gets whether the state needs a snapshot that no peer sends. The member must then stop. Its next start tries the
+    /// repair again, which helps if the disk has recovered meanwhile.
+    /// </summary>
+    public bool IsStuck =>
+        _waitsForPeerSince is { } since
+        && !_isReceiving
+        && (_host.Now - since >= MaxWaitForPeer || _roles.Learner.ActiveConfigurations.MemberIds() is [_]);
+
     /// <summary>Answers a peer's request for a piece of the snapshot.</summary>
     public void Serve(MemberId to, SnapshotRequest request)
     {
+        // A peer that replaces its state needs a snapshot of a recent slot, and an idle member would never take one.
+        var above = request.Above.Number;
+        if ((_kept?.Slot ?? 0) <= above && _state.View.AppliedSlot > above && !_policy.IsRunning)
+        {
+            _policy.Request(SnapshotKind.Regular, isUrgent: true);
+        }
+
         if (
             _kept is not { } kept
             || ReferenceEquals(kept, _damaged)
             || (request.Slot != Slot.Zero && request.Slot.Number != kept.Slot)
-            || kept.Slot <= request.Above.Number
+            || kept.Slot <= above
             || request.Index < 0
             || request.Index >= kept.TransferPieces
         )
@@ -90,8 +112,28 @@ internal sealed partial class SnapshotKeeper
         RunReceiver(() => receiver.Add(piece), () => OnPieceStored(receiver, piece));
     }
 
+    /// <summary>
+    /// Makes the learner fetch a snapshot if the log can't be applied. A repair alone does not suffice:
+    /// <list type="number">
+    /// <item>A transaction compares a value. Later commands delete the key, and compact its history.</item>
+    /// <item>This member restarts from an earlier snapshot, and its copy of the value is damaged.</item>
+    /// <item>Its replay needs the value for the comparison, but all peers have discarded the value.</item>
+    /// </list>
+    /// The peers' snapshots hold the outcome of that transaction instead.
+    /// </summary>
+    private void ReplaceStateIfNeeded()
+    {
+        if (_state.NeedsSnapshot && _waitsForPeerSince is null)
+        {
+            _waitsForPeerSince = _host.Now;
+            _log.StateNeedsSnapshot(_state.View.AppliedSlot + 1);
+            _roles.Learner.RequireSnapshot();
+        }
+    }
+
     private void OnPieceStored(SnapshotReceiver receiver, SnapshotPiece piece)
     {
+        _waitsForPeerSince = _waitsForPeerSince is null ? null : _host.Now;
         if (piece.Index % Math.Max(1, piece.Count / 10) == 0)
         {
             _log.SnapshotPiece(receiver.Slot, piece.Index + 1, piece.Count);
@@ -110,6 +152,7 @@ internal sealed partial class SnapshotKeeper
     private void Install(CompletedSnapshot snapshot)
     {
         _receiver = null;
+        _waitsForPeerSince = null;
         _kept = _kept?.Slot > snapshot.Manifest.Slot ? _kept : snapshot.Manifest;
         Status = Status with { Error = null };
         DeleteUnusedFiles(then: _ => { });

@@ -97,6 +97,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
     {
         // The replay has ended before the first tick.
         Values.Appender.EndReuse();
+        ReplaceStateIfNeeded();
         var view = _state.View;
         if (_policy.TryBeginErasure(view.Cluster.ErasedAtSlot, _roles.Learner.HighestChosenSlot.Number, _host.Now))
         {
@@ -131,6 +132,12 @@ internal sealed partial class SnapshotKeeper : IDisposable
     /// <summary>Starts a snapshot if one is due. Call it after the learner has applied values.</summary>
     public void TakeSnapshotIfDue()
     {
+        // The learner is ahead of such a state, so the snapshot would claim slots that it does not hold.
+        if (_state.NeedsSnapshot)
+        {
+            return;
+        }
+
         var slot = _state.View.AppliedSlot;
         if (slot >= _receiver?.Slot)
         {

@@ -308,7 +308,7 @@ internal sealed class MemberStart
             cancellation.ThrowIfCancellationRequested();
             state ??= new KvStateMachine { Files = Files.Values.Appender };
             state.HistoryStore = history;
-            ApplyFailedException.ApplyOrThrow(state, chosen.ToBatch());
+            ApplyFailedException.TryApply(state, chosen.ToBatch());
             bytes += chosen.Value.Size;
             if (Stopwatch.GetElapsedTime(loggedAt) >= ProgressInterval)
             {

@@ -73,7 +73,7 @@ internal static class StartDecision
         var damage = FindDamage(journal, log) ?? FindLoss(journal, identity);
         if (disk.Joining is { IsOutdated: true } joining && joining.DirectoryId != identity.Owner.DirectoryId)
         {
-            damage ??= "it is older than another member remembers, or has a damaged value";
+            damage ??= "it is older than another member remembers";
         }
 
         if (damage is not null)

@@ -113,4 +113,11 @@ internal static partial class Log
         "the journal {Journal} can't be marked to be kept ({Reason}): copy its rows before you replace this member"
     )]
     public static partial void JournalNotKept(this ILogger log, string journal, string reason);
+
+    [LoggerMessage(
+        222,
+        LogLevel.Warning,
+        "slot {Slot} needs a damaged value that can't be repaired; the member asks its peers for a snapshot instead"
+    )]
+    public static partial void StateNeedsSnapshot(this ILogger log, long slot);
 }

@@ -137,8 +137,8 @@ internal sealed class DamagedValue(long location, int length, ulong hash)
     /// <summary>The number of attempts that have failed.</summary>
     public int Failures { get; set; }
 
-    /// <summary>Whether a peer has not answered in the last failed attempt, and so may have the bytes.</summary>
-    public bool HasSilentPeer { get; set; }
+    /// <summary>Whether the last failed attempt has asked peers, and none of them has answered.</summary>
+    public bool AreAllPeersSilent { get; set; }
 
     public TimeSpan? FoundAt { get; set; }
 

@@ -91,7 +91,7 @@ internal sealed partial class RepairWorker
 
     /// <summary>
     /// A backup or the history gives up with a failed attempt. A command can't be skipped, so it waits through further
-    /// attempts, and without a limit while a peer that may have the bytes is silent.
+    /// attempts, and without a limit while all peers are silent. After that the member needs a peer's snapshot.
     /// </summary>
     private bool AwaitRepair(LargeValue value)
     {
@@ -106,7 +106,7 @@ internal sealed partial class RepairWorker
             }
 
             var isLate = _context.Elapsed - began >= MaxWait;
-            var mayHelp = _files.Damaged.Find(location)?.HasSilentPeer == true;
+            var mayHelp = _files.Damaged.Find(location)?.AreAllPeersSilent == true;
             if (ApplyFailedException.IsApplying ? hasEnded && isLate && !mayHelp : hasEnded || isLate)
             {
                 return false;

@@ -348,7 +348,7 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
     {
         var pause = TimeSpan.FromSeconds(1 << Math.Min(value.Failures++, 10));
         value.DueAt = now + (pause < MaxPause && value.Name is not null ? pause : MaxPause);
-        value.HasSilentPeer = value.Asked!.Exists(_silent.Contains);
+        value.AreAllPeersSilent = value.Asked!.Count > 0 && value.Asked.TrueForAll(_silent.Contains);
         value.Asked = null;
         value.EndAttempt(isReadable: false);
     }

@@ -193,18 +193,20 @@ internal sealed class InProcessCluster : IAsyncDisposable
         DiskDamage.RestoreAsync(DirectoryOf(name), backup, request ?? new(RevisionBump: 1000) { Replaces = true });
 
     /// <summary>Waits until the condition holds.</summary>
-    public async Task EventuallyAsync(string what, Func<bool> holds)
+    public async Task EventuallyAsync(string what, Func<bool> holds, TimeSpan? maxWait = null)
     {
-        if (!await Poll.TryUntilAsync(() => Holds(holds), MaxWait))
+        if (!await Poll.TryUntilAsync(() => Holds(holds), maxWait ?? MaxWait))
         {
             throw CreateTimeout($"timed out waiting for: {what}");
         }
     }
 
     /// <summary>Waits until the member has logged a text.</summary>
-    public Task LogsAsync(string name, string text) =>
-        EventuallyAsync($"{name} logs '{text}'", () =>
-            LogOf(name).Any(line => line.Contains(text, StringComparison.Ordinal))
+    public Task LogsAsync(string name, string text, TimeSpan? maxWait = null) =>
+        EventuallyAsync(
+            $"{name} logs '{text}'",
+            () => LogOf(name).Any(line => line.Contains(text, StringComparison.Ordinal)),
+            maxWait
         );
 
     /// <summary>Keeps a member from founding a cluster before its peers call, however slow the machine is.</summary>

@@ -67,6 +67,36 @@ public sealed class RepairScenarios
         AssertRepaired(cluster, "a");
     }
 
+    [Theory]
+    [Trait("Suite", "Long")]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_replay_that_needs_a_value_which_all_peers_have_compacted_takes_their_snapshot(bool isLogLong)
+    {
+        await using var cluster = await FormAsync(Names);
+        await cluster.StopAsync("a");
+        cluster.Start("a", Names, options: "snapshot-count = 100000");
+        await cluster.ReadyAsync("a");
+        var self = cluster["a"].Status.Observe().Own.Id;
+        var secret = Commands.Prefix("secret");
+        var isGreater = new Comparison(secret, CompareTarget.Value, CompareResult.Greater, 0, default);
+        var txn = new TxnOp([isGreater], [Commands.Put("seen", "yes").Op, new DeleteRangeOp(secret)], []);
+        await cluster.ExecuteAsync("a", new WriteCommand(txn));
+        await cluster.PutAsync("a", "later", "");
+        await cluster.StopAsync("a");
+        Flip(cluster, "a");
+        await cluster.ExecuteAsync("b", new EraseHistoryCommand());
+
+        // The start replays a log that does not fit into memory itself, before the learner's actor exists.
+        cluster.Start("a", Names, adjust: s => isLogLong ? s with { Paxos = s.Paxos with { LogMemoryBytes = 1 } } : s);
+        await cluster.LogsAsync("a", "asks its peers for a snapshot instead", maxWait: TimeSpan.FromMinutes(1));
+        await cluster.ReadyAsync("a");
+
+        Assert.Equal("yes", await cluster.GetAsync("a", "seen"));
+        Assert.Equal(self, cluster["a"].Status.Observe().Own.Id);
+        await cluster.EqualDigestsAsync();
+    }
+
     [Fact]
     public async Task A_member_starts_without_its_value_files_and_the_repair_outlives_a_restart()
     {

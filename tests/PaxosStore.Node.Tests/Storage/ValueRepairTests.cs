@@ -141,7 +141,7 @@ public sealed class ValueRepairTests : IDisposable
         Assert.Empty(Step(Peers));
         _now += TimeSpan.FromSeconds(3);
         Assert.Empty(Step(Peers));
-        Assert.True(_files.Damaged.Find(first.Location) is { Failures: 1, HasSilentPeer: true });
+        Assert.True(_files.Damaged.Find(first.Location) is { Failures: 1, AreAllPeersSilent: false });
 
         _ = Damage(second);
 

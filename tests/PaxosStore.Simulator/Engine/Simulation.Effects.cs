@@ -146,7 +146,7 @@ internal sealed partial class Simulation
         node.WasLeading = leading;
     }
 
-    /// <summary>Returns false if the process has ended instead.</summary>
+    /// <summary>Returns false if the process has ended, or if its state needs a snapshot.</summary>
     private bool TryApply(SimMember node, ChosenValue chosen)
     {
         if (node.Files is null)

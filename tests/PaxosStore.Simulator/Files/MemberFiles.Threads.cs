@@ -118,7 +118,7 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
     void ISnapshotHost.Install(CompletedSnapshot snapshot)
     {
         var covers = snapshot.Manifest.Base;
-        if (covers.Through > _node.Learner.LastDeliveredSlot)
+        if (covers.Through > _node.Learner.SnapshotAbove)
         {
             _sim.Counters.Installed++;
             State.Install(snapshot.State);
@@ -294,7 +294,7 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
             }
 
             var isLate = _sim.Now - began >= MaxRepairWait;
-            var mayHelp = Values.Damaged.Find(location)?.HasSilentPeer == true;
+            var mayHelp = Values.Damaged.Find(location)?.AreAllPeersSilent == true;
             if (isApplying ? attempt.IsCompleted && isLate && !mayHelp : attempt.IsCompleted || isLate)
             {
                 return false;

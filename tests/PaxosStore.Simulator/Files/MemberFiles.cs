@@ -140,20 +140,20 @@ internal sealed partial class MemberFiles : IDisposable
 
     // The learner.
 
-    /// <summary>Applies a slot. Returns false if the process has ended instead.</summary>
+    /// <summary>Applies a slot. Returns false if the process has ended, or if the state needs a snapshot.</summary>
     public bool TryApply(ChosenValue chosen, ProtocolChecker checker)
     {
         var workBefore = Machine.View.Work;
         try
         {
-            if (!_process.Run(DiskUser.Learner, () => State.Apply(chosen, checker)))
+            if (Machine.NeedsSnapshot || !_process.Run(DiskUser.Learner, () => State.Apply(chosen, checker)))
             {
                 return false;
             }
         }
         catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged)
         {
-            Stop($"{chosen.Slot} needs a value that can't be repaired");
+            _sim.Trace.Note(_sim.Now, _node.Index, $"can't apply {chosen.Slot}: {e.Message}");
             return false;
         }
 
@@ -189,6 +189,11 @@ internal sealed partial class MemberFiles : IDisposable
         if (!IgnoresGarbage)
         {
             _keeper!.Tick();
+        }
+
+        if (_keeper!.IsStuck)
+        {
+            Stop("no peer has sent a snapshot");
         }
     }
 
