@@ -52,7 +52,7 @@ public sealed class Roles
     private JournalSummary? _recovered;
     private ImmutableArray<Message> _recoveredMessages;
 
-    // Written by one role, read by others.
+    // The roles run on different threads. One role writes these flags, and the others read them.
     private volatile bool _isDiskBehind;
     private volatile bool _isCatchUpPaused;
     private volatile bool _isStopped;
@@ -115,7 +115,7 @@ public sealed class Roles
 
     /// <summary>
     /// Gets or sets a further limit for the records that wait for the disk. The host lowers it when the journal is
-    /// short of room, because a truncation waits behind them. It belongs to the acceptor's thread.
+    /// short of space, because a truncation waits behind them. It belongs to the acceptor's thread.
     /// </summary>
     public long MaxBacklogBytes { get; set; }
 
@@ -270,7 +270,7 @@ public sealed class Roles
 
     /// <summary>
     /// Returns the last write that the host must delete, or 0. A crash can leave replaced writes behind. The next write
-    /// deletes them, so only a journal without room for it needs this call. It belongs to the acceptor's thread.
+    /// deletes them, so only a journal without free space for it needs this call. It belongs to the acceptor's thread.
     /// </summary>
     public long TakeReplacedWrites() => _isStopped ? 0 : _truncation.Next(_rules);
 

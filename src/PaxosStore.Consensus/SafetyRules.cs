@@ -26,9 +26,17 @@ internal class SafetyRules
     public virtual bool MayConfirm(Ballot asked, Ballot promised) => asked >= promised;
 
     /// <summary>A promise is sent only after its record is durable.</summary>
+    /// <remarks>
+    /// Otherwise the acceptor could restart without it, and help an older leader choose a value that the new leader has
+    /// never heard of (Paxos Made Simple §2.5).
+    /// </remarks>
     public virtual bool PromiseWaitsForDisk => true;
 
     /// <summary>A vote is sent only after its record is durable.</summary>
+    /// <remarks>
+    /// Otherwise a power failure could erase a vote that a quorum included, and the next leader might not find the
+    /// acknowledged write.
+    /// </remarks>
     public virtual bool VoteWaitsForDisk => true;
 
     /// <summary>The journal records every promise.</summary>
@@ -43,6 +51,10 @@ internal class SafetyRules
     /// <summary>
     /// The acceptor marks slots as chosen only if its learner reported every one. A gap may hide a vote that lost.
     /// </summary>
+    /// <remarks>
+    /// Suppose that the acceptor voted for X in slot 5, but Y was chosen, and the learner's message with Y is lost. If
+    /// the message about slot 6 moved the watermark, the acceptor would serve X as the chosen value.
+    /// </remarks>
     public virtual bool FollowsChosen(Slot first, Slot chosen) => first <= chosen.Next;
 
     // Proposer.
@@ -50,6 +62,9 @@ internal class SafetyRules
     /// <summary>
     /// A ballot is never reused: its round exceeds every round seen and every round promised before the restart.
     /// </summary>
+    /// <remarks>
+    /// A reused ballot could propose a second value for a slot, and the votes for both would count together.
+    /// </remarks>
     public virtual long NextRound(long seen, long promisedAtStart) => Math.Max(seen, promisedAtStart) + 1;
 
     /// <summary>
@@ -62,6 +77,9 @@ internal class SafetyRules
         preparing && promised == current;
 
     /// <summary>Only parts that together cover the whole suffix of the log make a promise.</summary>
+    /// <remarks>
+    /// A missing part may hold the quorum's only vote for a chosen value, which the new leader would then overwrite.
+    /// </remarks>
     public virtual bool PromiseComplete(bool covered) => covered;
 
     /// <summary>For each slot, the proposer adopts the vote with the highest ballot (Paxos Made Simple, P2c).</summary>
@@ -102,7 +120,8 @@ internal class SafetyRules
     /// <summary>A confirmation counts for its own ballot only.</summary>
     public virtual bool ConfirmationCounts(Ballot current, Ballot confirmed) => confirmed == current;
 
-    // Log time.
+    // Log time: the clock by which leases expire. It sums the readings of the leaders' stopwatches within each run, an
+    // unbroken sequence of slots from one ballot. It may be slow, but never fast (tests/Models/time.pml).
 
     /// <summary>
     /// A leader starts its stopwatch only when its first own slot is chosen. Until then another leader's value, which
@@ -147,6 +166,10 @@ internal class SafetyRules
     /// A change is done when a quorum of the new voters holds all earlier slots. A voter may vote without holding them,
     /// so until then only former voters may have some (tests/Models/change.pml).
     /// </summary>
+    /// <remarks>
+    /// For example, five voters shrink to three, and two of those three lag. If that counted as done, the operator
+    /// could delete the removed members, and the loss of one more disk would lose acknowledged writes.
+    /// </remarks>
     public virtual bool StandsAlone(int holders, Configuration next) => holders >= next.QuorumSize;
 
     /// <summary>A slot counts toward a change only once the journal has recorded it as chosen.</summary>
@@ -215,8 +238,9 @@ internal class SafetyRules
     public virtual bool HasGoneBack(bool peerRemembersMore) => peerRemembersMore;
 
     /// <summary>
-    /// A process heeds only senders that have confirmed its position, listed or not. An old copy of a journal therefore
-    /// never votes for a member that can tell it from the present.
+    /// A process ignores each sender, even one outside its member list, until that sender has confirmed the position of
+    /// its journal. A member that runs on an old copy of its journal therefore never votes for a peer that remembers a
+    /// later position.
     /// </summary>
     public virtual bool MayHeed(bool isConfirmed) => isConfirmed;
 
@@ -253,6 +277,10 @@ internal class SafetyRules
     /// <summary>
     /// A leader's watermark covers a local vote only if the vote has that leader's ballot or a higher one.
     /// </summary>
+    /// <remarks>
+    /// Suppose that this member alone voted for X under ballot 1, and missed the Accept for Y under ballot 2. When that
+    /// leader announces the slot as chosen, the local vote holds the wrong value.
+    /// </remarks>
     public virtual bool LocalVoteIsChosen(Ballot vote, Ballot claim) => vote >= claim;
 
     /// <summary>

@@ -12,7 +12,7 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
 {
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMinutes(1);
 
-    /// <summary>Gets the keys to which backups are encrypted. Without one they are in clear.</summary>
+    /// <summary>Gets the keys to which backups are encrypted. Without one they are unencrypted.</summary>
     public IReadOnlyList<AgeRecipient> Recipients { get; init; } = [];
 
     /// <summary>Gets the folder to which backups are uploaded, or null. It needs <see cref="Recipients"/>.</summary>
@@ -57,7 +57,7 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
             : settings;
     }
 
-    // The errors do not repeat the text, which may be a secret that was given by mistake.
+    // The error messages omit the invalid text, because an operator may have pasted a private key by mistake.
     private static AgeRecipient ParseRecipient(string text) =>
         AgeRecipient.TryParse(text)
         ?? throw new MemberStartupException(

@@ -13,8 +13,8 @@ public sealed record StoredJournal(string PersistenceId, long LastWrite, bool Is
 }
 
 /// <summary>
-/// What Akka.Persistence can't do with the table of the journals: list them, and delete rows without leaving one. Each
-/// task fails with a <see cref="DbException"/> if the database does.
+/// The operations on the journal table that Akka.Persistence lacks: listing the journals, and deleting rows completely.
+/// Each task fails with a <see cref="DbException"/> if the database does.
 /// </summary>
 public interface IJournalTable
 {

@@ -44,7 +44,7 @@ internal sealed record MemberIdentity(ulong ClusterId, MemberId Self, ulong Dire
     /// <summary>Returns the ID for a member that is added.</summary>
     public static MemberId CreateMemberId() => new(CreateRandomId() & long.MaxValue);
 
-    /// <summary>The founders in the flags, whose directories are not known yet.</summary>
+    /// <summary>The initial members in the flags, whose directories are not known yet.</summary>
     public static Configuration FirstConfiguration(MemberSettings settings) =>
         new(
             0,

@@ -12,10 +12,10 @@ namespace PaxosStore.Node;
 /// <summary>Specifies how a member without a journal starts.</summary>
 public enum ClusterState
 {
-    /// <summary>The member founds a cluster with the other members, unless they have one.</summary>
+    /// <summary>The member bootstraps a cluster with the other members, unless they have one.</summary>
     New,
 
-    /// <summary>The member never founds a cluster.</summary>
+    /// <summary>The member never bootstraps a cluster.</summary>
     Existing,
 }
 
@@ -77,7 +77,7 @@ public sealed record MemberSettings
     /// <summary>Whether members without a journal may replace or add a member by themselves.</summary>
     public bool AutoJoin { get; init; } = true;
 
-    /// <summary>Whether an empty directory may found a cluster without <c>paxosctl offline found</c>.</summary>
+    /// <summary>Whether an empty directory may bootstrap a cluster without <c>paxosctl offline found</c>.</summary>
     public bool AutoFound { get; init; } = true;
 
     /// <summary>
@@ -137,13 +137,13 @@ public sealed record MemberSettings
     /// <inheritdoc cref="MemberStatus.Options"/>
     public IReadOnlyDictionary<string, string> PublicOptions { get; init; } = new Dictionary<string, string>();
 
-    /// <summary>The ID that this member has if it is a founder: a digest of token and peer URL.</summary>
+    /// <summary>The ID that this member has if it is an initial member: a digest of token and peer URL.</summary>
     public ulong FounderId => MemberIdOf(AdvertisePeerUrl);
 
     /// <summary>Whether a caller of the peer port needs a certificate.</summary>
     public bool AuthenticatesPeers => IsTls(ListenPeerUrl) && PeerTls.IsMutual;
 
-    /// <summary>What founders must agree on: a digest of token and member ids.</summary>
+    /// <summary>A digest of the token and the member IDs, on which all initial members must agree.</summary>
     public ulong Founding =>
         ComputeDigest(
             string.Join(',', InitialCluster.Values.Select(MemberIdOf).Order().Select(id => id.ToString("x")))

@@ -114,8 +114,8 @@ public sealed class PaxosMember : IAsyncDisposable
     public Task Ready => _ready.Task;
 
     /// <summary>
-    /// The cause and the remedies while the member waits with an empty directory that may found no cluster; otherwise
-    /// null.
+    /// The cause and the remedies while the member waits with an empty directory that must not bootstrap a cluster;
+    /// otherwise null.
     /// </summary>
     public string? WaitReason => _context.Facts.Value.HasStarted ? null : _status.FoundingAdvice;
 
@@ -274,7 +274,10 @@ public sealed class PaxosMember : IAsyncDisposable
         }
     }
 
-    /// <summary>The end of a snapshot can't be cancelled, and must not reach the directory's next member.</summary>
+    /// <summary>
+    /// Waits for the actors and their snapshot work. The last steps of a snapshot can't be cancelled, and must not
+    /// change files after another member has opened the directory.
+    /// </summary>
     private async Task WaitForActorsAsync()
     {
         await _system.WhenTerminated.ConfigureAwait(false);
@@ -343,7 +346,8 @@ public sealed class PaxosMember : IAsyncDisposable
             var housekeeper = new Housekeeper(_context, _store, _directory, _log);
             await SynchronizeAsync(housekeeper);
 
-            // If this member completes the majority, authentication is off by the time that it is ready.
+            // "paxosctl offline auth-off" takes effect once a majority of the voters requests it. Wait briefly before
+            // reporting ready: if this member completes the majority, the operator's next command then needs no login.
             var authOff = BeginAuthOff();
             await Task.WhenAny(authOff, Task.Delay(AuthOffRequest.ReportAge, _stopping.Token));
             _ready.SetResult();

@@ -1,12 +1,13 @@
 namespace PaxosStore.Consensus;
 
-// Rebuilds the acceptor from its journal.
+// This part of the class rebuilds the acceptor from its journal after a restart.
 public sealed partial class Acceptor
 {
     /// <summary>Replays the records of the journal, in the order written.</summary>
     public void Recover(IReadOnlyList<JournalRecord> records)
     {
-        // Apply the last base first, so that votes for truncated slots take no memory.
+        // A BaseRecord says that a snapshot has replaced the log through some slot. Apply the last such record first,
+        // so that the replay below skips the votes for those slots instead of loading them into memory.
         for (var i = records.Count - 1; i >= 0; i--)
         {
             if (records[i] is not BaseRecord last)

@@ -15,14 +15,17 @@ public sealed partial class Acceptor
     private readonly Effects _effects = new();
     private readonly AcceptorLog _log;
 
-    // Invariant: never decreases. No vote has a higher ballot, except AcceptorLog.Decided.
+    // Invariant: never decreases. No vote has a higher ballot, except for the pseudo-ballot AcceptorLog.Decided, which
+    // marks a value that is known to be chosen.
     private Ballot _promisedBallot;
 
-    // The chosen watermark that is queued for the journal, and the one that is durable there.
+    // The chosen watermark is the slot through which all values are chosen. These fields hold the newest watermark that
+    // was handed to the journal, and the newest one that the journal has made durable.
     private Slot _chosenRecorded;
     private Slot _chosenDurable;
 
-    // The last request that the acceptor has dropped because it lags.
+    // The leader's ballot and chosen watermark in the last Accept that was dropped because of MustCatchUpTo. OnPing
+    // uses them to keep that leader from resending its values.
     private (Ballot Ballot, Slot Chosen) _dropped;
 
     private TimeSpan _electionRunsUntil = TimeSpan.MinValue;
@@ -66,13 +69,18 @@ public sealed partial class Acceptor
     /// <summary>Gets the last slot whose value is no longer in memory. It is at least <see cref="Base"/>.</summary>
     public Slot Evicted => _log.Evicted;
 
-    /// <summary>Gets the highest version that a leader has reported as done; see <see cref="Confirm"/>.</summary>
+    /// <summary>
+    /// Gets the version of the last membership change that a leader has reported as done; see <see cref="Confirm"/>.
+    /// </summary>
     public long DoneVersion { get; private set; }
 
     /// <summary>Gets the approximate memory of the votes that the acceptor can't evict.</summary>
     internal long UnchosenBytes => _log.UnchosenBytes;
 
-    /// <summary>Gets the positions of this journal and of the peers' journals.</summary>
+    /// <summary>
+    /// Gets the numbers of the last durable writes (positions) of this journal and of the peers' journals. Members
+    /// exchange them to detect a journal that was restored from an old copy.
+    /// </summary>
     internal JournalPositions Positions { get; }
 
     /// <summary>Gets the known configurations that govern the slots after <see cref="Chosen"/>.</summary>
@@ -171,7 +179,9 @@ public sealed partial class Acceptor
     {
         _effects.Clear();
 
-        // A promise or a vote is about to follow. It takes the positions along, instead of waiting for their flush.
+        // Positions.Tick starts a journal write only to store the peers' positions. Skip it during a write or an
+        // election: a promise or a vote is about to follow, and would have to wait for that extra fsync. Step adds the
+        // positions to the write of that promise or vote instead.
         if (!isWriting && now >= _electionRunsUntil)
         {
             Positions.Tick(_effects);
@@ -183,10 +193,12 @@ public sealed partial class Acceptor
         return _effects;
     }
 
-    /// <summary>
-    /// Returns whether the acceptor must learn a leader's chosen slots before it votes again. Votes beyond a gap can't
-    /// be evicted, so a leader that needs this acceptor waits instead of filling its memory.
-    /// </summary>
+    /// <summary>Returns whether the acceptor must learn a leader's chosen slots before it votes again.</summary>
+    /// <remarks>
+    /// The log evicts values from memory only through its own chosen watermark. A member that is still fetching a
+    /// snapshot therefore keeps every new vote in memory, and a busy leader would make it run out of memory. So it
+    /// stops voting at a limit, and a leader that needs its vote waits.
+    /// </remarks>
     private bool MustCatchUpTo(Slot leaderChosen) =>
         leaderChosen > _log.Chosen
         && _rules.IsLogFull(_log.UnchosenBytes, Math.Max(_options.LogMemoryBytes, _options.PipelineBytes));
@@ -239,8 +251,9 @@ public sealed partial class Acceptor
 
     private void OnPrepare(MemberId from, Prepare m)
     {
-        // Reject a proposer that is too far behind to be sent all missing votes. Send the watermark so that it
-        // catches up, because its member may not know a leader to ask.
+        // A promise must report every vote after the proposer's chosen watermark, or the proposer could overwrite a
+        // chosen value. Reject the request if those votes are too many or no longer in memory. Also tell the proposer's
+        // learner how far this log has come, because that member may know no leader to catch up from.
         var tooFarBehind =
             _log.Chosen - m.ChosenThrough > _options.LearnerWindow || !_rules.ReportsAll(m.ChosenThrough, _log.Evicted);
         if (tooFarBehind || !_rules.MayPromise(m.Ballot, _promisedBallot))
@@ -264,7 +277,8 @@ public sealed partial class Acceptor
         var size = 0;
         var sent = 0L;
 
-        // The local promise crosses no link.
+        // A long promise pauses after PipelineBytes, so that it does not flood the link. The promise to this member's
+        // own proposer uses no link, and pauses would only delay the election.
         var window = from == _self ? long.MaxValue : _options.PipelineBytes;
         foreach (var (slot, ballot, value) in _log.GetVotesAfter(chosenThrough))
         {
@@ -279,7 +293,8 @@ public sealed partial class Acceptor
                 sent += size;
                 if (sent >= window)
                 {
-                    // The proposer asks for the rest once these parts have arrived.
+                    // Stop here. The proposer sends another Prepare for the remaining slots once these parts have
+                    // arrived.
                     return;
                 }
 
@@ -389,8 +404,9 @@ public sealed partial class Acceptor
 
     private void Vote(Slot slot, Ballot ballot, Value value)
     {
-        // The slot is chosen, and truncated or evicted. A leader with another value for it is deposed and gets no
-        // quorum, and this member's promises never report a vote for it.
+        // The slot is chosen, and its value is no longer in memory, so the acceptor acknowledges it without comparing.
+        // That is safe. A current leader proposes the chosen value (Paxos Made Simple, P2b). A deposed leader may
+        // propose another, but gets no quorum, and this acceptor stores no vote that a promise could report.
         if (slot <= _log.Evicted)
         {
             return;
@@ -456,9 +472,14 @@ public sealed partial class Acceptor
     }
 
     /// <summary>
-    /// Answers an ordered ping behind the replies that the asking role waits for. A leader gets no answer while the
-    /// acceptor drops its values, because it would send them again. A higher ballot may need it to complete phase 1.
+    /// Answers a ping. The pong for a proposer's ordered ping leaves after the promises and votes that wait for the
+    /// disk, so the proposer can treat any reply that is still missing as lost.
     /// </summary>
+    /// <remarks>
+    /// A leader whose values this acceptor is dropping gets no such pong, because it would resend them only to have
+    /// them dropped again. After a promise to a higher ballot the pongs resume: that proposer may need one to request
+    /// the rest of the promise.
+    /// </remarks>
     private void OnPing(MemberId from, Ping m)
     {
         var pong = new Pong(m.SentAt, m.ReplyTo, m.IsOrdered);
@@ -477,7 +498,9 @@ public sealed partial class Acceptor
         var first = m.From;
         var last = first + (m.Count - 1);
 
-        // A poll works in both directions: this member may not know the only peers that are ahead of it.
+        // A Fetch for zero values is a poll, and also shows how far its sender has come. If the sender is ahead, tell
+        // the local learner. A member that has missed membership changes may know only peers that lag as much as it
+        // does, and would never catch up by its own polls.
         if (m.Count == 0 && first > _log.Chosen.Next)
         {
             _effects.Send(_self, Role.Learner, new PeerAhead(from, first + -1));
@@ -489,8 +512,9 @@ public sealed partial class Acceptor
         }
         else if (HasLeft(from, m))
         {
-            // The removed member has every slot that it could vote in. It may leave once those slots are durably
-            // recorded as chosen here.
+            // A removed member asks whether it may stop. Answer only when the journal durably records that all slots in
+            // which it could vote are chosen. Otherwise this member could restart without knowing that, and would need
+            // a promise from the stopped member to finish phase 1.
             RecordChosen();
             _effects.AfterDurable.Add(
                 new Outgoing(from, Role.Learner, new NotMember(Configurations[^1].Configuration.Version))
@@ -507,7 +531,9 @@ public sealed partial class Acceptor
         }
     }
 
-    // A member that has just entered knows configurations whose slots it does not hold yet.
+    // Whether a poll comes from a removed member, and both sides hold all slots before the current configuration. The
+    // member list alone does not prove the latter: a member that has just joined gets the current configuration before
+    // it has fetched the earlier slots.
     private bool HasLeft(MemberId member, Fetch m) =>
         m.Count == 0
         && Slot.Min(m.From, _log.Chosen.Next) >= _log.ActiveFrom
@@ -563,7 +589,9 @@ public sealed partial class Acceptor
 
         _log.MoveChosen(m.Through);
 
-        // A restart must know that a configuration governs, or phase 1 would need the former voters.
+        // The watermark normally reaches the journal with the next vote, but an idle cluster has no next vote. So
+        // record it at once when a new configuration takes effect. Otherwise a restart would fall back to the old
+        // configuration, and phase 1 would need a quorum of the former voters, which may be gone.
         var passesBoundary = _chosenRecorded.Next < _log.ActiveFrom && _log.ActiveFrom <= _log.Chosen.Next;
         if (_effects.Records.Count > 0 || (passesBoundary && _rules.BoundaryIsRecorded))
         {

@@ -13,7 +13,7 @@ internal sealed class AcceptorLog
     /// </summary>
     public static readonly Ballot Decided = new(long.MaxValue, new MemberId(ulong.MaxValue));
 
-    // The array header and the slice of a command.
+    // The bytes that each command takes in memory besides its content: an array header and a ReadOnlyMemory.
     private const int CommandOverhead = 40;
 
     private readonly PaxosOptions _options;
@@ -23,7 +23,7 @@ internal sealed class AcceptorLog
     // The approximate memory of the values through Chosen.
     private long _chosenBytes;
 
-    // The configurations that govern the slots after Chosen, as the chosen values define them.
+    // The member lists that apply to the slots after Chosen. Only chosen membership changes count, not mere votes.
     private ConfigurationHistory _configurations;
 
     public AcceptorLog(LogBase start, PaxosOptions options, SafetyRules rules)

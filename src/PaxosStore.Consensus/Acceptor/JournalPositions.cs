@@ -14,13 +14,18 @@ namespace PaxosStore.Consensus;
 /// </summary>
 /// <param name="self">This member.</param>
 /// <param name="run">A random number that identifies this process.</param>
+/// <remarks>
+/// For example, A and B choose a value while C lags. An operator then restores B from yesterday's disk image. If B
+/// voted again, B and C would form a quorum that has never heard of the value, and could choose another one.
+/// </remarks>
 internal sealed class JournalPositions(MemberId self, ulong run)
 {
     // The highest position of each peer, and the peers whose position is not in the journal yet.
     private readonly SortedDictionary<MemberId, PeerPositionRecord> _peers = [];
     private readonly SortedSet<MemberId> _unrecorded = [];
 
-    // The highest position of this process that each peer has confirmed. All roles read it.
+    // The highest position of this process that each peer has confirmed. The field is volatile and immutable because
+    // the proposer's and the learner's threads read it too, through IsConfirmedBy.
     private volatile ImmutableDictionary<MemberId, long> _receipts = ImmutableDictionary<MemberId, long>.Empty;
 
     private long _start;
@@ -44,7 +49,10 @@ internal sealed class JournalPositions(MemberId self, ulong run)
         _lastWrite = lastWrite;
     }
 
-    /// <summary>Notes a durable write. Positions alone do not count, or reports would never end.</summary>
+    /// <summary>
+    /// Notes a durable write. A write that holds only peers' positions does not advance this member's position.
+    /// Otherwise each report would cause a write, and each write a report, even in an idle cluster.
+    /// </summary>
     public void OnWritten(JournalWrite write)
     {
         if (write.Records.Any(record => record is not PeerPositionRecord))
@@ -55,7 +63,7 @@ internal sealed class JournalPositions(MemberId self, ulong run)
 
     /// <summary>
     /// Reports to the voters that have not confirmed the current position, once per interval. A member without a vote
-    /// reports only its start, because an old copy may not know that it has got one.
+    /// reports only its start, because an old copy may not know that it has been promoted.
     /// </summary>
     public void Report(ImmutableArray<MemberId> voters, TimeSpan now, TimeSpan interval, Effects effects)
     {
@@ -77,7 +85,9 @@ internal sealed class JournalPositions(MemberId self, ulong run)
 
     public void OnReport(MemberId from, JournalReport m, Effects effects)
     {
-        // A process that started behind the stored position must not replace the evidence by writing past it.
+        // Suppose that a peer reported position 100, and then restarts from an old copy at position 80. Once it has
+        // written up to 101, its report would overwrite the only evidence of the loss. So the report of a new process
+        // counts only if that process started at or after the stored position.
         var known = _peers.GetValueOrDefault(from);
         var isNewer = known is null || (known.Run == m.Run ? m.Current > known.Position : m.Start >= known.Position);
         if (isNewer)
@@ -117,11 +127,14 @@ internal sealed class JournalPositions(MemberId self, ulong run)
 
         if (m.Run != run)
         {
-            // A peer that has confirmed this process can know a later position only from a copy that runs elsewhere.
+            // The peer remembers another process of this member. If that process wrote beyond this one's start, the
+            // journal has lost those writes. The exception is a peer that has already confirmed this process: it has
+            // since heard from a copy of the directory that runs elsewhere, which must not stop the original.
             return m.Position > _start && !IsConfirmedBy(from);
         }
 
-        // A virtual machine that is reverted with its memory continues the same run.
+        // The receipt is for this process, but can still be ahead of the journal: a virtual machine that is reverted to
+        // a snapshot with its memory loses writes and keeps its run number.
         _receipts = _receipts.SetItem(from, m.Position);
         return m.Position > _lastWrite;
     }

@@ -6,7 +6,8 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed class JournalIndex
 {
-    // A read ends where the next value lies more writes ahead, so that it reads few writes in vain.
+    // A read scans all journal writes from its first value to its last. It stops before a value that lies more than
+    // this many writes after the previous one, so that it does not scan long stretches that it does not need.
     private const int MaxWriteGap = 8;
 
     private readonly SlotMap<Location> _locations = new();

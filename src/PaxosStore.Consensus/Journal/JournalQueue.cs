@@ -8,7 +8,7 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed class JournalQueue(SafetyRules rules)
 {
-    // Keeps a write within the statement size limits of databases.
+    // The size at which a journal write takes no more records, because a SQL journal limits the size of a statement.
     private const int MaxWriteBytes = 2 << 20;
 
     private readonly Queue<JournalRecord> _records = new();

@@ -20,10 +20,12 @@ public sealed class JournalSummary(int memoryBytes)
     private BaseRecord? _base;
     private long _bytes;
 
-    // The highest ballot of the promises, and of the votes that are not in memory.
+    // The highest promised ballot. A vote implies a promise, so Release adds the ballot of each vote that it removes
+    // from memory. Otherwise the restarted acceptor could accept a lower ballot than it has promised.
     private Ballot _promised;
 
-    // The votes that a missing write may have replaced.
+    // The votes that were not yet chosen when a damaged write was skipped. That write may have replaced them with other
+    // values; see DropUnproven.
     private AcceptedEntry[] _unproven = [];
 
     /// <summary>Gets the number of the first write, or 0 if the journal is empty.</summary>
@@ -267,7 +269,7 @@ public sealed class JournalSummary(int memoryBytes)
         _votes.DropThrough(last);
     }
 
-    /// <summary>Keeps the promise that a vote implies.</summary>
+    /// <summary>Accounts for a vote that leaves the memory, and keeps the promise that the vote implies.</summary>
     private void Release(AcceptedEntry vote)
     {
         _bytes -= AcceptorLog.SizeOf(vote.Value);

@@ -8,7 +8,9 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed class JournalTruncation
 {
-    // The writes not yet deleted, oldest first. The second queue begins with the oldest vote that is not chosen.
+    // The writes that are not deleted yet, oldest first, in two parts. _settled holds only chosen slots, so the next
+    // snapshot can free it. _pinned begins with the oldest write that has a vote for an unchosen slot. The journal
+    // deletes only a prefix, so that write keeps all later ones on the disk.
     private readonly Queue<(long Number, Slot Highest, int Bytes)> _settled = new();
     private readonly Queue<(long Number, Slot Highest, int Bytes)> _pinned = new();
     private long _pinnedBytes;

@@ -33,14 +33,17 @@ public sealed class Learner
     private LogClock _clock;
     private LogHash _hash;
 
-    // The leader, or a peer other than the known voters that was ahead in a poll since the leader's last watermark.
+    // A member to poll and fetch from besides the known voters: the leader, or another peer that a poll has shown to be
+    // ahead. All voters that a lagging member knows may have been removed since.
     private MemberId? _contact;
 
-    // The latest votes received from the local acceptor and from the leader's acceptor.
+    // The latest votes received from the local acceptor and from the leader's acceptor. If two votes are a quorum,
+    // CountVotes delivers the value without waiting for the leader's announcement.
     private (Ballot Ballot, Slot Slot) _ownVote;
     private (Ballot Ballot, Slot Slot) _leadersVote;
 
-    // No value through this slot is still on its way from the leader, so the learner fetches those that it lacks.
+    // The learner fetches missing values only through this slot. Later ones may be chosen too, but may still be on
+    // their way from the leader, and fetching them would send the same data over a slow link twice.
     private Slot _fetchThrough;
     private TimeSpan _behindSince;
     private PendingReply? _fetch;
@@ -338,7 +341,8 @@ public sealed class Learner
             return;
         }
 
-        // The local acceptor may still be passing on the votes.
+        // Wait briefly before fetching. The leader's watermark comes directly to the learner, but its values pass
+        // through the local acceptor first, so a value that seems to be missing may be about to arrive.
         var maxWait = _options.HeartbeatInterval / 2;
         if (_fetch is null && !_snapshotFetch.IsInProgress && now - _behindSince >= maxWait)
         {
@@ -443,7 +447,8 @@ public sealed class Learner
     {
         _highestChosenSlot = Slot.Max(_highestChosenSlot, m.Chosen);
 
-        // Only a poll raises the goal. While values are fetched, the later ones may be on their way from the leader.
+        // A reply without values answers a poll, and raises _fetchThrough to the peer's watermark. A reply with values
+        // must not: the newest slots may still be on their way from the leader, and would be transferred twice.
         if (m.Values.IsEmpty)
         {
             OnPolled(from, m.Chosen);
@@ -463,7 +468,8 @@ public sealed class Learner
         }
 
         DeliverVotes(_watermark.Ballot, _watermark.Chosen);
-        // Without progress, let the fetch fail. Retrying immediately would spin if the peers lack the slot too.
+        // The reply brought nothing new. Leave the request open until Tick sees it fail and tries the next peer. An
+        // immediate retry would spin if the peers lack the slot too.
         if (_lastDeliveredSlot == before)
         {
             return;
@@ -471,7 +477,7 @@ public sealed class Learner
 
         _fetch = null;
 
-        // Continue with the peer that replied, even if its request had already failed.
+        // Continue with the peer that replied, even if its request had timed out: it is slow, but has the values.
         _source = from;
         if (from != _self && _fetchThrough > _lastDeliveredSlot)
         {
@@ -526,8 +532,8 @@ public sealed class Learner
     }
 
     /// <summary>
-    /// Moves on to the next voter. Any other member may be slow, dead or corrupt without an alarm, so nobody waits for
-    /// it or copies its state. Only a sole voter asks itself.
+    /// Moves on to the next voter. A non-voting member may be slow, dead or corrupt without raising an alarm, so the
+    /// learner does not rely on one. Only a sole voter asks itself.
     /// </summary>
     private void ChangeSource()
     {

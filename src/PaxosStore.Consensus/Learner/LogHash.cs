@@ -30,7 +30,8 @@ public readonly record struct LogHash(ulong Bits)
         return hash;
     }
 
-    // Each step is a bijection of the old hash, so equal values never make two different hashes equal again.
+    // For a given word, this step maps different hashes to different hashes (a bijection). So two logs that have
+    // diverged keep different hashes, even if all their later values are equal.
     private LogHash Add(ulong word)
     {
         var product = unchecked(((Bits ^ word) + 1) * 0x9E3779B97F4A7C15);

@@ -12,7 +12,8 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     private const int MaxWindowPieces = 16;
     private const int MaxRetries = 2;
 
-    // Invariant: both hold only indexes in the window, which begins at _next.
+    // The pieces that were requested, and those that have arrived but are not stored yet. Invariant: all their indexes
+    // are at least _next and below _next + _window.
     private readonly HashSet<int> _requested = [];
     private readonly Dictionary<int, SnapshotPiece> _received = [];
 
@@ -25,7 +26,8 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     private PendingReply? _request;
     private TimeSpan _maxWait = options.ElectionTimeout;
 
-    // It outlasts a transfer that ends, because the host must not begin another snapshot while it stores a piece.
+    // The piece that the host is writing to disk, or null. Reset leaves it set, so that the first piece of the next
+    // transfer does not reach the host while that write is still running.
     private SnapshotPiece? _storing;
 
     /// <summary>Whether a transfer from a peer is in progress.</summary>
@@ -58,7 +60,8 @@ internal sealed class SnapshotFetch(PaxosOptions options)
                 return;
             }
 
-            // Half of the link's window is left for new values.
+            // This is the first piece of another snapshot, so start over. Keep at most half of PipelineBytes in flight,
+            // so that the leader's new values can still use the link.
             Reset();
             _first = piece with { Data = default };
             _window = Math.Clamp(options.PipelineBytes / 2 / Math.Max(piece.Data.Length, 1), 1, MaxWindowPieces);

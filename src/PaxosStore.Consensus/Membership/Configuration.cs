@@ -50,7 +50,7 @@ public sealed class Configuration : IEquatable<Configuration>
     /// <summary>The default number of slots after which a chosen configuration takes effect.</summary>
     public const int DefaultAlpha = 64;
 
-    /// <summary>The limit of voters. A host adds no member beyond it either, so a promotion always has room.</summary>
+    /// <summary>The limit of voters. A host adds no member beyond it either, so a promotion never exceeds it.</summary>
     public const int MaxMembers = 63;
 
     /// <summary>Creates an initial configuration whose members have no addresses.</summary>

@@ -79,8 +79,8 @@ internal sealed class ConfigurationHistory(IEnumerable<EffectiveConfiguration> k
     }
 
     /// <summary>
-    /// Adds the configuration stored in <paramref name="slot"/>. Returns false if it is not the next version: a
-    /// member that has joined reads the changes again that led to its first configuration.
+    /// Adds the configuration stored in <paramref name="slot"/>. Returns false if it is not the next version: a new
+    /// member starts with the current configuration, and then meets the older changes while it catches up.
     /// </summary>
     public bool Add(Slot slot, Configuration next, SafetyRules rules)
     {

@@ -3,13 +3,14 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// Batches the commands that a leader has not proposed yet. Every slot costs each member a disk flush, and a client
-/// that has just received a reply often sends its next request immediately. The queue therefore waits briefly for as
-/// many commands as have just completed. A single client is never delayed.
+/// Batches the commands that a leader has not proposed yet. Every slot costs each member an fsync, and a client that
+/// has just received a reply often sends its next request immediately. The queue therefore waits briefly for as many
+/// commands as have just completed. A single client is never delayed.
 /// </summary>
 internal sealed class CommandQueue(PaxosOptions options)
 {
-    // More than a facade has in flight. A forgotten batch only causes a resend.
+    // The leader remembers this many batches of each member, so that it can answer whether a batch has arrived
+    // (HasReceived). A member has fewer in flight. If one is forgotten anyway, the member only sends it again.
     private const int RememberedBatches = 16;
 
     private readonly Dictionary<MemberId, Queue<long>> _recentBatches = [];

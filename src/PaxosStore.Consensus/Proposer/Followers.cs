@@ -12,7 +12,8 @@ internal sealed class Followers(int window)
 
     private readonly Dictionary<MemberId, Follower> _members = [];
 
-    // Invariant: in ascending order, and no longer than the window and MaxRemembered together.
+    // The recent heartbeats, oldest first, each with the leader's chosen watermark when it was sent. The list keeps up
+    // to MaxRemembered more than the window, so that the late replies of a slow link can still be matched.
     private readonly List<(long Number, Slot Chosen)> _heartbeats = [];
     private long _sent;
 

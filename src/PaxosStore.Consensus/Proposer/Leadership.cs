@@ -11,7 +11,8 @@ internal sealed class Leadership
 {
     private const int MaxVoteLag = 3;
 
-    // The host ticks once per heartbeat interval. A tick that is slightly early must not skip a heartbeat.
+    // A heartbeat is due after 90% of its interval. The host ticks only once per interval, so a tick that comes
+    // slightly early would otherwise skip one.
     private const double EarlyHeartbeat = 0.9;
 
     // A voter that is more confirmations behind gets only the heartbeats, so that reads can't fill a slow link.
@@ -32,7 +33,8 @@ internal sealed class Leadership
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations;
     private ImmutableArray<MemberId> _recipients;
 
-    // No-ops fill the log through this slot, so that the newest configuration takes effect promptly.
+    // A new configuration takes effect α slots after its own slot (Paxos Made Simple §3). The leader fills the log with
+    // no-ops through this slot, because an idle cluster would otherwise never get there.
     private Slot _fillThrough;
 
     // Invariant: _inFlight[i] is the value of slot _chosenSlot + 1 + i.
@@ -41,10 +43,12 @@ internal sealed class Leadership
     private Slot _chosenSlot;
     private Slot _announcedSlot;
 
-    // The slot that each member's latest commands will probably get. The member waits for its watermark.
+    // The slot that each member's latest commands will probably get. A client waits at that member, so Announce tells
+    // the member without delay when the slot is chosen.
     private readonly Dictionary<MemberId, Slot> _awaitedSlot = [];
 
-    // The leader is busy if it proposed its latest slot within the announce delay after the previous one was chosen.
+    // Whether the latest slot was proposed within AnnounceDelay after the previous one was chosen. The next Accept will
+    // then probably follow soon and carry the chosen watermark, so Announce can save a separate message.
     private bool _isBusy;
     private TimeSpan _busyUntil = TimeSpan.MinValue;
 
@@ -56,11 +60,13 @@ internal sealed class Leadership
 
     private readonly Dictionary<MemberId, SendWindow> _windows = [];
 
-    // The highest configuration version whose change is known to be done; see Confirm.
+    // The version of the last membership change that is done (IsLatestChangeDone). The next change waits for that.
     private long _doneVersion = -1;
 
-    // A change waits until nothing is in flight. Its slot then follows a chosen one, so the next leader adopts or
-    // overwrites it at once. A vote in a later slot could otherwise be adopted long after the request has failed.
+    // A membership change waits here until nothing is in flight. Suppose that it took slot 12 while 11 is open, and the
+    // leader failed. The next leader might not hear of it and fill only slot 11, so the request fails. A much later
+    // leader could still find the vote in slot 12 and carry out the change. In slot 11, the next leader adopts or
+    // overwrites it at once.
     private Configuration? _waitingChange;
 
     private readonly CommandQueue _queue;
@@ -256,7 +262,8 @@ internal sealed class Leadership
         }
         else if (now - askedAt > _pace.GetVoteTimeout(to) + _pace.VoteAllowance)
         {
-            // The second allowance covers the slot that was in flight at the request.
+            // The successor has not voted in time. It got an extra VoteAllowance, because the slot that it must vote in
+            // may first have waited for another slot in flight.
             _handOver = null;
             effects.Send(_self, Role.Facade, new HandOverRejected(to));
         }
@@ -325,7 +332,8 @@ internal sealed class Leadership
         _announcedSlot = _chosenSlot;
     }
 
-    // After an election, all members wait for the leader's first slot.
+    // Whether a member waits to hear that a slot at or after "from" is chosen. A member that has submitted nothing
+    // under this ballot counts as waiting for the leader's first own slot.
     private bool Awaits(MemberId member, Slot from) => _awaitedSlot.GetValueOrDefault(member, FirstOwnSlot) >= from;
 
     public void OnConfirmed(MemberId from, Confirmed m, Effects effects)
@@ -345,7 +353,10 @@ internal sealed class Leadership
         StartReadRound(effects);
     }
 
-    /// <summary>Returns whether a quorum of the newest voters can do without all former ones.</summary>
+    /// <summary>
+    /// Returns whether a quorum of the newest voters durably holds all slots before their configuration. Until then,
+    /// only former voters may have some acknowledged writes (tests/Models/change.pml).
+    /// </summary>
     private bool IsLatestChangeDone()
     {
         var boundary = _configurations.NewestFrom + -1;
@@ -420,7 +431,8 @@ internal sealed class Leadership
             return Rejection.TooFewAlive;
         }
 
-        // Clients would wait for the laggards, and the change would not be done before they have caught up.
+        // Refuse a removal unless a quorum of the remaining voters has caught up. Otherwise every write would wait for
+        // a voter that lags, and older writes would have too few copies until that voter has fetched them.
         var removesVoter = next.Voters.Length < LatestConfiguration.Voters.Length;
         if (removesVoter && !_rules.StandsAlone(next.Voters.Count(v => _pace.HasCaughtUp(v, now)), next))
         {
@@ -516,7 +528,10 @@ internal sealed class Leadership
         }
     }
 
-    /// <summary>Heartbeats need no disk, so a quorum may answer them although it can't write.</summary>
+    /// <summary>
+    /// Reads the stopwatch by which leases expire, and pauses it while a slot is overdue. A quorum with stalled disks
+    /// still answers heartbeats, so the leader stays, and leases would expire although no client can renew them.
+    /// </summary>
     private TimeSpan ReadStopwatch(TimeSpan now)
     {
         var isOverdue = now - _waitsSince > _options.ElectionTimeout + (2 * _slotTimes.Usual);
@@ -557,7 +572,7 @@ internal sealed class Leadership
             _awaitedSlot.Remove(member);
         }
 
-        // Messages to the local acceptor cross no link.
+        // The window protects a network link, so the local acceptor's window has no limit.
         foreach (var member in _recipients)
         {
             _windows.TryAdd(member, new SendWindow(member == _self ? int.MaxValue : _options.PipelineBytes));
@@ -580,7 +595,8 @@ internal sealed class Leadership
     {
         if (_waitingChange is { } next && _inFlight.Count == 0)
         {
-            // A member may have failed while the change waited. The request then counts as lost.
+            // Check again, because a member may have failed while the change waited. If the check fails, drop the
+            // change without a reply; its sender retries as after a lost message.
             _waitingChange = null;
             if (FindObjection(next, now.Elapsed) is null)
             {
@@ -742,7 +758,8 @@ internal sealed class Leadership
         var hasQuorumKeptUp = HasQuorumKeptUp;
         foreach (var member in _recipients)
         {
-            // Votes beyond a gap would fill the memory of a member that lags, and the link that it needs to catch up.
+            // Send no new values to a member that lags, unless the quorum needs it. It could not apply them yet, so
+            // they would only fill its memory and compete for the link with the older values that it is fetching.
             var window = _windows[member];
             window.IsPaused = member != _self && hasQuorumKeptUp && !_pace.HasApplied(member);
             Replicate(member, now, effects);

@@ -24,7 +24,10 @@ internal sealed class Pace(
     // Highest slot that each member has voted in under this ballot.
     private readonly Dictionary<MemberId, Slot> _votedSlot = [];
 
-    /// <summary>Gets how much longer than a quorum a sound member may take to vote: it may wait for a flush.</summary>
+    /// <summary>
+    /// Gets how much longer than a quorum a healthy member may take to vote: its write may queue behind a running
+    /// fsync.
+    /// </summary>
     public TimeSpan VoteAllowance => 2 * slotTimes.Latest;
 
     public void RecordVote(MemberId member, Slot slot) =>

@@ -21,7 +21,8 @@ internal sealed class Preparation(
     private readonly SortedDictionary<long, AcceptedEntry> _votes = [];
     private int _messages;
 
-    // The configurations that govern the suffix: first without, then with the changes reported in promises.
+    // The configurations of the slots that phase 1 covers. _initialConfigurations has those that this member knew;
+    // _activeConfigurations adds the membership changes in the reported votes, which may have been chosen.
     private ImmutableArray<EffectiveConfiguration> _initialConfigurations = configurations;
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations = configurations;
     private bool _reportsNext;

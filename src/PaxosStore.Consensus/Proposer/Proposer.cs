@@ -28,13 +28,27 @@ public readonly record struct Instant(TimeSpan Elapsed, long WallClock);
 /// The Paxos proposer. It runs elections and phase 1. As the leader, it delegates phase 2 and read barriers to a
 /// <see cref="Leadership"/>.
 /// </summary>
+/// <remarks>
+/// An election has three steps. Disks and links can be slower than any fixed timeout, and with a fixed deadline each
+/// attempt would cancel the previous one forever. So each step waits for its work. No timeout affects safety.
+/// <list type="number">
+/// <item>Probe (pre-vote). A quorum must say that it has no live leader, so that a member that returns from a partition
+/// does not depose a working one.</item>
+/// <item>The own promise. The local acceptor makes the ballot durable first, so that a restart can't reuse it. From
+/// here on, heartbeats keep the other voters from starting an election of their own.</item>
+/// <item>The promises of a quorum. A short timeout detects that no quorum is alive, and a long one that its disks have
+/// stalled. After either, the proposer probes again.</item>
+/// </list>
+/// </remarks>
 public sealed class Proposer
 {
-    // The part of a heartbeat interval that the other voters get to notice the end of the leader too.
+    // When the leader's process ends, the first voter waits for this fraction of a heartbeat interval before it probes.
+    // If it probed at once, the other voters might not have noticed yet, and would refuse.
     private const double PeerDownDelay = 0.1;
 
-    // The election timeouts that the first ballot allows for the own promise, and then for those of a quorum. The first
-    // is short, because other voters may have faster disks. The second ends only a wait for a disk that has stalled.
+    // The initial waits of phase 1, in election timeouts: for this member's own promise, and then for the promises of a
+    // quorum. The first is short, because a proposer with a stalled disk holds off voters that could win. The second is
+    // long, because a new ballot would need the same slow disks again.
     private const int OwnPromiseInElections = 2;
     private const int PromisesInElections = 16;
 
@@ -59,7 +73,8 @@ public sealed class Proposer
     private bool _isLeaderAlive;
     private TimeSpan? _leaderSeenAt;
 
-    // As the leader has reported it. A link that loses a packet is silent for that long, so the timeouts include it.
+    // The time in which a quorum answers the leader, from the leader's heartbeats. After a lost packet, TCP delivers
+    // nothing for about one round trip. The timeouts add this time, so that such a pause starts no election.
     private TimeSpan _leaderRoundTrip;
 
     // Until this time the member refuses probes, because it follows a leader or waits for the end of an election.
@@ -71,17 +86,21 @@ public sealed class Proposer
     private readonly Probes _probes = new();
     private Preparation _preparation;
 
-    // The proposer adapts these times during elections, and resets them once a leader exists.
+    // These values stretch the waits of phase 1 on slow links and disks: the round trip of the successful probe, the
+    // time that the local acceptor took for its last promise, and the wait for a quorum's promises, which doubles
+    // whenever it expires. ResetTimeouts clears them once a leader exists, so that the next failover is fast again.
     private TimeSpan _roundTrip;
     private TimeSpan _ownPromiseTime;
     private TimeSpan? _ownPromiseAskedAt;
     private TimeSpan _promisesTimeout;
 
-    // The highest ballot seen in phase 1, and the number of such ballots since the last leader.
+    // The highest ballot that any member is known to have started, and the number of ballots since the last leader.
+    // Many ballots without a leader suggest that all disks are slow, so GetOwnPromiseTimeout grows with that number.
     private Ballot _electionBallot;
     private int _ballotsWithoutLeader;
 
-    // Until this time the current step of phase 1 keeps the voters from starting another election.
+    // The end of the current wait for a disk in phase 1. Until then SendHeartbeat keeps the other voters from starting
+    // an election. Without this limit, one proposer with a stalled disk would block all elections.
     private TimeSpan _holdsUntil;
 
     // Invariant: non-null if and only if the phase is Leading. Its ballot is _ballot.
@@ -197,7 +216,10 @@ public sealed class Proposer
                 break;
             case PrepareRejected m
                 when m.Ballot == _ballot && m.Promised <= _ballot && _phase == ProposerPhase.Preparing:
-                // This member is too far behind. It must not hold off the others while it catches up.
+                // The acceptor has promised no higher ballot, so it refused because this member's log is too far
+                // behind. Pause for two election timeouts, by which the timers of all other voters have expired. A
+                // quick retry would fail again, and its heartbeats would keep the up-to-date voters from starting their
+                // election.
                 GiveUp(now.Elapsed + (2 * _options.ElectionTimeout));
                 break;
             case PrepareRejected m:
@@ -309,7 +331,11 @@ public sealed class Proposer
         }
     }
 
-    /// <summary>Phase 1 has no deadline before the own promise, because another ballot would queue behind it.</summary>
+    /// <summary>
+    /// Sends the heartbeats of phase 1, and probes again if no quorum is alive or its promises are overdue. The
+    /// proposer never gives up before its own promise is durable, because the promise for a new ballot would only queue
+    /// behind that write.
+    /// </summary>
     private void TickPreparation(TimeSpan now)
     {
         if (_preparation.HasPromised(_self) && (now >= _deadline || now >= _holdsUntil))
@@ -336,10 +362,13 @@ public sealed class Proposer
         _promisesTimeout = PromisesInElections * _options.ElectionTimeout;
     }
 
-    /// <summary>Gives a quorum time to show that it is alive.</summary>
+    /// <summary>Restarts the short timeout, in which a quorum must answer a ping. A ping needs no disk.</summary>
     private void AwaitQuorum(TimeSpan now) => _deadline = now + _roundTrip + _options.ElectionTimeout + BackOff();
 
-    /// <summary>Gives a quorum time to show that it has written its promises.</summary>
+    /// <summary>
+    /// Restarts both timeouts. The long one allows for a quorum to write its promises, and takes the speed of the local
+    /// disk as an estimate for the others.
+    /// </summary>
     private void AwaitPromises(TimeSpan now)
     {
         _holdsUntil = now + _roundTrip + _promisesTimeout + (2 * _ownPromiseTime);
@@ -399,15 +428,18 @@ public sealed class Proposer
         _holdsUntil = now + GetOwnPromiseTimeout();
         CountBallot(_ballot);
 
-        // The first heartbeat comes before the next voter probes; see OnPeerDown.
+        // After a leader's crash the voters probe one heartbeat interval apart (OnPeerDown). Send the first heartbeat
+        // after half an interval, so that the next voter hears of this election before it starts a competing one.
         _heartbeatAt = now + (_options.HeartbeatInterval / 2);
         AskNewVoters(now);
     }
 
-    /// <summary>
-    /// Returns a guess that doubles with each ballot that has failed, plus the measured time. Only the guess has a
-    /// limit, because a member whose disk has stalled holds up the others for that long.
-    /// </summary>
+    /// <summary>Returns how long the proposer holds off the other voters while it writes its own promise.</summary>
+    /// <remarks>
+    /// If all disks need longer than this time, each voter starts a higher ballot before the previous one can finish.
+    /// So the time doubles with each ballot that has brought no leader, and includes the measured time of the last
+    /// promise. The doubling has a limit, because a member whose disk has stalled blocks the election for that long.
+    /// </remarks>
     private TimeSpan GetOwnPromiseTimeout() =>
         ((OwnPromiseInElections << Math.Min(_ballotsWithoutLeader, 3)) * _options.ElectionTimeout)
         + (2 * _ownPromiseTime);
@@ -495,7 +527,8 @@ public sealed class Proposer
         _highestRound = Math.Max(_highestRound, m.Ballot.Round);
         if (from == _self && _ownPromiseAskedAt is { } askedAt)
         {
-            // The promise of a ballot that has lost shows the speed of the disk too.
+            // Measure the local disk before checking whether the promise still counts. On a slow disk, each ballot may
+            // be outbid before its promise is durable, and the proposer would never learn to wait longer.
             _ownPromiseTime = now.Elapsed - askedAt;
             _ownPromiseAskedAt = null;
         }
@@ -553,7 +586,9 @@ public sealed class Proposer
     {
         _highestRound = Math.Max(_highestRound, ballot.Round);
 
-        // An acceptor whose disk is behind drops its own member's Prepare, and goes on with the former leader.
+        // While preparing a higher ballot, ignore the old leader, but only until _holdsUntil. The local acceptor drops
+        // the Prepare if its disk is overloaded, and keeps reporting the old leader. Without the time limit, this
+        // member would wait in phase 1 and follow no leader for as long as the overload lasts.
         var outbids = _phase == ProposerPhase.Preparing && ballot < _ballot && now.Elapsed < _holdsUntil;
         if (ballot < _leaderBallot || outbids)
         {
@@ -662,7 +697,8 @@ public sealed class Proposer
             return;
         }
 
-        // No probe has measured the round trip.
+        // A takeover skips the probe, which normally measures the round trip. Use the old leader's measurement, or
+        // phase 1 could time out on a slow link before the first answer arrives.
         _roundTrip = _leaderRoundTrip > _roundTrip ? _leaderRoundTrip : _roundTrip;
         Prepare(now.Elapsed);
     }

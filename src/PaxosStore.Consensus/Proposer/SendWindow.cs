@@ -7,7 +7,8 @@ namespace PaxosStore.Consensus;
 /// <param name="maxBytes">The number of unanswered bytes at which the window is full.</param>
 internal sealed class SendWindow(int maxBytes)
 {
-    // Limits the number of small messages, which cost more than their values.
+    // Each message counts as this many bytes more than its values. Otherwise the window would admit a huge number of
+    // tiny messages, whose framing and buffers cost more than their content.
     private const int MessageOverhead = 1 << 10;
 
     // Oldest first.

@@ -25,7 +25,8 @@ internal sealed record JournalOutdated : INoSerializationVerificationNeeded;
 /// </summary>
 internal sealed class AcceptorActor : UntypedPersistentActor
 {
-    // A write without room normally waits only for a snapshot, which may be a large one.
+    // A write that lacks disk space normally waits only until a snapshot has freed the journal. A large snapshot takes
+    // a while, so such a wait alone reports the disk as full only after this time.
     private static readonly TimeSpan MaxWaitForRoom = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan DeletionRetryDelay = TimeSpan.FromSeconds(5);
 
@@ -149,7 +150,9 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     {
         if (output.Stop == StopReason.Outdated)
         {
-            // The roles have stopped. The delay lets the checksums reach a peer whose writes this member has lost.
+            // This journal is an old copy, and the roles already ignore all input. Keep the process alive a little
+            // longer, so that its log checksums still reach the peers. A peer that holds writes which this member has
+            // lost can then notice that their logs differ.
             var delay = _context.Settings.ElectionTimeout;
             Context.System.Scheduler.ScheduleTellOnce(delay, _parent, new JournalOutdated(), Self);
         }
@@ -157,7 +160,8 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         _context.Routes.Send(output.MessagesToSend);
         if (!output.RecordsToWrite.IsEmpty)
         {
-            // The identity must survive the deletion of all writes before the base.
+            // A BaseRecord allows the deletion of earlier writes, including the one that names the journal's owner.
+            // Repeat that identity here, or the next start could not tell whose journal this is.
             _unwritten = new JournalBatch(
                 output.RecordsToWrite.Any(r => r is BaseRecord)
                     ? [_context.Identity.ToRecord(_context.Settings.Name), .. output.RecordsToWrite]
@@ -175,7 +179,8 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     }
 
     /// <summary>
-    /// Former members call until they are fenced, and the advice for a stranger would be wrong for them.
+    /// Returns whether to warn that another cluster has contacted this member. After a recovery or a restore, the old
+    /// members do so until they are fenced, and the warning's advice would be wrong for them.
     /// </summary>
     private bool IsFromStranger(PeerMessage message) =>
         message.ClusterId != _context.ClusterId && _context.View.Cluster.FormerMembers.IsEmpty;
@@ -203,7 +208,10 @@ internal sealed class AcceptorActor : UntypedPersistentActor
             );
     }
 
-    /// <summary>The next deletion would do, but its snapshot may need the room that this one frees.</summary>
+    /// <summary>
+    /// Repeats a failed deletion of old journal writes. The next snapshot would delete them too, but it may not fit on
+    /// the disk until they are gone.
+    /// </summary>
     private void RetryDeletion()
     {
         if (_failedDeletion is var (through, retryAt) && _context.Elapsed >= retryAt)

@@ -58,7 +58,10 @@ internal sealed class CatchUpActor(MemberContext context, IActorRef journal, ILo
         _damage = null;
     }
 
-    /// <summary>The newest snapshot may be older than the unreadable value, so the learner takes a new one.</summary>
+    /// <summary>
+    /// Tells the peer to fetch a snapshot instead. The current snapshot may be older than the unreadable value, so this
+    /// also asks the local learner for a new one.
+    /// </summary>
     private Outgoing FallBackToSnapshot(JournalRead read)
     {
         if (read.First > _snapshotRequestedAt)

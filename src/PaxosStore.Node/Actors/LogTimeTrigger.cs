@@ -6,7 +6,8 @@ namespace PaxosStore.Node.Actors;
 /// <summary>Decides when an idle leader advances the log time.</summary>
 internal sealed class LogTimeTrigger
 {
-    // A leader change loses the time since the last value, so key leases last longer by up to this interval.
+    // Leases expire by log time, which advances only when a value is chosen. A new leader can't count the time since
+    // the last value, so an idle leader proposes an empty one this often, and a failover loses at most that much.
     private static readonly TimeSpan MaxIdleTime = TimeSpan.FromMilliseconds(250);
 
     private Slot? _proposedAfter;
@@ -30,7 +31,8 @@ internal sealed class LogTimeTrigger
         var logTime = applied.LogTime + (now - appliedAt);
         var isIdle = now - appliedAt >= MaxIdleTime && now - _proposedAt >= MaxIdleTime;
 
-        // A state that lags shows deadlines that a chosen value may have passed already.
+        // Trust the deadlines only if all chosen slots are applied. A state that lags still shows a lease that a chosen
+        // value has already expired, and the leader would propose another empty batch for it at every tick.
         var hasExpired =
             applied.AppliedSlot >= slot.Number
             && (logTime >= applied.NextLeaseDeadline || logTime >= applied.Auth.NextTokenDeadline);

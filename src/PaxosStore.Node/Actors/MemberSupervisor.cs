@@ -189,16 +189,19 @@ internal sealed class MemberSupervisor : UntypedActor
             Routes.GetActorName(Role.Acceptor)
         );
 
-        // The learner starts last, because the other roles must receive all of its messages.
+        // Start the learner last. It sends messages as soon as it replays the journal, and a message to a role that is
+        // not registered yet is dropped. The acceptor would then miss which values were chosen.
         _acceptor.Tell(new StartAcceptor(roles));
         _context.Routes.Register(Role.Acceptor, _acceptor);
         Context.Watch(_acceptor);
         Register(Role.Proposer, Props.Create(() => new ProposerActor(_context, roles, _facade, log)));
 
-        // A lone voter probes itself on its first tick, so the tick must follow the registration.
+        // Tick the proposer now, so that a single-member cluster elects itself without delay. The election begins with
+        // a message to the proposer itself, which would be dropped before the registration above.
         _context.Routes.Forward(Tick.Instance, Role.Proposer);
 
-        // The props outlive the start, and must not keep the first state machine.
+        // Akka keeps the Props, and all that they capture, for the actor's lifetime. Leave out the loaded state, or its
+        // memory could never be freed after newer data has replaced it.
         var startup = m with { State = null };
         Register(Role.Learner, Props.Create(() => new LearnerActor(_context, startup, _services, _facade, self)));
         _responder = new JoinResponder(_context, log);

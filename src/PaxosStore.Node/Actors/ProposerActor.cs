@@ -25,7 +25,7 @@ internal sealed class ProposerActor : UntypedActor
     private ProposerPhase _phase;
     private bool _isLagging;
 
-    // The time of the next extra tick. Later deadlines are scheduled when it arrives.
+    // The time for which _deadlineTimer is set. Only an earlier deadline moves it; a later one is set after it fires.
     private TimeSpan _tickDeadline = TimeSpan.MaxValue;
 
     public ProposerActor(MemberContext context, Roles roles, IActorRef facade, ILogger log)
@@ -61,7 +61,9 @@ internal sealed class ProposerActor : UntypedActor
         var now = _context.Now;
         _tickDeadline = TimeSpan.MaxValue;
 
-        // Only a tick begins an election. The member still votes, so a voter that has had a leader can be elected.
+        // A standby at another site may have taken over while this voter was down, and an election here would then
+        // cause a split brain. So a voter that has seen no leader since its start skips its ticks, which begin
+        // elections, until the standby has answered. It still votes for others that need not wait.
         var awaitsStandby = _context.Facts.Value is { HasHadLeader: false, AwaitedStandbys.IsEmpty: false };
         if (awaitsStandby && _phase != ProposerPhase.Preparing)
         {
@@ -80,7 +82,8 @@ internal sealed class ProposerActor : UntypedActor
     {
         _context.Routes.Send(output.MessagesToSend);
 
-        // A new reading of the clock would miss a deadline that has passed since the step.
+        // Pass the time of the step, not the current time. GetTickDeadline omits a batch deadline that has passed, so a
+        // batch that became due just after the step would wait for the next regular tick.
         if (Proposer.GetTickDeadline(now) is { } deadline && deadline < _tickDeadline)
         {
             TickAt(deadline);

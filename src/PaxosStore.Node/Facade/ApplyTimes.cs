@@ -27,7 +27,8 @@ internal sealed class ApplyTimes
             return window;
         }
 
-        // A forgotten caller begins with a small window again.
+        // Remove the idle windows, so that the table does not grow with every caller ever seen. A caller that returns
+        // only starts from FirstGuess again.
         if (_windows.Count >= _sweepAt)
         {
             foreach (var (key, _) in _windows.Where(entry => entry.Value.InFlight == TimeSpan.Zero))
@@ -52,10 +53,11 @@ internal sealed class ApplyWindow
     /// <summary>The apply time that may be on its way. It holds thousands of ordinary puts.</summary>
     public static readonly TimeSpan Size = TimeSpan.FromMilliseconds(40);
 
-    // Eight commands may be on their way before the first is measured.
+    // The assumed time of a command until one has been measured. It lets a new caller have eight in flight.
     private static readonly TimeSpan FirstGuess = Size / 8;
 
-    // A longer time is rather a stall of the host, and must not keep the window of a cancelled renewal shut for long.
+    // The limit for one measurement. A longer time more likely shows a stalled host than a slow command. Abandon would
+    // double such a time, and block the caller's next lease renewals for that long.
     private static readonly TimeSpan MaxSample = TimeSpan.FromSeconds(1);
 
     private double _commands;
@@ -73,7 +75,7 @@ internal sealed class ApplyWindow
     public bool IsOpen(TimeSpan now) => InFlight + GetAbandoned(now) < Size;
 
     /// <summary>
-    /// Keeps the place of a sent command whose client has left, for twice its time. The command still runs, so a caller
+    /// Keeps counting a sent command whose client has left, for twice its time. The command still runs, so a caller
     /// could otherwise cancel each write to open the window for the next.
     /// </summary>
     public void Abandon(TimeSpan expected, TimeSpan now) => _abandonedUntil = now + GetAbandoned(now) + (2 * expected);

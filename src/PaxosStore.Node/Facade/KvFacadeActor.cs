@@ -124,7 +124,8 @@ internal sealed class KvFacadeActor : UntypedActor
 
     private void Drain(TimeSpan now)
     {
-        // The limit keeps busy writers from holding the actor here.
+        // Other threads refill the channel while this loop drains it. Without the limit, the actor might never get to
+        // send these writes or to handle its other messages.
         for (var i = 0; i < PaxosKvStore.MaxPendingRequests && _store.Writes.TryRead(out var write); i++)
         {
             _requests.Write(write, now);

@@ -148,7 +148,8 @@ internal sealed class PaxosKvStore : IKvStore
             throw new KvException(KvErrorCode.FeatureLevelTooLow);
         }
 
-        // The refusal comes before the log, whose remaining room is for deletes.
+        // Refuse new data before it is proposed. Even a command that the state machine rejects takes space in the
+        // journals, and the remaining space is needed for the deletes that free the disks.
         if (_context.Facts.Value.QuorumDiskLevel >= DiskLevel.RefusesData && command.AddsData())
         {
             throw new KvException(KvErrorCode.NoSpace);
@@ -234,8 +235,8 @@ internal sealed class PaxosKvStore : IKvStore
             }
             catch (IOException)
             {
-                // The size is only informational, so a lack of file descriptors must not stop its callers, such as
-                // timers.
+                // Listing fails when the process is out of file descriptors, for example. The size is only
+                // informational, so return the last one instead of failing every caller that reads the status.
                 return size?.Bytes ?? 0;
             }
         }

@@ -47,7 +47,8 @@ internal sealed class RequestTracker
     private long _lastNumber;
     private long _lastArrival;
 
-    // No lower request number is pending. Each command carries this number as an acknowledgment to the session.
+    // The lowest request number that may still be pending. Each command carries it, so that the state machine can
+    // discard the results that it has cached for retries of lower numbers.
     private long _firstPending = 1;
     private long _lastBatch;
     private long _lastBarrier;
@@ -72,7 +73,7 @@ internal sealed class RequestTracker
     public List<Outgoing> Outbox { get; } = [];
 
     /// <summary>
-    /// Whether the disks have no room for new data, which includes the writes that have waited so far.
+    /// Whether the disks are too full for new data. Queued writes that add data and were never sent then fail too.
     /// </summary>
     public bool RefusesData { get; set; }
 
@@ -132,7 +133,8 @@ internal sealed class RequestTracker
         _pausedUntil = TimeSpan.Zero;
         foreach (var batch in _batches.ToArray())
         {
-            // A leader that was only silent still has the batch, and a second copy would slow it further.
+            // If the leader is unknown, or the same one has returned, it may only have been slow and still have the
+            // batch. Ask before resending, because a second copy would slow it further. A new leader gets a resend.
             if (leader is null || leader == _lastLeader)
             {
                 batch.QueryAt = now;
@@ -238,7 +240,9 @@ internal sealed class RequestTracker
             }
         }
 
-        // A batch has room for few expensive callers, so those who got none go first in the next one.
+        // The state machine defers (skips) commands once a batch has used up its work budget. Move the callers that
+        // were served to the back of the queue. Otherwise they could use up each batch's budget again, until the
+        // deferred writes time out.
         if (hasDeferred)
         {
             _served.ForEach(static served => served.Queue.EndTurn(served.Caller));
@@ -274,7 +278,8 @@ internal sealed class RequestTracker
             Complete(write, result, now);
         }
 
-        // A snapshot shows neither a deferred write nor the opening of a session.
+        // Resend the rest. The snapshot may cover a slot that deferred a write or opened the session, and neither
+        // leaves a cached result. This member never applies that slot, so it would wait for it in vain.
         foreach (var batch in _batches.ToArray())
         {
             Requeue(batch);
@@ -289,8 +294,8 @@ internal sealed class RequestTracker
         while (_deadlines.TryPeek(out var next) && (next.Write.Completion.Task.IsCompleted || now >= next.Deadline))
         {
             _deadlines.Dequeue();
-            // A write that its caller cancelled may still be pending in the session and would block the session's
-            // acknowledgements.
+            // Skip a completed write, unless it is still in _pendingWrites because its caller cancelled it. Such a
+            // write must be removed below, or _firstPending could never advance past it.
             if (next.Write.Completion.Task.IsCompleted && !IsPending(next.Write))
             {
                 continue;
@@ -301,7 +306,8 @@ internal sealed class RequestTracker
             );
             next.Write.Abandon(now);
 
-            // The batch may still occupy the link, so it counts as in flight until the leader has answered a query.
+            // No write waits for this batch any more, but its bytes may still be on a slow link. It keeps counting
+            // toward BatchesInFlight until the leader answers a query, so that retries don't pile up behind it.
             if (RemovePending(next.Write) is { Remaining: 0 } abandoned)
             {
                 abandoned.QueryAt = now;
@@ -356,7 +362,8 @@ internal sealed class RequestTracker
 
         while (UnsentCount > 0 && _batches.Count < BatchesInFlight)
         {
-            // Renewals go first, but leave room for the others.
+            // Lease renewals go first, so that bulk writes can't make a lease expire. They get only half of the batch,
+            // so that they can't starve the other writes.
             var writes = new List<PendingWrite>();
             var bytes = _renewals.Take(BatchBytes / 2, MayLeave, Add);
             _otherWrites.Take(Math.Max(1, BatchBytes - bytes), MayLeave, Add);
@@ -482,7 +489,9 @@ internal sealed class RequestTracker
             return;
         }
 
-        // Opening the session again would revive an expired one, and RenewSession relies on its end.
+        // Send an empty command, not another OpenClientSessionCommand. If this member was cut off for an hour, opening
+        // would revive the expired session without its record of applied writes, and a delayed copy of a write could be
+        // applied twice. RenewSession relies on an expired session rejecting all such copies.
         _sessionUsedAt = now;
         Write(new PendingWrite(new SequenceCommand([]) { Caller = Caller.Member }), now);
     }

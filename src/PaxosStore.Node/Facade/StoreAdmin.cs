@@ -100,7 +100,9 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
         return ChangeAsync(
             (current, _) =>
             {
-                // The member is not gone if it has replaced itself meanwhile.
+                // On a retry, the removal has succeeded if neither the ID nor the address is listed. The ID alone is
+                // not enough: a member that lost its disk may have rejoined meanwhile, at the same address under a new
+                // ID.
                 if (
                     removed is not null
                     && !current.Members.Any(m => m.Id == removed.Id || m.Address == removed.Address)
@@ -227,7 +229,8 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
 
     public async ValueTask DefragmentAsync(CancellationToken cancellationToken)
     {
-        // A running backup keeps the compacted data. A short one is worth the wait.
+        // Compacted versions can't be freed while a running backup still reads them. Wait a few seconds for that to
+        // end, so that the defragmentation frees their space too.
         await context
             .Applied.WaitAsync(applied => !applied.View.HoldsCompacted, SnapshotTimeout, cancellationToken)
             .ConfigureAwait(false);

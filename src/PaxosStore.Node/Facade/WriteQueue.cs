@@ -5,7 +5,8 @@ namespace PaxosStore.Node.Facade;
 /// <summary>Holds unsent writes. Callers take turns, and each caller's writes leave in the order of arrival.</summary>
 internal sealed class WriteQueue
 {
-    // A turn ends after this size, so that small writes get the same bandwidth as large ones.
+    // A caller's turn ends after this many bytes. With one write per turn, a caller with large values would get most of
+    // the bandwidth.
     private const int TurnBytes = 32 << 10;
 
     private readonly Dictionary<string, LinkedListNode<CallerQueue>> _byCaller = [];
@@ -67,7 +68,8 @@ internal sealed class WriteQueue
     }
 
     /// <summary>
-    /// Removes the oldest write of the largest caller, of an anonymous one if they exceed their part.
+    /// Evicts the oldest write of the caller with the most writes. If anonymous callers together exceed their share of
+    /// the queue, it evicts from the largest of them.
     /// </summary>
     public PendingWrite Displace()
     {

@@ -7,7 +7,7 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Fencing;
 
-/// <summary>What the members of a store answer when a recovery or a restore is about to replace them.</summary>
+/// <summary>The answers of a store's members when a recovery or a restore is about to replace their cluster.</summary>
 public sealed record OldMembers
 {
     private readonly BackupOrigin _origin;
@@ -50,7 +50,8 @@ public sealed record OldMembers
     /// <param name="request">The replacement.</param>
     public string? FindObjection(RestoreRequest request)
     {
-        // An answer that forbids the replacement counts without a valid certificate, because --force overrides it.
+        // Use all answers here, even those without a valid certificate. Ignoring a true objection would replace a live
+        // cluster, whereas a forged one only makes the operator repeat the command with --force.
         var answers = _calls.Select(call => call.Answer).OfType<Greeting>().Concat(Callers).DistinctBy(a => a.PeerUrl);
 
         // A standby whose certificate has expired sees the first site as lost. Its takeover would then serve beside

@@ -5,7 +5,7 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Fencing;
 
-/// <summary>What a member knows of itself and its cluster when it applies the <see cref="SplitBrainRules"/>.</summary>
+/// <summary>A member's knowledge of itself and its cluster when it applies the <see cref="SplitBrainRules"/>.</summary>
 /// <param name="Generation">Its cluster.</param>
 /// <param name="Name">Its name.</param>
 /// <param name="PeerUrl">Its peer URL.</param>
@@ -30,7 +30,7 @@ internal sealed record SplitBrainFacts(Generation Generation, string Name, strin
     /// <summary>The members of earlier generations that have not confirmed that they are fenced.</summary>
     public ImmutableArray<FormerMember> FormerMembers { get; init; } = [];
 
-    /// <summary>What has fenced it, or null.</summary>
+    /// <summary>The reason why it is fenced, or null.</summary>
     public Fence? Fence { get; init; }
 }
 

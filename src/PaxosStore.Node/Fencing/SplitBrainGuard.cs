@@ -21,6 +21,11 @@ namespace PaxosStore.Node.Fencing;
 /// <param name="log">Its log.</param>
 /// <param name="fail">Stops the member with a reason.</param>
 /// <param name="stopping">Ends the calls.</param>
+/// <remarks>
+/// A recovery or an offline restore creates a new cluster, a later generation of the same store. If the old members
+/// kept serving, clients would see two diverging stores. So an old member that hears of the new cluster is fenced: it
+/// stops, and a file in its directory keeps it from starting again.
+/// </remarks>
 internal sealed class SplitBrainGuard(
     MemberContext context,
     DataDirectory directory,
@@ -34,7 +39,8 @@ internal sealed class SplitBrainGuard(
 
     private static readonly TimeSpan CallInterval = TimeSpan.FromSeconds(1);
 
-    // The time for which a fenced member tells its peers, and confirms the fence to the later generation.
+    // A fenced member keeps its peer port open for this long. It passes the news on to peers that the new cluster may
+    // not reach, and confirms to the new cluster that it has stopped.
     private static readonly TimeSpan Farewell = 3 * CallInterval;
 
     private readonly SplitBrainRules _rules = new();
@@ -156,7 +162,9 @@ internal sealed class SplitBrainGuard(
             _calling.Remove(url);
             _lastAnswers[url] = call.TrustedAnswer?.Generation;
 
-            // A host without a valid certificate may speak for its own address, and only to say that it is fenced.
+            // An old member's certificate has often been revoked or has expired, but it must still be able to confirm
+            // that it is fenced. So an untrusted answer counts only for the address that was called, and Hear never
+            // lets it fence this member.
             Hear(call.IsTrusted || call.Answer?.PeerUrl == url ? call.Answer : null, call.IsTrusted);
             PublishAwaitedStandbys(GetFacts());
         }
@@ -178,7 +186,8 @@ internal sealed class SplitBrainGuard(
 
         if (isTrusted && _fence is null && _rules.Judge(facts, heard) is { } fence)
         {
-            // Without its routes the member can't vote, lead or confirm a read, even while the disk is slow.
+            // Close the routes first, so that the member stops voting, leading and confirming reads at once. Writing
+            // the fence file may take long on a slow disk, and the member must not serve meanwhile.
             _fence = fence;
             context.Routes.Close();
             Finished = Task.Run(() => FenceAsync(fence, Explain(facts, fence)), CancellationToken.None);
@@ -219,7 +228,8 @@ internal sealed class SplitBrainGuard(
     }
 
     /// <summary>
-    /// The learner passes through older configurations while it replays the journal or follows a snapshot.
+    /// Returns the newest known configuration. The applied one may be older than the journal's while the learner
+    /// replays the log or catches up from a snapshot.
     /// </summary>
     private Configuration GetMembers() =>
         _members is null || context.Newest.Version > _members.Version ? context.Newest : _members;
@@ -233,7 +243,9 @@ internal sealed class SplitBrainGuard(
         {
             IsVoter = members.IsVoter(context.Self),
 
-            // Until it has read its journal, a member of a grown cluster would look as alone as its options say.
+            // A member that bootstrapped automatically and has no other voters is fenced if another cluster with a
+            // leader lists it as a voter. Before Start, the member list comes from the options, so a member whose
+            // cluster has grown since would look alone, and could be fenced by mistake.
             IsAutoBootstrapped = identity.IsAutoBootstrapped && _members is not null,
             HasLeader = facts.Leader != 0,
             IsCold = !facts.HasHadLeader && !_isOverridden,
@@ -278,7 +290,9 @@ internal sealed class SplitBrainGuard(
                 + $"it, then delete {file}";
     }
 
-    /// <summary>A member that no longer makes its calls would serve beside a later generation without a sign.</summary>
+    /// <summary>
+    /// Stops the member if its calls fail unexpectedly, because it could no longer notice a split brain.
+    /// </summary>
     private async Task ReportFailureAsync(Task work)
     {
         try
@@ -287,7 +301,7 @@ internal sealed class SplitBrainGuard(
         }
         catch (Exception e)
         {
-            // The member ignores a failure that comes with its stop.
+            // A normal shutdown also ends here, through the cancellation. "fail" does nothing in that case.
             fail(
                 e is IOException or UnauthorizedAccessException
                     ? $"the data directory can't be written ({e.Message}): check the disk, then start the member again"

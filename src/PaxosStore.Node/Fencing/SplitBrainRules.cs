@@ -15,7 +15,7 @@ internal class SplitBrainRules
 {
     /// <summary>Rule 1: returns the generation of a new cluster.</summary>
     /// <param name="replaced">The generation of the data that it replaces; null for a bootstrap or a copy.</param>
-    /// <param name="answers">What the old members have answered.</param>
+    /// <param name="answers">The answers of the old members.</param>
     /// <param name="clusterId">The random ID of the new cluster.</param>
     /// <param name="unixMs">The wall clock.</param>
     /// <remarks>
@@ -34,8 +34,9 @@ internal class SplitBrainRules
             return Generation.First(clusterId, unixMs);
         }
 
-        // A directory that has lost its identity file knows only its cluster's ID, so a member of that one knows
-        // better.
+        // Take the latest generation that has answered. An answer from the replaced cluster itself also wins: if the
+        // recovered directory has lost its identity file, "replaced" has the right cluster ID, but only a guess for the
+        // store and the generation number.
         foreach (var other in answers.Select(answer => answer.Generation))
         {
             latest = other.ClusterId == latest.ClusterId || other.IsLaterThan(latest) ? other : latest;

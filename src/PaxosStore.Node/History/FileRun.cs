@@ -87,7 +87,8 @@ internal sealed record FileRun(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The check of the file finds out whether it has expired, or whether the error lasts.
+            // Handle it like damage. Suspect, below, schedules a new scan of the file, which finds out whether the file
+            // was deleted, is damaged, or can be read again.
         }
 
         Files.Suspect(Name);

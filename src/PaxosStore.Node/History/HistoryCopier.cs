@@ -6,8 +6,9 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.History;
 
 /// <summary>
-/// Fills a member's gaps with copies of its peers' runs, one piece at a time, and serves their requests. It asks each
-/// peer for each gap, newest first, and then pauses.
+/// Copies the revisions that this member's history files lack (gaps) from its peers, and serves their requests. It
+/// copies one run, the consecutive intact blocks of a peer's file, piece by piece. It asks each peer for each gap,
+/// newest first, and then pauses.
 /// </summary>
 internal sealed class HistoryCopier(HistoryFiles files)
 {
@@ -19,7 +20,8 @@ internal sealed class HistoryCopier(HistoryFiles files)
     private readonly Dictionary<(long Through, MemberId Peer), TimeSpan> _failedAt = [];
     private (MemberId Peer, HistoryRequest Request, TimeSpan SentAt)? _pending;
 
-    // The peers that have answered that they lack a gap. The others may have it.
+    // The peers that can't supply a gap, which is identified by its last revision. Once all peers are listed for all
+    // gaps, IsCopying becomes false.
     private readonly HashSet<(long Through, MemberId Peer)> _lacking = [];
 
     /// <summary>Gets whether a peer that the last tick knew may have a part of the gaps.</summary>
@@ -96,7 +98,8 @@ internal sealed class HistoryCopier(HistoryFiles files)
             return Send(peer, next, now);
         }
 
-        // A peer whose run is damaged would send it again and again.
+        // If the finished copy has not made the gap smaller, the peer's file is damaged. Count the attempt as failed,
+        // or the next tick would fetch the same file from the same peer again.
         var before = CountMissing(asked);
         files.CompleteCopy();
         if (CountMissing(asked) == before)
@@ -137,7 +140,8 @@ internal sealed class HistoryCopier(HistoryFiles files)
         }
         catch (IOException)
         {
-            // The check of the file reports it, and the peer asks another member.
+            // Mark the file for a new scan, which reports any damage. The empty piece makes the peer ask another
+            // member.
             files.Suspect(name);
             return new HistoryPiece(request, default);
         }

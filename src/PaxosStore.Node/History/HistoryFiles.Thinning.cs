@@ -3,10 +3,11 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.History;
 
-// Frees space at the cost of the author who takes the most.
+// Keeps the history within its size limit by dropping old values of the client (author) that uses the most space.
 internal sealed partial class HistoryFiles
 {
-    // A thinned file counts as at least this part of a full one, which bounds the number of files.
+    // In the budget of TryThin, a thinned file counts as at least 1/128 of a full one. Thinned files can be tiny, so
+    // their real size would not limit their number.
     private const int MaxThinnedPerFile = 128;
 
     /// <summary>
@@ -18,7 +19,7 @@ internal sealed partial class HistoryFiles
     /// <list type="bullet">
     /// <item>The author keeps a quarter for its newest values. A large delete by mistake makes an operator the largest
     /// author, and must still be undone.</item>
-    /// <item>Thinned files take at most a quarter. Otherwise old events would displace all new values.</item>
+    /// <item>Thinned files take at most a quarter. Otherwise old events would evict all new values.</item>
     /// </list>
     /// </remarks>
     /// <param name="historyId">The history.</param>

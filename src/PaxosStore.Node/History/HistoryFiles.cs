@@ -18,7 +18,7 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
     private readonly Dictionary<string, long> _lengths = [];
     private readonly ConcurrentDictionary<string, bool> _suspects = new();
 
-    // The files that could not be read yet. They may be intact, so they stay.
+    // The files that have not been read successfully yet. They may be intact, so Erase does not treat them as empty.
     private readonly HashSet<string> _unread = [];
 
     // The closed files that may have blocks which only the page cache holds.
@@ -60,8 +60,9 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
             var isSuspect = _suspects.TryRemove(name, out _);
             if (_lengths.ContainsKey(name) && !Scan(name, checksContent: isSuspect))
             {
-                // A power failure that has torn one block may have spared the header of another, but not its content.
-                // The replay must write those revisions again, because no later one can.
+                // The headers show damage, so check the content too: a power failure that tore one block may have left
+                // another with a valid header and torn content. The damage must be found now, while the replay of the
+                // journal can still write those revisions again.
                 if (!isSuspect)
                 {
                     Scan(name, checksContent: true);
@@ -147,8 +148,9 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
     {
         FlushOpenFile();
 
-        // The next block would share a sector with this file's last one, and a power failure could tear both. After the
-        // snapshot, no replay writes the older block again. So the file ends here.
+        // Close the file, so that the next block begins a new one. Otherwise that block would share a disk sector with
+        // the last flushed block, and a power failure could tear both. The flushed block would be lost for good,
+        // because the snapshot that follows this flush truncates the log from which it could be rebuilt.
         Close();
         var names = _unflushed.Where(_lengths.ContainsKey).Order(StringComparer.Ordinal).ToList();
         _unflushed.Clear();
@@ -234,7 +236,7 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
         _copyName = null;
     }
 
-    /// <summary>Runs a step for all files, and then throws the last error, so that one file stops no other.</summary>
+    /// <summary>Runs a step for all files, and then throws the first error, so that one file stops no other.</summary>
     private static void ForEach(List<string> names, Action<string> step)
     {
         if (Cleanup.ForEach(names, step) is { } error)
@@ -363,7 +365,7 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // Without its runs, the file is a gap that a peer can fill.
+            // Forget the revisions of the unreadable file, so that they count as missing and are copied from a peer.
             _runs = _runs.RemoveAll(run => run.Name == name);
             _unread.Add(name);
             throw;

@@ -15,12 +15,17 @@ namespace PaxosStore.Node.History;
 /// without a limit, so a slow or full disk costs only history. It has no thread: <see cref="HistoryThread"/> or the
 /// simulator calls <see cref="Step"/>.
 /// </summary>
+/// <remarks>
+/// A run is a range of consecutive revisions, from one compaction or in one file. A restore or an erasure begins a new
+/// history with a new ID, and the files of other histories are deleted.
+/// </remarks>
 internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
 {
     private const int MaxQueuedRuns = 4096;
     private const int MaxQueuedMessages = 64;
 
-    // Files expire and give way as a whole, so one of them holds only this part of the limits.
+    // Files are deleted only as a whole. Each covers at most an eighth of the size limit and of the retention time, so
+    // that deleting one loses only a small part of the history.
     private const int MinFiles = 8;
 
     private static readonly TimeSpan TickInterval = TimeSpan.FromSeconds(1);
@@ -44,13 +49,15 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
     private long _handledRuns;
     private (long AfterRuns, TaskCompletionSource Done)? _flush;
 
-    // The member does not copy again what its limits have erased.
+    // The newest revision that was deleted for its age or for the size limit. FindGaps starts after it; otherwise the
+    // member would copy those revisions back from a peer, and delete them again.
     private (ulong HistoryId, long Through) _erased;
 
     // The newest run that was deleted before its time, and whether the disk or the size limit was the reason.
     private (FileRun Run, bool IsForDisk)? _lost;
 
-    // The last compaction, which the member's view may not show yet.
+    // The last compaction that this worker has handled. It can arrive before _host.View shows it. If it belongs to a
+    // new history, Erase would otherwise take its file for an obsolete one.
     private (ulong HistoryId, long Through) _newest;
     private volatile string? _writeError;
     private volatile string? _maintenanceError;
@@ -116,7 +123,8 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
                 return;
             }
 
-            // One large delete must leave room for the compactions behind it, or a gap would hide it.
+            // The largest run does not count toward the limit. After a mass delete, one run can exceed the limit alone.
+            // Dropping that run or the following ones would leave a gap, and the delete could not be undone.
             var bytes = _queuedBytes + run.MemoryBytes;
             if (
                 _queued.Count >= MaxQueuedRuns
@@ -148,7 +156,8 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
 
     public IReadOnlyList<IHistoryRun> GetRuns(ulong historyId)
     {
-        // A read of the files has a thread that may block, and loading takes far less than this on most disks.
+        // Wait until Load has listed the files, or the history would seem to be missing. Blocking is acceptable,
+        // because callers read files on this thread anyway.
         if (!_loaded.Task.Wait(TickInterval))
         {
             throw new KvException(KvErrorCode.NotReady);
@@ -242,7 +251,10 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
     }
 
-    /// <summary>A damaged value is no fault of the history files, and the value files report it themselves.</summary>
+    /// <summary>
+    /// Writes a run, or leaves a gap if one of its values is damaged. That is no error of the history files, and the
+    /// value files report it themselves.
+    /// </summary>
     private void WriteUnlessDamaged(CompactedRun run, CancellationToken stopping)
     {
         try
@@ -349,7 +361,8 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             _maintenanceError = Try(Erase) ?? checkError;
         }
 
-        // A copy needs room for a whole file, or it would displace itself. A corrupt member's history may differ.
+        // Copy from peers only if whole files fit on the disk, or Erase would delete each copy again. Don't copy during
+        // a CORRUPT alarm either, because the peer's history may be the wrong one.
         var hasRoom = StoragePolicy.GetHistoryExcess(_space.Usage) + (2 * _files.FileBytes) < 0;
         var mayCopy = hasRoom && _host.HasCaughtUp && !view.HasAlarm(AlarmKind.Corrupt);
         var gaps = FindGaps(view);
@@ -413,7 +426,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         {
             if (_files.Bytes > maxBytes)
             {
-                // The expired files may free enough.
+                // First delete only the expired and obsolete files, which may already bring the size below the limit.
                 ApplyLimits(long.MaxValue);
             }
 
@@ -462,7 +475,8 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             }
         }
 
-        // A replay shows older histories first.
+        // Until the member has caught up, its view may show a history ID from before a restore or an erasure. Keep all
+        // histories until then, or the files of the current one would be deleted.
         bool IsCurrent(ulong other) => other == id || other == unseen || !_host.HasCaughtUp;
     }
 

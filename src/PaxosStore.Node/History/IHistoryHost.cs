@@ -3,7 +3,7 @@ using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.History;
 
-/// <summary>What a <see cref="HistoryWorker"/> needs of a running or a simulated member.</summary>
+/// <summary>The services that a <see cref="HistoryWorker"/> needs from a running or a simulated member.</summary>
 internal interface IHistoryHost
 {
     /// <inheritdoc cref="MemberSettings.HistoryBytes"/>

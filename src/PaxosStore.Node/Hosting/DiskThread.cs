@@ -11,7 +11,7 @@ namespace PaxosStore.Node.Hosting;
 /// <param name="idleTimeout">The thread ends after this idle time.</param>
 internal sealed class DiskThread(string id, TimeSpan idleTimeout) : ExecutorService(id)
 {
-    // An actor is queued at most once, even if it has many messages.
+    // The queue needs no limit, because Akka schedules each actor at most once, however many messages it has.
     private readonly Queue<IRunnable> _runs = new();
     private bool _alive;
 

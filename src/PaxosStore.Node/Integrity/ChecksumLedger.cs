@@ -26,12 +26,14 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
     private Slot _first = Slot.End;
     private Slot _last;
 
-    // The last slot that this process found on its own disk. A match before it says nothing about the later ones.
+    // The last slot that this process replayed from its own disk. The member serves only after a match at or after this
+    // slot, because a match with a peer that lags says nothing about the later slots.
     private Slot? _recovered;
     private (Slot Slot, TimeSpan At)? _lastReport;
     private bool _hasMatched;
 
-    // The newest membership change. Only voters report it, so that no other member can stop one.
+    // The newest membership change, which this member's reports carry. A receiver that lacks the change stops as
+    // corrupt (see Evaluate). A non-voting member reports none, so that it can never stop a voter.
     private (long Version, Slot Slot) _change;
 
     /// <summary>
@@ -89,7 +91,8 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
         }
         else if (peer.Ahead is null || report.Slot < peer.Ahead.Slot)
         {
-            // Keep the nearest report. A member that lags would never reach the newest one.
+            // The report is ahead of this member, so Record compares it later. Keep the lowest such report: if each
+            // newer one replaced it, a member that always lags a little would never compare any.
             peer.Ahead = report;
         }
 
@@ -132,7 +135,9 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
         var differing = 0;
         foreach (var (id, peer) in _peers)
         {
-            // Its own voters may all agree with a member whose log has left the cluster's before they changed.
+            // The peer has a membership change in a slot where this member has applied something else, so their logs
+            // differ. Counting voters, as below, would miss that: a disk image from when this member was the only voter
+            // lists no other voter that could disagree with it.
             if (peer.Change.Version > members.Version && peer.Change.Slot <= _last)
             {
                 CorruptSlot ??= peer.Change.Slot;
@@ -182,7 +187,8 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
             Differences.Add((id, report.Slot));
         }
 
-        // With this reply the peer sees the difference before it adds other members' values to its own log.
+        // Reply at once with the checksum of the same slot, so that the peer sees the difference too. Otherwise it
+        // would go on appending this cluster's values to a log that has diverged.
         if (isNews || report.WantsReply)
         {
             Send(id, report.Slot);

@@ -8,7 +8,7 @@ namespace PaxosStore.Node.Joining;
 /// <summary>Drives a <see cref="JoinAttempt"/>, sends its last step to the parent, and stops.</summary>
 internal sealed class JoinActor(MemberContext context, JoinAttempt attempt, ILogger log) : UntypedActor, IWithTimers
 {
-    // An ordinary first start ends before the first report.
+    // The minimum time before each log line about the join. A normal first start finishes sooner, and logs none.
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(2);
 
     private TimeSpan _reportAt;

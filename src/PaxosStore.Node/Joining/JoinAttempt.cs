@@ -6,13 +6,13 @@ using PaxosStore.Node.Wire;
 
 namespace PaxosStore.Node.Joining;
 
-/// <summary>What a joiner, a process that has no place in a cluster yet, does next.</summary>
+/// <summary>The next action of a joiner: a process whose data directory belongs to no cluster yet.</summary>
 internal abstract record JoinStep : INoSerializationVerificationNeeded
 {
     /// <summary>The joiner sends the request to the peers and keeps waiting.</summary>
     public sealed record Ask(JoinRequest Request, ImmutableArray<string> Peers) : JoinStep;
 
-    /// <summary>The joiner founds a cluster of these directories, which are listed by peer URL.</summary>
+    /// <summary>The joiner bootstraps a cluster of these directories, which are listed by peer URL.</summary>
     public sealed record Found(ImmutableDictionary<string, ulong> Directories) : JoinStep;
 
     /// <summary>The joiner starts as the member that names its directory.</summary>
@@ -23,19 +23,21 @@ internal abstract record JoinStep : INoSerializationVerificationNeeded
 }
 
 /// <summary>
-/// Gets a directory its place in a cluster. A joiner enters only when a chosen configuration names its directory, so it
-/// can never vote in place of a lost one (tests/Models/directory.pml). The attempt is deterministic and does no I/O.
+/// Makes a data directory a member of a cluster. The process, called a joiner, enters only when a chosen configuration
+/// names the random ID of its directory. If the address were enough, a member with a wiped disk would return under its
+/// old ID without its promises and votes (tests/Models/directory.pml). The attempt is deterministic and does no I/O.
 /// <para>
-/// The first founder creates that configuration once all founders have answered as empty. Any other joiner asks for a
-/// membership change, after a majority of the voters has agreed. Their answers also prove that the peer URL leads to
-/// this process.
+/// In a bootstrap, the initial member with the lowest peer URL creates that configuration, once all initial members
+/// have answered that they are empty. Any other joiner asks for a membership change, after a majority of the voters has
+/// agreed. Their answers also prove that the peer URL leads to this process.
 /// </para>
 /// </summary>
 internal sealed class JoinAttempt
 {
     private const int AnswerAgeInElections = 2;
 
-    // A member that lags may not know this joiner yet, so only a lasting refusal counts.
+    // The joiner gives up only after this many election timeouts of refusals. A single refusal may come from a member
+    // that lags, and has not yet applied the "member add" for this joiner.
     private const int RefusalTimeInElections = 5;
 
     private readonly JoinRequest _request;
@@ -45,7 +47,8 @@ internal sealed class JoinAttempt
     // The latest answer of each peer, or null before its first.
     private readonly SortedDictionary<string, JoinAnswer?> _answers = new(StringComparer.Ordinal);
 
-    // The round trip of each peer's latest answer, and the shorter of its last two, which one late answer can't raise.
+    // The round trip of each peer's latest answer, and the shorter of its last two. The timeouts add the shorter one,
+    // so that they grow on a slow link, but not because of one late answer.
     private readonly Dictionary<string, (TimeSpan Latest, TimeSpan Usual)> _roundTrips = [];
 
     // The clusters that this joiner may belong to; see IsRelated.
@@ -55,17 +58,20 @@ internal sealed class JoinAttempt
     private TimeSpan _askedAllAt;
     private TimeSpan? _refusedSince;
 
-    // The first founder's list of the other founders' directories, and when it began to have the list confirmed.
+    // Only for the member that leads a bootstrap: the directory IDs of the other initial members, and the round in
+    // which it asks them to confirm that list. Any change of the list begins a new round.
     private ImmutableDictionary<string, ulong>? _founders;
     private int _round;
     private TimeSpan _roundStartedAt;
 
-    // The last round that this joiner has confirmed. Answers to earlier requests could lead it into another cluster.
+    // The last bootstrap round in which this joiner has confirmed that it is empty. OnAnswer ignores clusters in the
+    // answers to older requests. Otherwise a delayed answer could take this joiner into an earlier cluster while a new
+    // one is bootstrapped with it (WEAK_KEEPS_ANSWERS in directory.pml).
     private (ulong Run, int Round) _confirmedRound;
     private TimeSpan _confirmedAt = TimeSpan.MinValue;
 
     /// <param name="request">Describes the joiner.</param>
-    /// <param name="peers">The configured peer URLs. For a founder, they are those of all founders.</param>
+    /// <param name="peers">The configured peer URLs. In a bootstrap, they are those of all initial members.</param>
     /// <param name="options">The timeouts.</param>
     public JoinAttempt(JoinRequest request, IEnumerable<string> peers, PaxosOptions options)
     {
@@ -79,12 +85,15 @@ internal sealed class JoinAttempt
     }
 
     /// <summary>
-    /// Gets how long a founder listens for members that were added to its former cluster. The time must exceed their
-    /// reconnect interval plus the time between two of their calls.
+    /// Gets how long the joiner listens for calls before it bootstraps. It may have lost its disk after its cluster
+    /// grew, and only a call from an added member then prevents a second cluster. The time must exceed their reconnect
+    /// interval plus the time between two of their calls.
     /// </summary>
     public TimeSpan ListenTime { get; init; } = MemberSettings.DefaultListenTime;
 
-    /// <summary>Gets whether the directory holds a backup. The joiner then only founds, and ignores callers.</summary>
+    /// <summary>
+    /// Gets whether the directory holds a backup. The joiner then only bootstraps, and ignores callers.
+    /// </summary>
     public bool Restores { get; init; }
 
     /// <summary>The latest answers, without those of unrelated clusters.</summary>
@@ -92,7 +101,8 @@ internal sealed class JoinAttempt
         _answers.Values.OfType<JoinAnswer>().Where(a => a.Cluster is null || _clusters.Contains(a.Cluster.Id));
 
     /// <summary>
-    /// Answers of any age count here, so a peer that has shown a cluster prevents a new one even after it fails.
+    /// Gets whether the joiner may bootstrap a cluster. Answers of any age count, so a peer that has reported a cluster
+    /// prevents a second one even after that peer has failed.
     /// </summary>
     private bool MayFound => _request.Founding is not null && Answers.All(a => a.Cluster is null);
 
@@ -101,8 +111,8 @@ internal sealed class JoinAttempt
     private bool IsFirstFounder => _configured.All(peer => string.CompareOrdinal(_request.PeerUrl, peer) < 0);
 
     /// <summary>
-    /// Adds a peer to ask. A caller may belong to its former cluster, which is how a sole founder
-    /// finds the members that were added later.
+    /// Adds a peer to ask, such as one that has called. A member that bootstrapped alone and then lost its disk has no
+    /// other way to find the members that were added later.
     /// </summary>
     public void AddPeer(string peerUrl, TimeSpan now)
     {
@@ -196,11 +206,12 @@ internal sealed class JoinAttempt
         return string.Join("; ", missing.Concat(reasons.Distinct()));
     }
 
-    /// <summary>
-    /// Returns whether this joiner may belong to the cluster of an answer. A caller's place that no directory has
-    /// claimed may be a typing error, so it counts only if a configured peer belongs to that cluster, or for a sole
-    /// founder: that one may have been added again, and would otherwise found a second cluster.
-    /// </summary>
+    /// <summary>Returns whether this joiner may belong to the cluster of an answer.</summary>
+    /// <remarks>
+    /// A mistyped "member add" makes an unrelated cluster list this address and call it. So an entry that no directory
+    /// has claimed yet counts only if a configured peer is in that cluster too. A joiner that would bootstrap alone is
+    /// the exception: it may have been removed and added again, and would otherwise create a second cluster.
+    /// </remarks>
     private bool IsRelated(JoinAnswer answer, Configuration members) =>
         _configured.Contains(answer.PeerUrl)
         || (
@@ -225,9 +236,13 @@ internal sealed class JoinAttempt
     }
 
     /// <summary>
-    /// Collects the founders' directories, and then has all of them confirm the complete list. After only one round, an
-    /// early founder could have entered the cluster of a lost predecessor before a late one answered.
+    /// Collects the directory IDs of all initial members, and then has all of them confirm the complete list.
     /// </summary>
+    /// <remarks>
+    /// One round is not enough (WEAK_ONE_ROUND in directory.pml). Suppose that this member has bootstrapped before, and
+    /// then lost its disk. A peer answers that it is empty, and then enters that earlier cluster while this member
+    /// still waits for the others. Bootstrapping from the outdated answer would create a second cluster.
+    /// </remarks>
     private JoinStep Found(TimeSpan now)
     {
         var answers = _configured.Select(peer => _answers[peer]).OfType<JoinAnswer>().ToList();
@@ -263,20 +278,25 @@ internal sealed class JoinAttempt
 
         _refusedSince = null;
 
-        // A request for a change goes only to peers that have answered, and the leader may not be among them.
+        // Ask all peers again once per election timeout. RequestChange goes only to the peers that have answered, so if
+        // the leader's answer was lost, the only member that can make the change would never get the request.
         if (now - _askedAllAt >= _options.ElectionTimeout)
         {
             return Ask(now);
         }
 
-        // A peer that has just become known gets time to object: it may hear the member that this joiner would replace.
+        // Give a newly discovered peer time to answer before requesting the change. It may be the only voter that still
+        // hears the member that this joiner would replace, and must be able to object.
         var roundTrip = _roundTrips.Values.Select(trip => trip.Usual).DefaultIfEmpty().Max();
         return HasConsent(answers) && now - _lastPeerAddedAt >= _options.ElectionTimeout + roundTrip
             ? RequestChange(answers[0].Cluster!, now)
             : Ask(now);
     }
 
-    /// <summary>The version identifies a configuration only within its cluster, so no other cluster gets it.</summary>
+    /// <summary>
+    /// Requests the membership change, but only from members of the cluster that has agreed. Another cluster could have
+    /// the same configuration version, and take the request for the consent of its own voters.
+    /// </summary>
     private JoinStep.Ask RequestChange(ClusterOutline cluster, TimeSpan now) =>
         new(
             _request with
@@ -316,7 +336,7 @@ internal sealed class JoinAttempt
     private bool IsRecent(JoinAnswer answer, TimeSpan now) =>
         now - answer.SentAt <= (AnswerAgeInElections * _options.ElectionTimeout) + _roundTrips[answer.PeerUrl].Usual;
 
-    /// <summary>Returns whether a majority of the voters has a place for this joiner, and no voter objects.</summary>
+    /// <summary>Returns whether a majority of the voters agrees to admit this joiner, and no voter objects.</summary>
     private static bool HasConsent(List<JoinAnswer> answers)
     {
         if (answers is not [{ Cluster.Newest: var members }, ..])

@@ -109,7 +109,8 @@ internal sealed record JoinPolicy
             return (JoinVerdict.Named, "the cluster has a place for this member");
         }
 
-        // A place that no directory has claimed may come from a mistyped "member add".
+        // If this cluster lists the address but no process has ever joined there, the entry may be a mistyped "member
+        // add". NotMember then lets the joiner ignore this cluster, whereas Refused could stop it.
         if (request.Token != Token)
         {
             return (
@@ -192,7 +193,7 @@ internal sealed record JoinPolicy
 
     private (JoinVerdict Verdict, string Reason) JudgeReplacement(JoinRequest request, Member old)
     {
-        // A member that was lost right after it entered has published no name.
+        // A member that lost its disk right after joining has not published its name yet. Any name may replace it.
         var name = GetName(old);
         if (name is not null && name != request.Name)
         {

@@ -9,7 +9,8 @@ namespace PaxosStore.Node.Joining;
 /// <summary>Answers joiners on behalf of a running member. <see cref="JoinPolicy"/> decides.</summary>
 internal sealed class JoinResponder(MemberContext context, ILogger log)
 {
-    // Members ask for each other's status every second.
+    // A joiner may replace a member only after this much silence. A live member sends a status request every second, so
+    // it is not replaced because of one lost message.
     private static readonly TimeSpan MinSilence = TimeSpan.FromSeconds(3);
 
     private readonly TimeSpan _startedAt = context.Elapsed;

@@ -7,12 +7,12 @@ namespace PaxosStore.Node.Joining;
 
 /// <summary>Why a member must not get a vote yet.</summary>
 /// <param name="Code">The error for an administrator who promotes it.</param>
-/// <param name="Advice">What the member's log tells the operator.</param>
+/// <param name="Advice">The remedy that the member logs for the operator.</param>
 internal sealed record PromotionObstacle(KvErrorCode Code, string Advice);
 
 /// <summary>
-/// Decides whether the cluster can bear a member's settings. They count only from its promotion on, so that is the
-/// moment at which a small member could stop the writes.
+/// Decides whether a member's settings allow its promotion. The cluster uses the smallest quota and memory limit of its
+/// voters, so promoting a member that is too small would stop all writes.
 /// </summary>
 internal static class Promotion
 {
@@ -39,7 +39,9 @@ internal static class Promotion
         var before = cluster.Combine(voters);
         var after = cluster.Combine(voters.Add(member.Value));
 
-        // A replacement may have the settings of its predecessor, unless the data has outgrown them since.
+        // Compare the replacement of a lost voter with the settings that applied while that voter was present. The
+        // limits may have risen when it left, and an identical machine would then never be promoted. This exception
+        // ends if the data no longer fits the lost voter's limits.
         var former =
             members.Find(member)?.Replaces?.Value is { } id && view.Charged.IsWithin(cluster.Combine([id]).Limit)
                 ? cluster.Combine(voters.Add(id))
@@ -62,7 +64,9 @@ internal static class Promotion
             );
         }
 
-        // The history of a busy store fills its limits, and equal machines derive slightly different ones.
+        // The new limits must hold the live data with a margin, but only seven eighths of data and history together. A
+        // busy store's history fills the current limits, and identical machines compute slightly different ones, so
+        // requiring all of it would refuse a machine that is as large as the voters.
         var mostHistory = view.Used.Select(static bytes => bytes - (bytes / 8));
         var required = Footprint.Max(view.Charged.Select(WithRoom), mostHistory);
         if (after.Limit.Bytes < Math.Min(former.Limit.Bytes, required.Bytes))
@@ -96,7 +100,10 @@ internal static class Promotion
             .Concat(members.MemberIds)
             .Select(id => id.Value);
 
-    /// <summary>A number of revisions may cover any time, so it does not make up for a lower age.</summary>
+    /// <summary>
+    /// Returns whether the first retention keeps the history for less time. It ignores the number of retained
+    /// revisions, because those may span any time.
+    /// </summary>
     private static bool IsShorter(Retention one, Retention other) =>
         one.IsAutomatic && (!other.IsAutomatic || one.Age < other.Age);
 

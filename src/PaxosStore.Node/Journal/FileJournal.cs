@@ -26,8 +26,10 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         null!
     );
 
-    // A write that arrives during the mark's flush waits for it. So the journal counts as idle only after two of its
-    // own flush times, in which a peer with the same disk can answer.
+    // After each write the log appends a mark, which proves that the write was complete: later damage to it then can't
+    // pass as a torn write. The mark gets its own fsync only when the journal is idle, because a vote would have to
+    // wait behind it. Idle means twice the time of the last write, in which a peer with an equally slow disk can answer
+    // and cause the next write.
     private const int MarkDelayInFlushes = 2;
     private static readonly TimeSpan MinMarkDelay = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan MaxMarkDelay = TimeSpan.FromSeconds(5);
@@ -121,7 +123,8 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         {
             _log?.Renew();
 
-            // An idle member truncates no more, so it must learn here that a file with erased values may have stayed.
+            // An erasure of the history has begun, and an old file that could not be deleted may hold erased values.
+            // Report it as a failed deletion, so that the acceptor retries. An idle member might never truncate again.
             if (_log is { HasTruncatedFiles: true })
             {
                 var error = new IOException("an old file of the journal can't be deleted");
@@ -136,7 +139,8 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
             return false;
         }
 
-        // The timer of an earlier write may have fired during a slow one.
+        // This message may come from the timer of an earlier write, and have waited in the mailbox during a newer one.
+        // In that case, wait for the rest of the newer write's delay.
         var remaining = _markDelay - TimeProvider.System.GetElapsedTime(_writtenAt);
         if (remaining > TimeSpan.Zero)
         {
@@ -163,7 +167,9 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         CancellationToken cancellationToken
     )
     {
-        // From now on the last write may hold the only copy of the promise, so its loss must not pass as a torn write.
+        // Record the journal's new extent in the identity file before deleting. Afterward, the last write may hold the
+        // only copy of the acceptor's promise. If that write were damaged, the next start would otherwise drop it as a
+        // torn write, and the member would vote without its promise.
         _directory.UpdateExtent(extent =>
             extent with
             {
@@ -198,8 +204,8 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
             return;
         }
 
-        // Losing the newest file would leave no detectable gap, so record it in the identity file before sending a
-        // vote.
+        // This write began a new file. If that file were lost, the older ones would look like a complete journal, and
+        // the member would forget votes unnoticed. So the identity file records it before the vote is sent.
         _directory.UpdateExtent(extent =>
             extent with
             {

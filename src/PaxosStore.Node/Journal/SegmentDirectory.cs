@@ -45,10 +45,12 @@ internal sealed class SegmentDirectory : ISegmentDisk
     {
         private const int ZeroedAheadBytes = 256 << 10;
 
-        // Linux caches a large write as one unit, and each later record would mark all of that unit as dirty.
+        // Write the zeros in small chunks. Linux may cache one large write as a single unit (a large folio), and each
+        // small record that later lands in it would mark the whole unit as dirty.
         private static readonly byte[] Zeros = new byte[16 << 10];
 
-        // Errors name the directory, because the file may be renamed while it is open.
+        // The name for error messages. The file's own name could be outdated, because it may be renamed while it is
+        // open.
         private readonly string _directory;
         private readonly SafeFileHandle _file;
 
@@ -89,8 +91,8 @@ internal sealed class SegmentDirectory : ISegmentDisk
                 return;
             }
 
-            // The first write to a block makes the flush write file system metadata too. Zeros after a small record
-            // pay that cost once for many records.
+            // The first write to a preallocated block makes the fsync write file system metadata too. So after a small
+            // record, write zeros ahead: one fsync then pays that cost for the many records that follow.
             var isSmall = bytes.Length is > SegmentFormat.BlockBytes and < 16 << 10;
             _unwrittenFrom = isSmall ? Math.Min(end + ZeroedAheadBytes, Length) : end;
             for (var at = end; at < _unwrittenFrom; at += Zeros.Length)

@@ -7,6 +7,10 @@ namespace PaxosStore.Node.Journal;
 /// written. An unreadable record followed by a valid record or mark was therefore durable, and is damaged. An
 /// unreadable record at the very end counts as a torn write, and is dropped; see <see cref="HasUnreadableTail"/>.
 /// </summary>
+/// <remarks>
+/// A mark is a small block behind the last record. It is written after the record's fsync, so it proves that the record
+/// was complete. Until then an end block stands there, which only says that no record follows.
+/// </remarks>
 internal sealed class SegmentLog : IDisposable
 {
     private const int DefaultFileBytes = 8 << 20;
@@ -20,7 +24,7 @@ internal sealed class SegmentLog : IDisposable
     // Number of each file's first record, ascending. The log writes to the last file.
     private readonly List<long> _segments;
 
-    // The files that a truncation has left, because of a crash or because they could not be deleted.
+    // The files that hold only truncated records, but still exist because of a crash or a failed deletion.
     private readonly List<long> _truncated = [];
     private ISegment? _tail;
     private SegmentFormat _format;
@@ -70,7 +74,8 @@ internal sealed class SegmentLog : IDisposable
         var log = new SegmentLog(disk, fileBytes, deletedThrough);
         try
         {
-            // The last file may have no record yet.
+            // Read two files, because a crash may have come between creating the last file and writing its first
+            // record.
             var lastAt = log.Replay([.. log._segments.TakeLast(2)], (_, _) => { });
             if (log._tail is not null)
             {
@@ -78,7 +83,8 @@ internal sealed class SegmentLog : IDisposable
                 log.WriteMark();
             }
 
-            // These files may hold erased values, and an idle member truncates no more. Truncate reports a failure.
+            // Finish an interrupted truncation now. The files may hold values that an operator has erased, and an idle
+            // member may never truncate again. If a file can't be deleted, the next Truncate retries and reports it.
             Cleanup.ForEach(log._truncated, first =>
             {
                 disk.Delete(GetFileName(first));
@@ -225,8 +231,8 @@ internal sealed class SegmentLog : IDisposable
         _format.Write(record, number, bytes);
         _format.WriteEnd(record[size..], number);
 
-        // A signal can kill the process in the middle of a write. The first block replaces the previous end, so it goes
-        // last.
+        // Write the record's first block last, because it overwrites the mark or end block of the previous record. If
+        // the process is killed in between, the log still ends cleanly there instead of in a half-written record.
         _tail!.Write(_end + BlockBytes, record[BlockBytes..]);
         _tail.Write(_end, record[..BlockBytes]);
         _tail.Flush();
@@ -347,7 +353,8 @@ internal sealed class SegmentLog : IDisposable
                 onRecord(++Last, reader.Record);
             }
 
-            // A new file without records does not hide the tail of the file before it.
+            // Use |= because the last file may have no records. Its clean end must not hide a torn write in the file
+            // before it.
             HasUnreadableTail |= !reader.IsAtEndOf(Last);
             if (reader.FindNext(Last + 1))
             {

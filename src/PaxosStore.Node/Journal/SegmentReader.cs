@@ -26,7 +26,8 @@ internal sealed class SegmentReader
         HasIntactStart = ReadLength(first - 1) == 0;
         if (!HasIntactStart)
         {
-            // The second block is always a header too, so the records can still be salvaged.
+            // Every valid header in a file repeats the file's random salt. The first block is damaged, so take the salt
+            // from the second, which is always a header too. The records can then still be salvaged.
             Format = new SegmentFormat(Header(BlockBytes).Salt);
         }
 

@@ -80,6 +80,9 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
 
                 await RecordPromotionAsync(stopping);
                 await CompactAsync(view, stopping);
+
+                // An erasure of the history needs one more slot before it can truncate the journal. An idle cluster
+                // would never choose one, so propose a command without effect.
                 if (context.Facts.Value.Snapshots.AwaitsSlot)
                 {
                     await store.ExecuteAsync(new LeaseKeepAliveCommand([]) { Caller = Caller.Member }, stopping);
@@ -230,7 +233,9 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
             && (view.Used - view.Charged).Bytes > MinHistoryBytes
         )
         {
-            // Snapshots and value files hold this history. Halving it leaves the newest to the watchers.
+            // The disks are short of space, and old revisions take space in the snapshots and the value files. Compact
+            // the older half, regardless of the retention. The newer half stays, so that most watchers can still
+            // resume.
             target = Math.Max(target, view.Revision - ((view.Revision - view.CompactRevision) / 2));
         }
 

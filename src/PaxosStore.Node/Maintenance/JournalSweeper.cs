@@ -11,7 +11,7 @@ using PaxosStore.Node.Storage;
 namespace PaxosStore.Node.Maintenance;
 
 /// <summary>
-/// Lets the journals in a database end with their directories. It deletes a journal in two cases:
+/// Removes the journals of former data directories from a database. It deletes a journal in two cases:
 /// <list type="bullet">
 /// <item>This directory has replaced the journal's directory, and no files that were set aside keep it.</item>
 /// <item>The journal is of a replaced directory or of a removed member, and may hold erased values.</item>
@@ -38,7 +38,7 @@ internal sealed class JournalSweeper(
         {
             try
             {
-                // A listing reads the whole table, so it needs a cause.
+                // A sweep reads the whole table, so run one only when something has changed that affects its result.
                 var causes = GetCauses();
                 if (causes != swept && IsSettled(context.Newest) && await SweepAsync(stopping).WaitAsync(stopping))
                 {
@@ -76,8 +76,8 @@ internal sealed class JournalSweeper(
         );
 
     /// <summary>
-    /// Until a change of members is done, a former member's journal may be one of only two copies of a write. The same
-    /// holds until the replacement of a voter has its vote.
+    /// Returns whether former journals may be deleted. Until a membership change is done, and until the replacement of
+    /// a voter has its vote, a former member's journal may hold one of only two copies of a write.
     /// </summary>
     private bool IsSettled(Configuration members) =>
         members.Version <= context.Facts.Value.DoneVersion
@@ -86,8 +86,8 @@ internal sealed class JournalSweeper(
     /// <summary>Returns false if the members have begun to change, so that the sweep must be repeated.</summary>
     private async Task<bool> SweepAsync(CancellationToken stopping)
     {
-        // The order matters. A member writes its first row only after its place was chosen, so a read after the listing
-        // knows every member in it. With an older member list, a new member would look like a removed one.
+        // The order matters. A member writes its first row only after its addition was chosen, so a read after the
+        // listing knows every member in it. With an older member list, a new member would look like a removed one.
         var journals = await _table.ListAsync();
         var view = await store.ReadAsync(ReadConsistency.Linearizable, stopping);
         var members = context.Newest;
@@ -148,8 +148,9 @@ internal sealed class JournalSweeper(
         );
 
     /// <summary>
-    /// A member that has carried out an erasure has a journal that begins after it. The slots of a replaced cluster say
-    /// nothing about a later erasure, because an old backup takes the slots back.
+    /// Returns whether a journal may still hold erased values, because it begins before the erasure. The slots of a
+    /// replaced cluster can't be compared with a later erasure, since restoring an old backup reuses slot numbers, so
+    /// such a journal always counts.
     /// </summary>
     private async Task<bool> MayHoldErasedAsync(StoredJournal journal, long erasedAtSlot)
     {
@@ -168,6 +169,6 @@ internal sealed class JournalSweeper(
         return (contents.Summary.Base?.Through.Number ?? 0) < erasedAtSlot;
     }
 
-    /// <summary>What the result of a sweep depends on.</summary>
+    /// <summary>The inputs that determine the result of a sweep.</summary>
     private readonly record struct Causes(long MembersVersion, long ErasedAtSlot, int KeptJournals);
 }

@@ -13,7 +13,8 @@ internal sealed class StatusActor(MemberContext context, StatusBuilder builder) 
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    // Two members whose answers get lost must not keep each other asking.
+    // AskIfNotUp answers a request with a request of its own. If the replies get lost, two members would trigger each
+    // other in a tight loop without this minimum interval.
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly CancellationTokenSource _stopped = new();
@@ -55,13 +56,17 @@ internal sealed class StatusActor(MemberContext context, StatusBuilder builder) 
         }
     }
 
-    /// <summary>At full speed, the writes of one interval would take the room that a short disk keeps.</summary>
+    /// <summary>
+    /// Returns the facts whose change the peers must learn at once. The disk level is among them, because one more
+    /// second of writes at full speed could use up the reserve of a nearly full disk.
+    /// </summary>
     private static (bool, bool, bool, ulong, DiskLevel, bool) GetUrgentPart(MemberFacts facts) =>
         (facts.HasStarted, facts.HasCaughtUp, facts.MayVote, facts.Leader, facts.DiskLevel, facts.RequestsAuthOff);
 
     private void OnTick()
     {
-        // The windows of the rates and percentiles advance only when they are read.
+        // Build a status and discard it. Its rates and percentiles use sliding windows that advance only when they are
+        // read, so they would otherwise cover all the time since somebody last asked.
         builder.Describe(users: []);
         var former = context.Facts.Value.Peers.Keys.Except(Peers.Select(peer => peer.Id)).ToList();
         context.Facts.Update(facts => facts with { Peers = facts.Peers.RemoveRange(former) });
@@ -106,7 +111,8 @@ internal sealed class StatusActor(MemberContext context, StatusBuilder builder) 
     {
         var now = context.Elapsed;
 
-        // A request from the future is one of an earlier process.
+        // SentAt counts from the start of the process, so a time in the future belongs to a request from before a
+        // restart.
         if (request?.SentAt > now)
         {
             return;

@@ -25,7 +25,8 @@ internal sealed class StatusBuilder(
     PeerTls? tls
 ) : IStatusSource
 {
-    // Every peer asks, and a sample takes some system calls.
+    // Measurements of the disk and the process are cached for this long, because they need system calls and every peer
+    // asks for the status.
     private static readonly TimeSpan SampleMaxAge = TimeSpan.FromSeconds(0.5);
     private static readonly TimeSpan QuestionLifetime = TimeSpan.FromSeconds(5);
 
@@ -37,7 +38,7 @@ internal sealed class StatusBuilder(
     private volatile ApiDescriber? _describeApis;
     private Sample? _sample;
 
-    /// <summary>Gets the remedy for an empty directory that may found no cluster, or null.</summary>
+    /// <summary>Gets the remedy for an empty directory that must not bootstrap a cluster, or null.</summary>
     public string? FoundingAdvice { get; init; }
 
     /// <summary>Gets the users that <see cref="AskAbout"/> has named in the last seconds.</summary>
@@ -72,7 +73,8 @@ internal sealed class StatusBuilder(
     /// <summary>Returns only who this process is, for a caller from another cluster.</summary>
     public MemberStatus Identify()
     {
-        // The identity is final before the start is published.
+        // Read the facts before the IDs. Startup sets the final IDs before HasStarted, so in this order a status never
+        // shows a started member with provisional IDs.
         var facts = context.Facts.Value;
         var reasons = string.Join("; ", ((string?[])[facts.JoinProgress, FoundingAdvice]).OfType<string>());
         return new MemberStatus
@@ -191,7 +193,7 @@ internal sealed class StatusBuilder(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // The check of the space says that it lacks data.
+            // The status must work even if the disk does not. It then shows the free space as unknown.
             return null;
         }
     }

@@ -10,7 +10,7 @@ internal interface IPeerLinks
     /// <summary>The peer URLs of the first members that have connected to this one.</summary>
     IEnumerable<string> Callers { get; }
 
-    /// <summary>Sends a message, or drops it if the link has no room. The protocol detects the loss.</summary>
+    /// <summary>Sends a message, or drops it if the link's queue is full. The protocol detects the loss.</summary>
     void Send(IActorRef target, PeerMessage message);
 
     /// <summary>Reports a process that speaks as a member from another address. It gets no answers.</summary>

@@ -10,7 +10,7 @@ namespace PaxosStore.Node.Runtime;
 /// <param name="ChosenSlot">The slot up to which all are known to be chosen. It never decreases.</param>
 internal sealed record AppliedState(KvView View, TimeSpan At, long ChosenSlot);
 
-/// <summary>What the actors and tasks of a member tell each other. Quorums never use it.</summary>
+/// <summary>The facts that the actors and tasks of a member share. Quorums never depend on them.</summary>
 /// <remarks>All times are those of <see cref="MemberContext.Elapsed"/>.</remarks>
 internal sealed record MemberFacts
 {
@@ -20,7 +20,7 @@ internal sealed record MemberFacts
     /// <inheritdoc cref="MemberContext.Generation"/>
     public Generation? Generation { get; init; }
 
-    /// <summary>What a member without a place in a cluster waits for, or null.</summary>
+    /// <summary>The reason why a member that has not joined a cluster yet is waiting, or null.</summary>
     public string? JoinProgress { get; init; }
 
     /// <summary>Whether the member has completed a linearizable read since it started.</summary>

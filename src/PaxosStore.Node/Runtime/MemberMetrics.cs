@@ -8,7 +8,7 @@ internal sealed class MemberMetrics
 {
     private const string MeterName = "PaxosStore.Node";
 
-    // The weight of the newest flush in the share of slow ones.
+    // _slowShare is an exponential moving average of how often an fsync is slow. The newest fsync has this weight.
     private const double RecentWeight = 0.25;
 
     private readonly Lock _gate = new();

@@ -1,6 +1,6 @@
 namespace PaxosStore.Node.Runtime;
 
-/// <summary>What a member knows about one peer. All times are those of <see cref="MemberContext.Elapsed"/>.</summary>
+/// <summary>A member's knowledge of one peer. All times are those of <see cref="MemberContext.Elapsed"/>.</summary>
 internal sealed record PeerFacts
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
@@ -49,7 +49,7 @@ internal sealed record PeerFacts
             IsUnreachable = now - UnansweredSince >= MaxWait,
         };
 
-    /// <summary>An answer that comes too late shows no working link.</summary>
+    /// <summary>Records an answer. One that took longer than five seconds does not make the peer reachable.</summary>
     public PeerFacts OnAnswer(TimeSpan sentAt, TimeSpan now) =>
         now - sentAt > MaxWait
             ? this
@@ -61,7 +61,9 @@ internal sealed record PeerFacts
                 Stranger = null,
             };
 
-    /// <summary>Another process at the peer's address does not answer for the peer.</summary>
+    /// <summary>
+    /// Records that another process has answered at the peer's address. That is no answer from the peer.
+    /// </summary>
     public PeerFacts OnStranger(MemberStatus status, TimeSpan now) =>
         this with
         {

@@ -95,6 +95,10 @@ internal sealed class Routes(MemberContext context)
     /// <summary>
     /// Sends the messages, local ones first, so that the local roles work while the rest are transmitted.
     /// </summary>
+    /// <remarks>
+    /// Safety needs this order too: the local proposer must receive its acceptor's vote before a peer can act on it, or
+    /// a linearizable read could miss a write that the peer has acknowledged.
+    /// </remarks>
     public void Send(IReadOnlyList<Outgoing> messages)
     {
         for (var i = 0; i < messages.Count; i++)
@@ -164,7 +168,9 @@ internal sealed class Routes(MemberContext context)
             && AddressOf(member) != message.SenderUrl
         )
         {
-            // The position of a copy's journal would make the original look outdated.
+            // The sender uses a member's ID from another address, so it may run on a copy of that member's directory.
+            // Drop its reports of how far its journal has come. If they were stored, the real member would seem to have
+            // lost writes at its next restart, and would stop.
             Links?.OnOtherAddress(member, message.SenderUrl);
             return message.Message is not JournalReport;
         }

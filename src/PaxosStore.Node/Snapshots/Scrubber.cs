@@ -15,7 +15,8 @@ internal sealed class Scrubber(MemberContext context, SnapshotFiles files, KvSta
 {
     private const int BytesPerTick = 1 << 20;
 
-    // The least that a read costs the disk, so that many small ones are slow too.
+    // Each read counts as at least this many bytes of BytesPerTick. Otherwise small values would cause a burst of disk
+    // reads in each tick.
     private const int MinReadBytes = 16 << 10;
 
     private static readonly TimeSpan TickInterval = TimeSpan.FromSeconds(1);
@@ -42,7 +43,7 @@ internal sealed class Scrubber(MemberContext context, SnapshotFiles files, KvSta
         }
     }
 
-    /// <summary>A disk that hangs must not prevent the stop.</summary>
+    /// <summary>Runs one step on its own thread. A stop does not wait for it, because the disk may hang.</summary>
     private static Task<bool> AdvanceAsync(IEnumerator<int> pass, CancellationToken stopping) =>
         OwnThread.RunAsync(() => Advance(pass), stopping).WaitAsync(stopping);
 
@@ -59,7 +60,9 @@ internal sealed class Scrubber(MemberContext context, SnapshotFiles files, KvSta
         return true;
     }
 
-    /// <summary>The state in memory is the good copy of a damaged snapshot, so a new snapshot repairs it.</summary>
+    /// <summary>
+    /// Checks the newest snapshot. If it is damaged, requests a new one from the intact state in memory.
+    /// </summary>
     private IEnumerable<int> CheckSnapshot()
     {
         if (FindNewest() is not { } manifest)
@@ -77,7 +80,8 @@ internal sealed class Scrubber(MemberContext context, SnapshotFiles files, KvSta
         {
             if (damage is not null)
             {
-                // A newer snapshot may have taken the place of this one.
+                // Report the damage unless a newer snapshot has replaced this one meanwhile, which also makes reads
+                // fail.
                 if (FindNewest()?.Encode().AsSpan().SequenceEqual(manifest.Encode()) != false)
                 {
                     Replace(damage);
@@ -98,7 +102,7 @@ internal sealed class Scrubber(MemberContext context, SnapshotFiles files, KvSta
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
         {
-            // At worst this costs a needless snapshot.
+            // The caller treats this as a missing snapshot. If the error was transient, it only writes one needlessly.
             return null;
         }
     }

@@ -24,7 +24,7 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
     private const string Suffix = ".snapshot";
     private const string Part = ".part";
 
-    // The snapshots that have failed while they got their final name.
+    // The snapshots whose final rename has reported an error. They may be on the disk anyway; see GetValueFiles.
     private SnapshotManifest[] _uncertain = [];
 
     /// <summary>The <see cref="SnapshotManifest.DirectoryId"/> of new snapshots.</summary>
@@ -52,7 +52,7 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
     /// <summary>
     /// Deletes all other snapshots, and those that are partly written. A file that can't be deleted stops no other.
     /// </summary>
-    /// <returns>The last error, or null.</returns>
+    /// <returns>The first error, or null.</returns>
     public string? DeleteAllExcept(SnapshotManifest? kept) => Delete(GetOthers(kept));
 
     /// <summary>Returns the size of the files that <see cref="DeleteAllExcept"/> has left.</summary>
@@ -82,8 +82,10 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
     public void BeginReplay(SnapshotManifest? snapshot) =>
         values.BeginReuse(GetValueFiles(snapshot), snapshot?.NextLocation ?? 0);
 
-    /// <summary>Begins a snapshot, and takes its room at once, so that the journal can't take it meanwhile.</summary>
-    /// <exception cref="IOException">The disk has no room.</exception>
+    /// <summary>
+    /// Begins a snapshot, and allocates its space at once, so that the journal can't take it meanwhile.
+    /// </summary>
+    /// <exception cref="IOException">The disk has too little free space.</exception>
     public SnapshotWriter Create(long slot, long expectedBytes = 0, DiskSpace? disk = null)
     {
         if (disk is not null && !StoragePolicy.Fits(disk.Measure(), expectedBytes))
@@ -192,7 +194,8 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         }
         finally
         {
-            // No read may outlive the hash. WaitAny does not throw the task's exception.
+            // After an error, wait for the background read, because it uses "hash", which is about to be disposed.
+            // WaitAny does not throw the task's exception, so the original error is kept.
             Task.WaitAny(next);
         }
 
@@ -372,7 +375,7 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
 /// <summary>Writes one snapshot file. Disposing it before <see cref="Complete"/> deletes the file.</summary>
 internal sealed class SnapshotWriter : IDisposable
 {
-    // The disk writes while the content is still being produced, so the final flush has little left to do.
+    // Start a background fsync after this many bytes, so that the final fsync has little left to write.
     private const int FlushBytes = 32 << 20;
 
     private readonly SnapshotFiles _files;
@@ -427,7 +430,9 @@ internal sealed class SnapshotWriter : IDisposable
         }
     }
 
-    /// <summary>Ends the content, and frees the room that was taken beyond the table of so many values.</summary>
+    /// <summary>
+    /// Ends the content, and frees the preallocated space that the table for this many values does not need.
+    /// </summary>
     public void ReleaseRoom(int values) =>
         _file.SetLength(Math.Min(_file.Length, Bytes + ((long)values * LocationTable.EntryBytes)));
 
@@ -466,7 +471,8 @@ internal sealed class SnapshotWriter : IDisposable
         _file.Write(SnapshotFiles.Footer(encoded));
         _file.SetLength(_file.Position);
 
-        // The system reports a failed write only to one flush.
+        // Check the background fsync too. The kernel reports a failed write to only one fsync, so the next one could
+        // succeed although data was lost.
         _flush.GetAwaiter().GetResult();
         _files.Disk.Flush(_file);
         var buffer = new byte[_files.PieceBytes];
@@ -498,7 +504,7 @@ internal sealed class SnapshotWriter : IDisposable
         _file.Dispose();
         if (!_isComplete)
         {
-            // The keeper deletes and reports a file that stays.
+            // Ignore an error. SnapshotKeeper later retries through DeleteAllExcept, and reports it then.
             Cleanup.ForEach([_part], _files.Disk.Delete);
         }
     }

@@ -49,7 +49,8 @@ internal sealed partial class SnapshotKeeper
                 return;
             }
 
-            // A snapshot that has been replaced meanwhile is not damaged. Nor is one that names a damaged value.
+            // Write a new snapshot only if the current file is damaged. The read also fails if a newer snapshot has
+            // replaced it meanwhile, or if a separate value file is damaged (KvException), which has its own repair.
             if (error is not KvException && ReferenceEquals(kept, _kept) && !ReferenceEquals(kept, _damaged))
             {
                 _damaged = kept;
@@ -64,8 +65,9 @@ internal sealed partial class SnapshotKeeper
     /// <summary>Stores a piece that the learner has fetched, and installs the snapshot after its last piece.</summary>
     public void Receive(SnapshotPiece piece)
     {
-        // The reserve has space for one new snapshot. The learner asks again, and this member begins no other snapshot
-        // of its own before its log has grown.
+        // Refuse the piece while other snapshot work runs, because the disk reserve holds only one new snapshot. The
+        // transfer is not starved: the learner asks again, and a member whose log does not grow begins no further
+        // snapshot of its own.
         if (_policy.IsRunning || _isDeleting || _isReceiving)
         {
             _roles.AbandonSnapshotTransfer();
@@ -115,7 +117,8 @@ internal sealed partial class SnapshotKeeper
         DeleteUnusedFiles(then: _ => { });
         _host.Install(snapshot);
 
-        // Only now may a collection consider these files, because the state refers to their values.
+        // Closing exposes the new value files to garbage collection, so it must follow Install. Before that, the state
+        // does not refer to their values, and the files would be deleted as garbage.
         snapshot.Values.Close();
         Truncate(_kept.Base);
         RequestIfErased();

@@ -95,7 +95,8 @@ internal sealed partial class SnapshotKeeper : IDisposable
     /// <summary>Starts the work that time or other users of the disk have made due.</summary>
     public void Tick()
     {
-        // The replay has ended before the first tick.
+        // The replay of the journal reuses the values that the previous process wrote to the value files. It has ended
+        // before the first tick, so the files that it has not used are garbage now.
         Values.Appender.EndReuse();
         var view = _state.View;
         if (_policy.TryBeginErasure(view.Cluster.ErasedAtSlot, _roles.Learner.HighestChosenSlot.Number, _host.Now))
@@ -103,21 +104,25 @@ internal sealed partial class SnapshotKeeper : IDisposable
             _host.RenewJournal();
         }
 
-        // The snapshot still names the damaged location of a repaired value, for a restart and for a peer.
+        // A repair writes the value to a new location, but the snapshot still points to the damaged one. Take a new
+        // snapshot, or a restart and a peer that catches up would read the damaged bytes again.
         if (Values.Repairs > _coveredRepairs)
         {
             _coveredRepairs = Values.Repairs;
             RequestSnapshot();
         }
 
-        // Only the replies of the last collection count, because a busy member always has some newer one.
+        // The last garbage collection kept the files that backups, queued history or replies to clients were reading.
+        // Tell the policy when those readers have ended. Wait only for the replies that were open back then, because a
+        // busy member always has some reply open.
         _sparedReplies.RemoveAll(reply => reply.PinnedValues is null);
         if (!_host.HasQueuedHistory && _state.Pins.Count == 0 && _sparedReplies.Count == 0)
         {
             _policy.OnReadersEnded();
         }
 
-        // The log before the snapshot serves only peers that lag, and the next snapshot may need its space.
+        // The journal normally keeps some log from before the snapshot, for peers that lag. If space is short, drop
+        // that part now, because the next snapshot may not fit otherwise.
         if (_kept is { } kept && StoragePolicy.IsUnderPressure(RecordState()))
         {
             Truncate(kept.Base);
@@ -166,7 +171,8 @@ internal sealed partial class SnapshotKeeper : IDisposable
     {
         using (job.Pin)
         {
-            // No replay can write the history that the new snapshot lacks.
+            // Make the history files durable first. The snapshot omits compacted revisions, and once it has replaced
+            // the log, a restart can no longer rebuild them.
             _host.FlushHistory();
             CollectGarbage(job);
             job.Written = _files.Write(job.Pin.View, job.Covers, _disk, _stopping, job.NextLocation);
@@ -193,8 +199,9 @@ internal sealed partial class SnapshotKeeper : IDisposable
                 _log.CollectionFailed(e.Message);
             }
 
-            // The failed copies are no garbage that this run has freed. Otherwise the next run would be due at once,
-            // and an idle member would write and delete the same copies without end.
+            // Delete the partial copies, but don't count them as freed bytes. Otherwise the collection would look
+            // successful, the next one would be due at once, and an idle member would write and delete the same copies
+            // without end.
             job.CopyError = e.Message;
             Values.DeleteUnused(needed);
             return;
@@ -211,7 +218,8 @@ internal sealed partial class SnapshotKeeper : IDisposable
             _kept = written;
             job.FreedBytes += Math.Max(0, (job.Previous?.FileBytes ?? 0) - written.FileBytes);
 
-            // A peer that is a little behind, for example after a restart, would otherwise need the whole snapshot.
+            // Truncate the log only up to the previous snapshot, unless all space must be freed. A peer that is a
+            // little behind, for example after a restart, can then fetch log entries instead of the whole snapshot.
             if ((job.Collection.IsThorough ? written : job.Previous) is { } beginning)
             {
                 Truncate(beginning.Base);
@@ -254,8 +262,9 @@ internal sealed partial class SnapshotKeeper : IDisposable
     }
 
     /// <summary>
-    /// The files show whether an erasure is complete, so it goes on after an error and after a restart. No collection
-    /// can empty a file while one of its values can't be repaired, and the end of that asks for a snapshot itself.
+    /// Returns whether a value file from before the last erasure is still in use. It checks the files themselves, so an
+    /// erasure resumes after an error or a restart. A file that awaits a repair does not count: no garbage collection
+    /// can empty it yet, and the repair requests a snapshot when it ends.
     /// </summary>
     private bool HasErasedFiles()
     {

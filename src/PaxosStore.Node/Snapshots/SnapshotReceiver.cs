@@ -34,7 +34,7 @@ internal sealed class SnapshotReceiver(SnapshotPiece first, ValueFiles files, Fu
 
     /// <summary>Stores a piece, while another thread decodes it.</summary>
     /// <exception cref="FormatException">The pieces are not a snapshot.</exception>
-    /// <exception cref="IOException">The disk has no room, or has failed.</exception>
+    /// <exception cref="IOException">The disk is full, or has failed.</exception>
     public void Add(SnapshotPiece piece)
     {
         if (_values is { } values)
@@ -50,7 +50,8 @@ internal sealed class SnapshotReceiver(SnapshotPiece first, ValueFiles files, Fu
         }
         finally
         {
-            // The decoding must not outlive the receiver. WaitAny does not throw the task's exception.
+            // Wait for the decoding even if the write has failed, because the caller then disposes the reader. WaitAny
+            // does not throw the task's exception, so the original error is kept.
             Task.WaitAny(decoded);
         }
 
@@ -86,7 +87,8 @@ internal sealed class SnapshotReceiver(SnapshotPiece first, ValueFiles files, Fu
             state.ResumeRestore();
             appender.Flush();
 
-            // From here on the snapshot may be on the disk even after an error, so its values must stay.
+            // Keep Dispose from discarding the value files. Complete can fail after it has renamed the snapshot file,
+            // and a restart would then load a snapshot whose values are gone.
             _appender = null;
             try
             {

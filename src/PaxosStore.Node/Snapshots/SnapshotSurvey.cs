@@ -52,7 +52,9 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
             {
                 var loaded = state ?? Load(files, manifest, log);
 
-                // The replay would refuse a restore that the cluster has committed, and go on with the old data.
+                // The snapshot holds the uploaded pieces of an online restore, and one is damaged. If the log commits
+                // that restore later, this member would refuse it and keep the old data, while its peers switch to the
+                // restored data. So the whole snapshot counts as damaged.
                 if (state is null && StoredValues.HasDamagedRestore(loaded.View))
                 {
                     withDamagedRestore ??= manifest;
@@ -98,7 +100,7 @@ internal sealed record SnapshotSurvey(KvStateMachine? State, IReadOnlyList<Snaps
         }
         catch (SnapshotCorruptException)
         {
-            // Its table is damaged too, and the survey has already reported the snapshot.
+            // The snapshot has more damage than a missing value file, so it is unusable. Read has already logged it.
             return this;
         }
     }

@@ -60,7 +60,8 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             }
             finally
             {
-                // No reader may outlive the survey. WaitAny does not throw the task's exception.
+                // Wait for the journal's reader even if reading the snapshots has failed, so that it does not use the
+                // directory after this method has ended. WaitAny does not throw the task's exception.
                 Task.WaitAny(journal);
             }
 

@@ -15,7 +15,7 @@ internal enum ForeignStore
 }
 
 /// <summary>A backup that waits to become a cluster. Its position is equal on all members that restore it.</summary>
-/// <param name="Request">What the operator has asked for.</param>
+/// <param name="Request">The operator's request.</param>
 /// <param name="Slot">The slot of its state.</param>
 /// <param name="LogTime">The log time of its state.</param>
 /// <param name="Revision">The revision of its state, after a bump that does not follow the clock.</param>

@@ -13,8 +13,9 @@ internal static class FormerJournals
     /// <summary>Returns the plan of a new member with those journals in its identity.</summary>
     public static StartPlan TakeOver(StartPlan plan, DiskFacts disk)
     {
-        // An equal token and peer URL prove nothing about another cluster: two test clusters on one database may both
-        // use localhost. So that cluster's journal counts only if this cluster has taken its place.
+        // The rows were found by cluster token and peer URL, which two unrelated clusters on one database may share,
+        // for example test clusters on localhost. A journal that is taken over is deleted later. So take one of another
+        // cluster only if the backup shows that this cluster replaces it.
         var replaced = plan.Backup?.Replaced;
         var succeeds = replaced?.Members.Any(member => member.PeerUrl == plan.PeerUrl) == true;
         var journals = disk

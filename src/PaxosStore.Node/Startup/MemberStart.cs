@@ -108,7 +108,7 @@ internal sealed class MemberStart
     /// <summary>The effective settings. Values stored in the directory override the bootstrap flags.</summary>
     public MemberSettings Settings { get; }
 
-    /// <summary>Tells the operator why an empty directory founds no cluster; null for any other start.</summary>
+    /// <summary>Tells the operator why an empty directory bootstraps no cluster; null for any other start.</summary>
     public string? WaitReason { get; }
 
     /// <summary>The member's snapshots.</summary>
@@ -186,7 +186,8 @@ internal sealed class MemberStart
         _pending = null;
         using var backupFile = survey.BackupFile;
 
-        // The first member to bootstrap draws the cluster's ID now, and gives it its generation below.
+        // Only the member that leads a bootstrap uses this ID; the others get theirs from the cluster that they join.
+        // The generation here is a placeholder until the members of a replaced cluster have been asked, below.
         var clusterId = MemberIdentity.CreateRandomId();
         var place = joined is JoinStep.Found founding
             ? StartDecision.Found(plan, founding, Generation.First(clusterId, unixMs: 0))
@@ -216,7 +217,9 @@ internal sealed class MemberStart
             snapshots = await SaveBackupAsync(backup, plan, survey, cancellation).ConfigureAwait(false);
         }
 
-        // The identity file makes the new cluster real, so the old members are asked after all slow work.
+        // A recovery or a restore must not replace a cluster that still works. Ask its members as late as possible,
+        // just before the identity file commits the new cluster. Saving a large backup takes long, and the old cluster
+        // could return meanwhile.
         if (joined is JoinStep.Found)
         {
             var answers = await AskOldMembersAsync(plan.Backup, guard).ConfigureAwait(false);
@@ -264,7 +267,8 @@ internal sealed class MemberStart
         };
         history?.Start(cancellation);
 
-        // A command of the replay may need a value from a peer.
+        // Set up the routes to the peers and the repair before the replay. A replayed command may read a value that is
+        // damaged on this disk, and can go on only with a peer's copy.
         context.SetConfigurations(startup.Roles.Acceptor.Configurations);
         repair?.Start(startup.State, OpenJournal(context, system, plan.Journal?.LastWrite ?? 0), cancellation);
         values?.BeginReplay();
@@ -435,7 +439,8 @@ internal sealed class MemberStart
         CancellationToken cancellation
     )
     {
-        // A damaged snapshot may name more files, which are set aside with it.
+        // Delete the value files that no snapshot uses, such as those of an interrupted attempt. Skip that if some
+        // snapshot is unusable: it may need these files, and SetAsideUnused keeps them with it.
         var kept = GetValueFiles(survey.Snapshots);
         if (Files.PathsExcept(survey.Snapshots.Usable).Count == 0)
         {
@@ -520,7 +525,7 @@ internal sealed class MemberStart
         }
         else if (plan.Journal is null)
         {
-            // Without a journal, no replay can reuse their values.
+            // No snapshot refers to these files, and no journal will be replayed that could, so they are garbage.
             Files.Values.Discard(unusedValues);
         }
 

@@ -14,7 +14,7 @@ internal static class MovedMembers
 {
     /// <summary>Matches the members with the given addresses by name.</summary>
     /// <param name="addresses">The new peer URLs by name.</param>
-    /// <param name="identity">Names the founders, whose own names may not have reached this member.</param>
+    /// <param name="identity">Names the initial members, whose own names may not have reached this member.</param>
     /// <param name="published">The names in the snapshot.</param>
     /// <param name="log">The log after the snapshot.</param>
     /// <param name="source">The journal.</param>

@@ -33,7 +33,8 @@ public sealed class OfflineLog : IDisposable
         _state = snapshots.State ?? new KvStateMachine();
         _values = values;
 
-        // A change that this member has only voted for may have been chosen.
+        // The export lists the old members, so that a recovered cluster can find and fence them. Include those of a
+        // membership change that this member has only voted for, because the others may have chosen it.
         _members = [.. log.LatestSeen.Members, .. log.Members.Members];
         Entries = log.ReadBatches(new Slot(lastSlot), source);
         LastSlot = lastSlot;
@@ -147,7 +148,8 @@ public sealed class OfflineLog : IDisposable
         }
     }
 
-    // A native executable has no SQL storage, and the first condition keeps an ActorSystem out of it.
+    // The Native AOT build has no SQL storage. IsDynamicCodeSupported is a constant false there, which lets the
+    // compiler trim the ActorSystem from the executable.
     private static ActorSystem? OpenDatabase(MemberSettings? settings) =>
         RuntimeFeature.IsDynamicCodeSupported && settings?.Sql is { } sql
             ? DirectorySurvey.OpenDatabase(settings, sql)
@@ -265,7 +267,8 @@ public sealed class OfflineLog : IDisposable
         var state = Replay(cancellation);
         Loss = EndRescue(state, _values);
 
-        // Without its identity file, the directory knows only its cluster, which is taken for a first generation.
+        // Only the identity file records how this cluster descends from earlier ones by recoveries and restores. If
+        // that file is lost, the journal still gives the cluster ID, so assume that the cluster was the first.
         var generation = Generation ?? Kv.Machine.Generation.First(ClusterId, unixMs: 0);
         Origin = Origins.Of(generation, _members, state.View);
         return new KvBackup(state.PinView(), Origin);
@@ -277,7 +280,9 @@ public sealed class OfflineLog : IDisposable
         var damaged = ValueName.FindAll(_state.View, value => !value.TryCopyTo(new byte[value.Length])).ToList();
         var values = damaged.ToLookup(found => found.Name, found => found.Value);
 
-        // The value of a result is found by its hash alone, and a key may share it.
+        // Repair only the values of keys, which the search matches by the time of their write and their hash. A cached
+        // result of a request is matched by its hash alone, and may share its value with a key. A forged value with the
+        // same hash could otherwise end up in that key.
         var versions = values.Select(group => group.Key).Where(name => name.Owner == ValueOwner.Version);
         foreach (var (name, bytes) in JournalSearch.Find(Writes, versions))
         {

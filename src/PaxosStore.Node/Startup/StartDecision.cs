@@ -11,6 +11,18 @@ using PaxosStore.Node.Wire;
 namespace PaxosStore.Node.Startup;
 
 /// <summary>Decides how a member starts. The decision is a pure function without I/O or randomness.</summary>
+/// <remarks>
+/// A member must never vote under its old ID after it has lost a promise or a vote, and a lost disk must never lead to
+/// a second, empty cluster. So there are four outcomes:
+/// <list type="number">
+/// <item>An intact directory resumes from its journal.</item>
+/// <item>An empty directory, or one with only a backup, joins a cluster or bootstraps one. It has a random directory
+/// ID, and votes only after a chosen configuration names that ID.</item>
+/// <item>A damaged directory joins like an empty one, as a new member that replaces its former self. It never
+/// bootstraps, and its old files are set aside.</item>
+/// <item>In any other case the start is refused, and changes no file.</item>
+/// </list>
+/// </remarks>
 internal static class StartDecision
 {
     private const string SnapshotsLost = "its snapshots are damaged or missing";
@@ -56,8 +68,10 @@ internal static class StartDecision
             return Refusals.BackupInUsedDirectory(flags);
         }
 
-        // The wrong database is more likely than a lost journal. But a database with another journal of this cluster
-        // and address is the right one: the member replaced itself while this directory was not mounted.
+        // If the database lacks this member's journal, a wrong --storage-connection is more likely than a loss, so
+        // refuse instead of replacing the member. The exception is a database with another journal of this cluster and
+        // address. It is the right one: the member once started while this directory was not mounted, replaced itself,
+        // and deleted the old journal.
         var isRightDatabase = journal.Exists || disk.Rows.Any(row => row.Owner?.ClusterId == identity.Owner.ClusterId);
         if (!isRightDatabase && identity.Storage == JournalKind.Sql)
         {
@@ -71,6 +85,10 @@ internal static class StartDecision
 
         var log = new LogOutline(identity.Start, journal.Summary, disk.Snapshot);
         var damage = FindDamage(journal, log) ?? FindLoss(journal, identity);
+
+        // The files can look intact although the previous process found them unusable, for example as an old disk
+        // image. It then left a file "joining" with a new directory ID. If the identity already has that ID, the
+        // replacement has happened, and the file is only a leftover.
         if (disk.Joining is { IsOutdated: true } joining && joining.DirectoryId != identity.Owner.DirectoryId)
         {
             damage ??= "it is older than another member remembers, or has a damaged value";
@@ -85,7 +103,9 @@ internal static class StartDecision
         return Reconcile(plan, log, flags);
     }
 
-    /// <summary>Returns the place of the first founder in the cluster that it founds.</summary>
+    /// <summary>
+    /// Builds the first configuration of a new cluster, and returns how the bootstrapping member enters it.
+    /// </summary>
     public static JoinStep.Enter Found(StartPlan plan, JoinStep.Found founding, Generation generation)
     {
         var listed = plan.Identity.Start.Configurations[^1].Configuration;
@@ -98,7 +118,9 @@ internal static class StartDecision
         return new JoinStep.Enter(new ClusterOutline(generation, self, new LogBase(Slot.Zero, default, [first])), self);
     }
 
-    /// <summary>Completes the plan of a member that has got its place in a cluster.</summary>
+    /// <summary>
+    /// Completes the plan with the IDs and the configuration that the member has got from its cluster.
+    /// </summary>
     public static StartPlan Enter(StartPlan plan, JoinStep.Enter place)
     {
         var start = place.Cluster.Start;
@@ -126,7 +148,9 @@ internal static class StartDecision
         var founder = flags.Founder;
         var log = new LogOutline(founder.Start, disk.Journal.Summary, disk.Snapshot);
 
-        // An interrupted restore may have left its snapshot.
+        // Data without an identity file means that the file was lost, so the directory must not count as empty. A
+        // snapshot beside a backup is the exception: a restore writes it before the identity file, and may have been
+        // interrupted in between.
         var hasBackup = disk.Backup is not null || disk.BackupError is not null;
         if (disk.WasUsed || disk.Journal.Segments.Count > 0 || (disk.HasSnapshotFiles && !hasBackup))
         {
@@ -162,10 +186,13 @@ internal static class StartDecision
             return Refusals.FoundWhileJoining(flags);
         }
 
-        // Even a member that knows no peer waits, because the members that were added to its cluster call it.
+        // The flags allow a bootstrap only on an operator's request, and there is none, so this member may have lost
+        // its disk. It waits even if the flags name no peer: members that were added to its cluster later still call
+        // its address, and it can rejoin through them.
         var lacksRequest = !flags.Joins && !flags.AutoFound && !disk.FoundingRequested;
 
-        // A journal in the database proves that this member's cluster has been founded.
+        // The directory is empty, but the database has a journal for this address. So the cluster exists, and the
+        // directory is lost or not mounted. A bootstrap would create a second, empty cluster, so only join or refuse.
         if (disk.Rows is [var journal, ..])
         {
             var lost = Refusals.DirectoryLost(flags, journal);
@@ -214,7 +241,8 @@ internal static class StartDecision
             return Refusals.RestoreWhileJoining(flags);
         }
 
-        // Members that disagree on any of these would begin with different states.
+        // Members bootstrap together only if this digest is equal. Include the backup's position and the options of the
+        // restore, or members with different backups would form one cluster with different data.
         var revision = $"{backup.Revision}{(request.RevisionBump is null ? "+clock" : "")}";
         var replaced = string.Join(',', backup.Replaced?.Members ?? []);
         var founding = DeriveId($"{flags.Founding} {backup.Slot.Number} {revision} {backup.Term} {replaced}");
@@ -261,6 +289,10 @@ internal static class StartDecision
     /// <summary>
     /// Checks an apparently intact journal against its recorded extent. Returns a description of any loss.
     /// </summary>
+    /// <remarks>
+    /// A journal that has lost its first or last file has no gap and no bad checksum. Only the extent in the identity
+    /// file shows that votes are missing.
+    /// </remarks>
     public static string? FindLoss(JournalContents journal, DirectoryIdentity identity)
     {
         var extent = identity.Extent;
@@ -285,13 +317,16 @@ internal static class StartDecision
         return isTruncated ? $"the last file of its journal has {bytes} of {extent.SegmentBytes} bytes" : null;
     }
 
-    /// <summary>Plans the start of a directory that no configuration names. It keeps its stored ID.</summary>
+    /// <summary>Plans the start of a directory that must join or bootstrap a cluster before it may vote.</summary>
     private static StartPlan Join(ulong? founding, DiskFacts disk, StartFlags flags)
     {
         var founder = flags.Founder;
         var stored = disk.Joining;
 
-        // A directory that has a journal may have voted. An old image of it must not enter under the same ID again.
+        // Reuse the directory ID of an interrupted join, because the cluster may have admitted that ID already. Take a
+        // new one if the bootstrap flags have changed, or if the ID has an identity file or a journal in the database.
+        // It may have voted then, and a disk image from the time of the join would return as that voter without its
+        // votes.
         var isCurrent =
             stored?.Founding == founding
             && stored?.DirectoryId != disk.Identity?.Owner.DirectoryId
@@ -303,7 +338,7 @@ internal static class StartDecision
     }
 
     /// <summary>
-    /// Plans the start of a damaged directory as an empty one that founds no cluster. Returns null if nothing names
+    /// Plans the start of a damaged directory as an empty one that bootstraps no cluster. Returns null if nothing names
     /// another member.
     /// </summary>
     private static StartOutcome? Replace(
@@ -318,7 +353,8 @@ internal static class StartDecision
         var self = members.Find(former.Owner.Self);
         var peers = members.Members.Where(member => member != self).ToList();
 
-        // A directory that has begun to replace itself has peers, even if it has moved their addresses aside.
+        // A crash may have interrupted an earlier replacement after it set the old files aside, and the member list
+        // with them. The file "joining" shows that there are peers, so wait for their calls instead of refusing.
         var hasBegun = disk.Joining is { Founding: null };
         if (peers.Count == 0 && !flags.HasPeers && !hasBegun)
         {
@@ -377,8 +413,10 @@ internal static class StartDecision
             return plan;
         }
 
-        // A member that was moved while it was down knows its new address only from the flags. Without a sign of that,
-        // the directory may be a copy of one that is in use.
+        // The flags give another address than the member list. Either the member has moved, or somebody has started a
+        // copy of a running member's directory, and two processes would vote under one ID. So start only if there is no
+        // other member, if the operator has set --initial-cluster-state existing as in etcd's procedure for a move, or
+        // if the journal holds a change to the new address.
         var mayHaveMoved = isAlone || flags.IsMarkedExisting || log.MayList(identity.Owner.Self, flags.PeerUrl);
         var moved = plan with
         {

@@ -8,10 +8,10 @@ namespace PaxosStore.Node.Startup;
 /// <param name="Founder">The identity that follows from the flags, with a new directory ID and no cluster ID.</param>
 internal sealed record StartFlags(string Directory, DirectoryIdentity Founder)
 {
-    /// <summary>A digest of the flags that founders must agree on.</summary>
+    /// <summary>A digest of the flags that all initial members must agree on.</summary>
     public ulong Founding { get; init; }
 
-    /// <summary>Whether a member without data must not found a cluster.</summary>
+    /// <summary>Whether a member without data must not bootstrap a cluster.</summary>
     public bool Joins { get; init; }
 
     /// <inheritdoc cref="MemberSettings.AutoFound"/>
@@ -42,7 +42,7 @@ internal sealed record StartFlags(string Directory, DirectoryIdentity Founder)
 /// <summary>The ways in which a member starts.</summary>
 internal enum StartAction
 {
-    /// <summary>Asks the peers for a place in their cluster, or founds one with them.</summary>
+    /// <summary>Asks the peers to admit it to their cluster, or bootstraps one with them.</summary>
     Join,
 
     /// <summary>Continues from the journal and the newest usable snapshot.</summary>
@@ -65,7 +65,7 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
     /// <summary>The journal to resume from, or null if the member starts a new one.</summary>
     public JournalSummary? Journal { get; init; }
 
-    /// <summary>What a joining member stores before it asks its peers.</summary>
+    /// <summary>The directory ID and related facts that a joining member stores before it asks its peers.</summary>
     public JoiningDirectory? Joining { get; init; }
 
     /// <summary>The backup from which the member bootstraps a cluster, or null.</summary>
@@ -74,13 +74,15 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
     /// <summary>Whether the member may bootstrap an empty cluster because of its flags alone.</summary>
     public bool MayAutoBootstrap { get; init; }
 
-    /// <summary>Whether the member would found a cluster, had <c>paxosctl offline found</c> asked for one.</summary>
+    /// <summary>
+    /// Whether the member would bootstrap a cluster, had <c>paxosctl offline found</c> asked for one.
+    /// </summary>
     public bool LacksFoundingRequest { get; init; }
 
     /// <summary>Tells the operator that the database has a journal whose directory is missing; or null.</summary>
     public string? LostDirectory { get; init; }
 
-    /// <summary>Why the member sets its data aside once it has a new place, or null.</summary>
+    /// <summary>Why the member sets its data aside once it has rejoined under a new ID, or null.</summary>
     public string? Damage { get; init; }
 
     /// <summary>The peer URLs that the damaged data lists.</summary>

@@ -108,7 +108,8 @@ internal sealed class DataDirectory : IDisposable
         }
         catch (IOException)
         {
-            // A member that can't flush the parent has not created its directory there: that would have failed.
+            // The parent may be unreadable for this user. Its fsync matters only if a member has created the data
+            // directory itself, and that creation includes the same fsync, so it would have failed too.
         }
     }
 

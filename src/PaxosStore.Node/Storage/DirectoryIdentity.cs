@@ -63,7 +63,9 @@ internal sealed record DirectoryIdentity(MemberIdentity Owner, string Name, LogB
 /// The content of the file <c>joining</c>. It holds the directory's ID until a cluster names it. The member deletes the
 /// file before its first vote, so the ID can't return without the journal.
 /// </summary>
-/// <param name="DirectoryId">The ID under which the directory asks for a place.</param>
-/// <param name="Founding">The cluster that the directory may found with that ID; see <see cref="StartFlags"/>.</param>
+/// <param name="DirectoryId">The ID under which the directory asks to join.</param>
+/// <param name="Founding">
+/// The cluster that the directory may bootstrap with that ID; see <see cref="StartFlags"/>.
+/// </param>
 /// <param name="IsOutdated">Whether a peer has shown that the journal beside the file went back in time.</param>
 internal sealed record JoiningDirectory(ulong DirectoryId, ulong? Founding = null, bool IsOutdated = false);

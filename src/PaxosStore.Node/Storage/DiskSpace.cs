@@ -12,7 +12,8 @@ internal sealed class DiskSpace(
     long fileBytes = 8 << 20
 )
 {
-    // A measurement is also renewed when the journal has changed by this part of the free space.
+    // Measure again, even within CacheDuration, once the journal has changed by 1/64 of the free space. Otherwise fast
+    // writes could fill a nearly full disk while the cached value still shows space.
     private const int UnmeasuredShare = 64;
 
     private static readonly TimeSpan CacheDuration = TimeSpan.FromMilliseconds(200);
@@ -133,7 +134,8 @@ internal sealed class DiskSpace(
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            // A lack of file descriptors must not stop the acceptor, so the last listing stands.
+            // Keep the last result. The acceptor calls this before it writes, and a failed listing, for example for
+            // lack of file descriptors, must not stop it.
         }
     }
 }

@@ -60,7 +60,7 @@ internal static class IdentityFile
         return WithChecksum(body.ReplaceLineEndings("\n"));
     }
 
-    /// <summary>Returns the text for a directory that waits for a place.</summary>
+    /// <summary>Returns the text for a directory that waits to join a cluster.</summary>
     public static string Encode(JoiningDirectory joining) =>
         WithChecksum(
             $"format={Format}\ndirectory={joining.DirectoryId:x}\nfounding={joining.Founding:x}\n"

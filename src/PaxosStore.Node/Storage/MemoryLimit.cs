@@ -11,7 +11,7 @@ internal static class MemoryLimit
 
     /// <summary>
     /// Returns whether a member can hold a state that its own limit does not bound. Beyond half as much again, it could
-    /// not install a second copy. A restore takes the room of the connections too.
+    /// not install a second copy. A restore takes the memory of the connections too.
     /// </summary>
     public static bool Holds(MemoryAccount memory, KvView view) =>
         view.Cluster.Settings.Limit.MemoryBytes <= memory.MaxStateBytes

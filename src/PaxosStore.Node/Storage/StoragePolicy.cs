@@ -25,7 +25,9 @@ internal enum SnapshotKind
 /// <param name="headStart">The fraction, from 0 to 1, by which the first snapshot is brought forward.</param>
 internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double headStart = 0)
 {
-    // The margins, in files of 8 MiB.
+    // Sizes in units of one journal file (DiskUsage.FileBytes, normally 8 MiB). Ordinary journal writes leave
+    // FloorFiles free. A truncation must write before it can delete, so it may go down to TruncationFiles. The others
+    // are the margin of GetReserve, the least log that justifies a snapshot, and the least quota in GetBound.
     private const double TruncationFiles = 1.125;
     private const double FloorFiles = 2.5;
     private const int ReserveFiles = 5;
@@ -41,17 +43,21 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     private static readonly TimeSpan CopyRetryDelay = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan MaxTimeBetweenPieces = TimeSpan.FromMinutes(1);
 
-    // The journal's old file can go only if the snapshot covers all votes in it. They are chosen within this time.
+    // An erasure removes old values from the disk for good: the journal begins a new file, and a snapshot then lets it
+    // delete the old one. That works only if the snapshot covers every vote in the old file, so the snapshot waits this
+    // long for the votes in flight to be chosen.
     private static readonly TimeSpan ErasureDelay = TimeSpan.FromSeconds(1);
 
-    // Since the last snapshot began.
+    // The slots and the log bytes applied since the last snapshot began, and the largest size of the state in that
+    // time.
     private long _slots;
     private long _logBytes;
     private long _maxWeight;
     private double _headStart = headStart;
     private TimeSpan? _pieceServedAt;
 
-    // The garbage that the last collection could not free.
+    // The garbage that the last collection could not free. It does not count toward the next one, which would otherwise
+    // be due at once, and free nothing either.
     private long _leftGarbageBytes;
     private SnapshotKind _requested;
     private bool _isUrgent;
@@ -83,7 +89,8 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// <summary>Gets whether a snapshot has begun and not ended.</summary>
     public bool IsRunning => _running is not null;
 
-    // The three steps of a filling disk.
+    // A filling disk degrades in three steps: the member deletes history files (1), refuses new data (2), and finally
+    // stops writing its journal, and so stops voting (3).
 
     /// <summary>
     /// Returns the reserve: the free space for the next snapshot, and for the deletes that make it smaller.
@@ -138,8 +145,8 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// <summary>Returns the size that the journal, the snapshots and the value files never exceed together.</summary>
     public static long GetBound(DiskUsage disk)
     {
-        // A store can be 2.25 times as large as its quota, during a restore or after a delete of all keys. A larger
-        // one has a quota that was lowered.
+        // The bound follows from the quota. A store can reach 2.25 (9/4) times its quota, during a restore or after a
+        // delete of all keys. If it is larger still, the quota was lowered, so use the quota that its size implies.
         var quota = Math.Max(disk.QuotaBytes, (disk.StateBytes + disk.LargeBytes) / 9 * 4);
         return (6 * Math.Max(quota, MinQuotaFiles * disk.FileBytes)) + (8 * disk.FileBytes);
     }
@@ -174,7 +181,8 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     {
         if (_last.HasSparedFiles)
         {
-            // Those files may also hold the space that a blocked copy waits for.
+            // The last garbage collection kept files for those readers, so their garbage can be freed now. If it also
+            // lacked the space to copy live values, allow a retry, because deleting those files may provide the space.
             _last = _last with { HasSparedFiles = false, BlockedBytes = _last.BlockedBytes is null ? null : 0 };
             _leftGarbageBytes = 0;
         }
@@ -195,7 +203,8 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// <summary>Returns the snapshot that is due.</summary>
     public SnapshotKind Decide(DiskUsage disk, long appliedSlot, TimeSpan now)
     {
-        // Otherwise a compaction would lower the threshold below the log, and the next write would start a snapshot.
+        // IsWorthItsCost compares the log with the largest size of the state since the last snapshot. With the current
+        // size, each compaction would shrink the state, and the next write would start a snapshot early.
         _maxWeight = Math.Max(_maxWeight, disk.StateBytes + (disk.LargeBytes / 8));
         _leftGarbageBytes = Math.Min(_leftGarbageBytes, GetGarbage(disk));
         if (IsRunning || appliedSlot == 0 || (disk.IsSnapshotFailing && now < _pauseEnd))
@@ -286,7 +295,7 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     public bool AwaitsSlot(long appliedSlot) =>
         !IsRunning && IsErasureDue(appliedSlot) && appliedSlot <= _truncatedSlot;
 
-    /// <summary>Step 2.</summary>
+    /// <summary>Step 2: returns whether the member refuses writes that add data.</summary>
     /// <remarks>
     /// While snapshots fail, the journal runs into its limit on any disk, and the member would stop voting. Refusing
     /// new data earlier leaves the rest of the journal to deletes and renewals.
@@ -296,7 +305,10 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
         || GetJournalShare(disk) - disk.JournalBytes < FloorFiles * disk.FileBytes
         || (disk.IsSnapshotFailing && IsJournalLong(disk));
 
-    /// <summary>A snapshot in progress uses the reserve as intended, so its space still counts as free.</summary>
+    /// <summary>
+    /// Returns the free space, plus that of a snapshot in progress. Otherwise each snapshot that uses the reserve as
+    /// intended would make the member refuse data.
+    /// </summary>
     private static long GetFree(DiskUsage disk) => disk.FreeBytes + disk.NewSnapshotBytes;
 
     private static long GetFreeBeyond(DiskUsage disk, double files) => disk.FreeBytes - (long)(files * disk.FileBytes);

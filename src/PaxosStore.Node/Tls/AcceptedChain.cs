@@ -2,7 +2,10 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace PaxosStore.Node.Tls;
 
-/// <summary>What must stay true of a remote certificate while its connection is open. It may expire.</summary>
+/// <summary>
+/// The parts of a remote certificate chain that are checked again while its connection is open. A revocation or the
+/// removal of its CA ends the connection; an expiry does not.
+/// </summary>
 public sealed class AcceptedChain
 {
     private readonly string[] _revocationKeys;

@@ -68,7 +68,7 @@ public sealed class RevocationList
     /// <exception cref="FormatException">A part of the file can't be read.</exception>
     public static List<byte[]> Split(byte[] content)
     {
-        // Every list in DER has control characters, which text lacks.
+        // Tell the binary DER format from PEM text: DER always contains bytes from 0 to 8 as tags, and text never does.
         if (content.AsSpan().ContainsAnyInRange((byte)0, (byte)8))
         {
             return
@@ -132,7 +132,8 @@ public sealed class RevocationList
     private static bool IsTime(Asn1Tag tag) =>
         tag.HasSameClassAndValue(Asn1Tag.UtcTime) || tag.HasSameClassAndValue(Asn1Tag.GeneralizedTime);
 
-    // Neither the string type nor the case changes a name (RFC 5280, 7.1), and leading zeros change no serial number.
+    // Normalize both parts. A list may spell its issuer in another case or ASN.1 string type than the certificate does
+    // (RFC 5280, 7.1), or pad the serial number with zeros. Comparing raw bytes would then miss the revocation.
     private static string Key(X500DistinguishedName issuer, ReadOnlySpan<byte> serial) =>
         $"{issuer.Name.ToUpperInvariant()}/{Convert.ToHexString(serial.TrimStart((byte)0))}";
 }

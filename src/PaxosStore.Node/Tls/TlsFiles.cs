@@ -29,7 +29,8 @@ public sealed class TlsFiles : IDisposable
         _current = TlsMaterial.Parse(settings, contents);
         WarnOfValidity(_current);
 
-        // Each reload schedules the next, so that a disk that hangs holds one thread only.
+        // The timer is not periodic: each reload schedules the next. Otherwise a hanging disk would block one more
+        // thread every second.
         _timer = time.CreateTimer(_ => Reload(), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _timer.Change(ReloadInterval, Timeout.InfiniteTimeSpan);
     }

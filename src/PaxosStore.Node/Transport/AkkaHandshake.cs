@@ -25,7 +25,7 @@ internal static class AkkaHandshake
         }
         catch (InvalidProtocolBufferException)
         {
-            // Akka.Remote rejects the frame.
+            // The frame is malformed. Akka.Remote parses it next and rejects it, so no handling is needed here.
             return null;
         }
     }

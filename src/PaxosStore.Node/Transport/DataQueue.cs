@@ -12,7 +12,7 @@ internal sealed class DataQueue
     /// </summary>
     public const int MaxBytes = 48 << 20;
 
-    // Bounds the number of small messages.
+    // Each message counts as this many bytes more than its length, so that MaxBytes also limits tiny messages.
     private const int MessageOverhead = 1 << 10;
 
     private readonly Queue<byte[]> _messages = new();

@@ -12,7 +12,8 @@ namespace PaxosStore.Node.Transport;
 /// <param name="PeerUrl">The called address.</param>
 internal sealed record GreetingCall(string PeerUrl)
 {
-    // The kernel waits ever longer before it repeats a connection attempt. A new call finds a repaired link sooner.
+    // TCP retries a connection attempt with exponential backoff. Giving up early and calling again notices a repaired
+    // link sooner.
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(5);
 
@@ -52,7 +53,8 @@ internal sealed record GreetingCall(string PeerUrl)
             return call with { Error = "it is no valid URL" };
         }
 
-        // It stays null unless the callee shows a certificate.
+        // Whether the callee's certificate is valid. Null without TLS, or if the call fails before a certificate
+        // arrives.
         bool? isTrusted = null;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         try
@@ -76,7 +78,8 @@ internal sealed record GreetingCall(string PeerUrl)
         }
         catch (Exception e)
         {
-            // Anybody may run at the address. A malformed certificate, for example, throws a type of its own.
+            // Catch every type, because any program may listen at the address. A malformed certificate, for example,
+            // throws no I/O exception, and would otherwise stop every member that calls there.
             cancellation.ThrowIfCancellationRequested();
             return call with
             {

@@ -29,8 +29,9 @@ internal sealed class PeerConnection : AssociationHandle
     // Akka.Remote would buffer those that it refuses without a limit.
     private const int MaxWaitingBytes = 1 << 20;
 
-    // Heartbeats can't overtake bytes in the socket, so it takes few bytes beyond those that it has sent. It polls as
-    // writable below half of that limit. A write of MaxInlineWriteBytes fits in the rest, so it never blocks.
+    // A heartbeat can overtake data in the queue, but not in the socket, where megabytes on a slow link would delay it
+    // until an election starts. So TCP_NOTSENT_LOWAT limits the socket's unsent bytes to MaxUnsentBytes. The socket
+    // polls as writable below half of that. A write of MaxInlineWriteBytes fits in the rest, so it never blocks.
     private const int SocketBufferBytes = 4 << 20;
     private const int MaxUnsentBytes = 32 << 10;
     private const int MaxInlineWriteBytes = 12 << 10;
@@ -282,7 +283,7 @@ internal sealed class PeerConnection : AssociationHandle
         }
         catch (Exception e) when (IsConnectionError(e))
         {
-            // The code below reports the disconnect to Akka.Remote.
+            // An error ends the connection like a normal close: the code below reports both to Akka.Remote.
         }
 
         Close();

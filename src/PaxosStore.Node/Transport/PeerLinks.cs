@@ -17,7 +17,8 @@ internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
     private const int MaxAkkaBytes = 64 << 10;
     private const int MaxCallers = 64;
 
-    // Akka.Remote buffers messages while it connects, so it then gets only a few small ones in each interval.
+    // Akka.Remote buffers messages without a limit while it connects, so a dead peer could fill the memory. Without a
+    // connection, pass on only a few small messages per interval, which make Akka.Remote keep connecting.
     private const int MaxUnconnectedBytes = 4 << 10;
     private const int MaxUnconnectedMessages = 32;
     private static readonly TimeSpan UnconnectedInterval = TimeSpan.FromMilliseconds(100);

@@ -19,7 +19,8 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
-    // The caller waits meanwhile, and gives up after MaxWait.
+    // The time limit for checking whether a second process (a twin) uses a caller's peer URL; see AcceptCaller. It is
+    // shorter than MaxWait, because the caller waits for its handshake meanwhile.
     private static readonly TimeSpan MaxTwinCheck = TimeSpan.FromSeconds(2);
 
     private readonly PeerTls? _tls;
@@ -346,7 +347,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         }
         catch (EndOfStreamException) when (!limit.IsCancellationRequested)
         {
-            // A port probe connects and hangs up. That deserves no warning.
+            // A TCP health check or a port scan connects and hangs up, which needs no warning.
             socket.Dispose();
         }
         catch (Exception e)

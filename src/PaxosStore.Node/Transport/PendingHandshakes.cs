@@ -28,7 +28,7 @@ internal sealed class PendingHandshakes
         oldest?.Dispose();
     }
 
-    /// <summary>Stops tracking a connection. Returns false if it was closed to make room.</summary>
+    /// <summary>Stops tracking a connection. Returns false if it was evicted by a newer one.</summary>
     public bool Remove(IDisposable connection)
     {
         lock (_gate)

@@ -21,7 +21,7 @@ internal sealed record Greeting(string PeerUrl, Generation Generation)
     /// <summary>The voter that the sender's cluster lists at the called address, or null.</summary>
     public ListedVoter? Callee { get; init; }
 
-    /// <summary>What has fenced the sender, or null.</summary>
+    /// <summary>The reason why the sender is fenced, or null.</summary>
     public Fence? Fence { get; init; }
 
     /// <summary>Returns the bytes of a greeting. A process without a cluster sends none.</summary>

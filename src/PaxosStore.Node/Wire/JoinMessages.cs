@@ -14,10 +14,14 @@ internal sealed record JoinRequest(string Token, string Name, string PeerUrl, ul
     /// <summary>The time on the joiner's own clock.</summary>
     public TimeSpan SentAt { get; init; }
 
-    /// <summary>A digest of what founders must agree on, or null if the joiner may only join.</summary>
+    /// <summary>
+    /// A digest of the settings that all initial members must share, or null if the joiner may only join.
+    /// </summary>
     public ulong? Founding { get; init; }
 
-    /// <summary>Counts the complete lists of directories that the first founder has collected.</summary>
+    /// <summary>
+    /// Counts the complete lists of directories that the member that leads the bootstrap has collected.
+    /// </summary>
     public int FoundingRound { get; init; }
 
     /// <summary>Whether the joiner permits that it replaces a member or adds one.</summary>
@@ -30,7 +34,7 @@ internal sealed record JoinRequest(string Token, string Name, string PeerUrl, ul
     public long? AgreedVersion { get; init; }
 }
 
-/// <summary>What a peer thinks of a <see cref="JoinRequest"/>.</summary>
+/// <summary>A peer's decision about a <see cref="JoinRequest"/>.</summary>
 internal enum JoinVerdict
 {
     /// <summary>The peer has no cluster either.</summary>
@@ -39,10 +43,10 @@ internal enum JoinVerdict
     /// <summary>The peer can't tell now. A majority of the others may decide without it.</summary>
     Undecided,
 
-    /// <summary>The peer's cluster has no place for the joiner.</summary>
+    /// <summary>The peer's cluster does not know the joiner as a member, and does not add it.</summary>
     NotMember,
 
-    /// <summary>The joiner can't have the place that it asks for.</summary>
+    /// <summary>The joiner conflicts with a listed member, and may not replace it.</summary>
     Refused,
 
     /// <summary>The peer has recently heard from the member that the joiner would replace.</summary>
@@ -63,7 +67,7 @@ internal enum JoinVerdict
 /// <param name="Reason">Explains the verdict to the operator.</param>
 internal sealed record JoinAnswer(ulong Run, TimeSpan SentAt, string PeerUrl, JoinVerdict Verdict, string Reason)
 {
-    /// <summary>The sender's directory, if the sender is empty and would found the same cluster.</summary>
+    /// <summary>The sender's directory, if the sender is empty and would bootstrap the same cluster.</summary>
     public ulong? FounderDirectory { get; init; }
 
     /// <summary>The sender's cluster, or null if it has none.</summary>
