@@ -20,7 +20,8 @@ public abstract class LeaseHolderActor : ReceiveActor
             return base.AroundReceive(receive, message);
         }
 
-        // Akka's own stop message for a singleton waits behind all other messages.
+        // The lease is lost, so stop now. Akka's own stop message for a singleton waits behind the rest of the mailbox,
+        // which this actor would otherwise process while its successor already runs on another node.
         Context.System.DeadLetters.Tell(new DeadLetter(message, Sender, Self), Sender);
         Context.Stop(Self);
         return true;

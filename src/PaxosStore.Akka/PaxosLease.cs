@@ -57,8 +57,9 @@ public sealed class PaxosLease : Lease
         {
             if (claims.TryGetValue($"{system}-singleton-{path}", out var claim))
             {
-                // The singleton manager releases the lease first and stops the singleton later. A shard stops its
-                // entities first.
+                // Akka's singleton manager releases the lease before it stops the singleton, so a successor could start
+                // while this actor still runs. Make the release wait for this actor. A shard needs no such wait,
+                // because it stops its entities first.
                 claim.Attempt.AddUser(context.Self);
                 return claim;
             }
@@ -115,7 +116,8 @@ public sealed class PaxosLease : Lease
         operation.ContinueWith(Finish, TaskScheduler.Default);
         return operation;
 
-        // Akka's contract forbids a callback before the caller's task has completed.
+        // Register the lease-lost callback only now. It runs at once if the lease is already lost, and Akka's contract
+        // forbids a callback before the task of Acquire has completed.
         void Finish(Task<bool> completed)
         {
             try
@@ -137,8 +139,9 @@ public sealed class PaxosLease : Lease
         using var timeout = new CancellationTokenSource(Settings.TimeoutSettings.OperationTimeout);
         await previous.ConfigureAwait(false);
 
-        // If the singleton has stopped by the time that its manager hears of a loss, the manager acquires the lease
-        // again and only then releases the lost one.
+        // If the singleton has already stopped when Akka's singleton manager learns that the lease is lost, the manager
+        // calls Acquire first, and then Release for the lost lease. That Release would revoke the new lease under the
+        // new singleton, so it must be ignored.
         _isNextReleaseStale = IsSingleton && _attempt is { IsLost: true };
         return await RunWithRetriesAsync("acquire", TryAcquireAsync, timeout.Token).ConfigureAwait(false);
     }

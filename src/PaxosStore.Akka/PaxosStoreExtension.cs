@@ -46,7 +46,7 @@ public sealed class PaxosStoreExtension : IExtension
     /// <summary>The latest claim of each lease that this ActorSystem has acquired, by the lease's name.</summary>
     internal ConcurrentDictionary<string, LeaseClaim> Claims { get; } = new();
 
-    /// <summary>What the journal and the snapshot store share.</summary>
+    /// <summary>The request order and the per-actor state that the journal and the snapshot store share.</summary>
     internal StreamRegistry Streams { get; }
 
     /// <summary>Gets the extension, and starts it on first use.</summary>

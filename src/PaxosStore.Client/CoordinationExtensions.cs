@@ -34,7 +34,8 @@ public static class CoordinationExtensions
         CancellationToken cancellationToken = default
     )
     {
-        // Reading first keeps callers that poll a taken lock out of the log.
+        // Check with a read first. An attempt to acquire costs three replicated writes even if it fails: a lease grant,
+        // a transaction and a revocation. A caller that polls a held lock would cause them on every poll.
         var count = new RangeOperation(StoreLock.Contenders(name)) { CountOnly = true };
         var contenders = await store.RangeAsync(count, cancellationToken).ConfigureAwait(false);
         return contenders.Count > 0
@@ -45,9 +46,9 @@ public static class CoordinationExtensions
     }
 
     /// <summary>
-    /// Waits for a lock for a limited time. Returns null only if the store confirms another holder after the timeout.
-    /// For that answer the store has the time to pass over a member that hangs, and two more seconds. So a free lock is
-    /// taken however short the timeout is.
+    /// Waits for a lock for a limited time. After the timeout it tries once more, so it acquires a free lock however
+    /// short the timeout is, and returns null only if the store confirms another holder. That last try may take the
+    /// client's <c>AttemptTimeout</c>, to fail over from a member that hangs, plus two seconds.
     /// </summary>
     /// <exception cref="PaxosStoreException"><see cref="StoreError.Unavailable"/> in an outage.</exception>
     public static async Task<StoreLock?> TryLockAsync(

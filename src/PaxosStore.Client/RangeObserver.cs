@@ -56,7 +56,8 @@ internal sealed class RangeObserver(IPaxosStoreClient store, KeyRange range)
         }
     }
 
-    // The watch starts before the read, so that it notices if the store is restored or created anew in between.
+    // Start the watch before the read. In the other order, the store could be restored or recreated between the two,
+    // and the watch would apply the new store's changes to the old store's keys without an error.
     private async IAsyncEnumerable<RangeState> ReadAndWatchAsync(
         [EnumeratorCancellation] CancellationToken cancellationToken
     )

@@ -10,7 +10,9 @@ namespace PaxosStore.Client;
 [SuppressMessage("Usage", "CA2213", Justification = "The tokens stay in use after disposal, and own no timer.")]
 public sealed class StoreLease : IAsyncDisposable
 {
-    // Fractions of the time to live, counted from the moment when the last confirmed renewal was sent.
+    // Fractions of the time to live, counted from the moment when the last confirmed renewal was sent. The store starts
+    // counting later, when it applies the renewal. So the holder gives up before the store can expire the lease and
+    // grant its lock to another client.
     private const double RenewAtFraction = 0.25;
     private const double GiveUpAtFraction = 0.85;
 
@@ -86,14 +88,15 @@ public sealed class StoreLease : IAsyncDisposable
         }
         finally
         {
-            // A callback that throws must not keep the lease alive.
+            // Revoke even if one of the application's callbacks on Ended has thrown. Otherwise the lease and its lock
+            // would stay until they expire.
             await _store.RevokeLeaseAsync(Id, cancellationToken).ConfigureAwait(false);
             _isReleased = true;
         }
     }
 
     /// <summary>
-    /// Revokes the lease, and waits up to five seconds for the store. If the store stays away, the lease expires.
+    /// Revokes the lease, and waits up to five seconds for the store. If the store does not answer, the lease expires.
     /// </summary>
     public ValueTask DisposeAsync() => new(ReleaseAsync(DisposeTimeout));
 
@@ -189,7 +192,8 @@ public sealed class StoreLease : IAsyncDisposable
             }
             catch (PaxosStoreException e) when (e.Error is StoreError.Unavailable or StoreError.Unauthenticated)
             {
-                // The store may come back, and the password provider may learn a new password, before the lease ends.
+                // Retry until the lease runs out: the store may come back, or the password provider may return a new
+                // password.
                 _lastError = e;
                 await Task.Delay(RetryDelay, Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -230,7 +234,8 @@ public sealed class StoreLease : IAsyncDisposable
 
     private void Expire() => _ = End(NotRenewed());
 
-    // After a pause the lease may have run out before its timer fires. That is a loss, even at a release.
+    // After a process pause, the holder may release a lease that has run out before the expiry timer fires. Report that
+    // as a loss, because another client may have held the lock while the holder was still working.
     private Task EndByHolder() => End(IsHeld ? null : NotRenewed());
 
     private PaxosStoreException NotRenewed()
@@ -247,7 +252,8 @@ public sealed class StoreLease : IAsyncDisposable
     /// <summary>Ends the lease unless it has ended. The task completes when the callbacks of Ended have run.</summary>
     private Task End(Exception? loss)
     {
-        // The callbacks run on the thread pool, so they may dispose the lease and do not run under the lock.
+        // CancelAsync runs the tokens' callbacks on the thread pool, outside this lock, so a callback may safely
+        // dispose the lease.
         Task callbacks;
         lock (_gate)
         {

@@ -115,7 +115,8 @@ public sealed class StoreLock : IAsyncDisposable
         }
     }
 
-    // A failed try leaves no key, so it never stands in the way of another caller.
+    // Creates the key only if the lock has no contender. If a try joined the queue and then left it, another caller
+    // could see its key in between, and be refused a lock that nobody holds.
     private async Task<bool> TryTakeAsync(Bytes value, CancellationToken cancellationToken)
     {
         var take = Transaction.If(Condition.Missing(Contenders(_name))).Then(Operation.Put(Key, value, Lease.Id));

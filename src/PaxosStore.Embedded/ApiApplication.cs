@@ -45,7 +45,7 @@ internal sealed class ApiApplication : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        // The caller that awaited Started has reported its failure.
+        // Wait for the start to end, but ignore its failure, which the caller that awaited Started has reported.
         await Started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await using (_app)
         {

@@ -49,7 +49,7 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
         new(
             new PaxosStoreClientOptions
             {
-                // The port is the member's number.
+                // These URLs never reach the network. ConnectCallback below uses the port to pick a member of the list.
                 Endpoints = [.. Enumerable.Range(1, members.Count).Select(number => $"http://embedded:{number}")],
                 LoggerFactory = loggers,
                 ConfigureHandler = handler =>

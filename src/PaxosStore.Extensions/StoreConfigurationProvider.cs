@@ -30,7 +30,7 @@ internal sealed class StoreConfigurationProvider(StoreConfigurationSource source
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task? _observer;
 
-    // Configuration has no asynchronous way to load.
+    // This blocks, because IConfigurationProvider has no asynchronous Load.
     public override void Load()
     {
         _observer ??= Task.Run(ObserveAsync);

@@ -15,7 +15,7 @@ public static class CommandCodec
     public const int MaxRequestBytes = 32 << 20;
 
     /// <summary>
-    /// The size of the largest encoded command that a member proposes: the largest request, with room for its caller
+    /// The size of the largest encoded command that a member proposes: the largest request, plus space for its caller
     /// and for the key in a URL. Messages between members must hold one such command.
     /// </summary>
     public const int MaxCommandBytes = MaxRequestBytes + (4 << 20);
@@ -25,7 +25,7 @@ public static class CommandCodec
     private const byte ByNode = 253;
     private const byte ByGuest = 254;
 
-    // This reserved tag introduces the origin, which precedes the caller.
+    // This reserved tag introduces the origin (the client's API and address), which precedes the caller.
     private const byte From = 255;
 
     /// <summary>Encodes a command for the log.</summary>

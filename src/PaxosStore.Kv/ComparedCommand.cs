@@ -33,7 +33,7 @@ public sealed record ComparedCommand(
 {
     internal const byte Tag = 64;
 
-    /// <summary>The inner command passes the quota.</summary>
+    /// <summary>The wrapper is exempt, because the quota is checked when the inner command runs.</summary>
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
     /// <inheritdoc/>
@@ -92,7 +92,9 @@ public sealed record ComparedCommand(
             state.Budget.RecordBytes(comparison.Operand.Length);
             foreach (var version in comparison.FindVersions(reader))
             {
-                // The hash identifies only a value that was compared. A later write may have forged it.
+                // Use an outcome only if the key still has the very value that was compared. The hash is not
+                // cryptographic: a client could since have written other bytes with the same hash, and the old outcome
+                // would be wrong for them.
                 if (
                     version.LiveAt(Revision)?.Value.Large is { } large
                     && large == version.Value.Large

@@ -19,7 +19,7 @@ public sealed class ComparisonPlan
     private readonly long _revision;
     private readonly List<Part> _parts;
 
-    // In the order of their locations, so that one read of the disk serves many.
+    // Sorted by the values' locations on disk, so that one disk read loads many values.
     private readonly (Part Part, int Index)[] _steps;
     private int _done;
 
@@ -66,7 +66,8 @@ public sealed class ComparisonPlan
                 continue;
             }
 
-            // Every member walks these ranges too, before the command's own budget applies.
+            // Every member walks these ranges again to match the outcomes with the keys, and does so before the
+            // command's own work limit applies. Without this check, that walk could stall the log.
             if (visits > WorkBudget.MaxUnits)
             {
                 throw new KvException(KvErrorCode.TooCostly);
@@ -143,7 +144,8 @@ public sealed class ComparisonPlan
             var orders = new SortedDictionary<ulong, byte>();
             foreach (var (version, order) in Versions.Zip(Orders))
             {
-                // The log can't tell two values with one hash apart, so every member would have to read them.
+                // The log entry identifies each value by its hash. If two values have the same hash but different
+                // outcomes, every member would have to read them from disk while it applies the log, so refuse.
                 if (!orders.TryAdd(version.Value.Hash, order) && orders[version.Value.Hash] != order)
                 {
                     throw new KvException(KvErrorCode.TooCostly);

@@ -14,7 +14,7 @@ public sealed record EraseHistoryCommand : KvCommand
 
     internal override KvResult Apply(KvState state)
     {
-        // The compaction fails only if nothing is left to compact.
+        // Ignore the result: Compact fails here only if the history is already compacted up to this revision.
         state.Store.Compact(state.Store.Revision);
         state.Sessions.ForgetRecords(state.Store.Edit, state.Budget);
         state.RetryClients.ForgetRecords(state.Budget);

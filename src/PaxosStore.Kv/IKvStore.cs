@@ -95,8 +95,8 @@ public enum ReadConsistency
 /// <param name="StorageBytesInUse">See <see cref="KvView.Charged"/>.</param>
 /// <param name="IsNonVoting">Whether the member has no vote.</param>
 /// <param name="LacksVote">
-/// Whether the member is meant to vote, but waits for a place in the cluster or for its promotion to be done. Stopping
-/// another member in this state may cause a loss of quorum.
+/// Whether the member is meant to vote, but still waits to be added to the cluster or to be promoted. Stopping another
+/// member in this state may cause a loss of quorum.
 /// </param>
 /// <param name="Members">All members in the order of the configuration.</param>
 public sealed record StoreStatus(
@@ -116,7 +116,7 @@ public sealed record StoreStatus(
     /// <summary>Whether the member is a read replica; see <see cref="MemberInfo.IsReplica"/>.</summary>
     public bool IsReplica { get; init; }
 
-    /// <summary>Whether the member has taken the place of a voter that lost its data directory.</summary>
+    /// <summary>Whether the member has replaced a voter that lost its data directory.</summary>
     public bool IsReplacement { get; init; }
 
     /// <summary>Whether the member awaits promotion.</summary>
@@ -140,7 +140,9 @@ public sealed record StoreStatus(
     /// <summary>Whether the database of this member's journal refuses writes.</summary>
     public bool IsDatabaseDown { get; init; }
 
-    /// <summary>Whether this member refuses new data, because too few reachable voters have room for it.</summary>
+    /// <summary>
+    /// Whether this member refuses new data, because too few reachable voters have free space for it.
+    /// </summary>
     public bool RefusesData { get; init; }
 
     /// <summary>Describes the storage problem that keeps this member from writing; null if there is none.</summary>

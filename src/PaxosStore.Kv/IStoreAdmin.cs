@@ -55,7 +55,7 @@ public interface IStoreAdmin
 
     /// <summary>
     /// Removes a member, which then shuts down. If it is the leader, it transfers leadership first. Given the ID of a
-    /// <see cref="Machine.FormerMember"/>, the cluster stops calling that one.
+    /// <see cref="Machine.FormerMember"/>, the cluster stops trying to fence that member.
     /// </summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.MemberNotFound"/>, <see cref="KvErrorCode.UnhealthyCluster"/> (too few started voters

@@ -75,7 +75,10 @@ public sealed class KvStateMachine
     /// <summary>The number of pins that <see cref="Memory"/> has cancelled.</summary>
     public long CancelledPins => _pins.Cancellations;
 
-    /// <summary>A caller's share of a batch. The simulator lowers it on all members, for its small requests.</summary>
+    /// <summary>
+    /// The work that one caller may cause in a batch. The simulator lowers it on all members, so that its small
+    /// requests reach the limit.
+    /// </summary>
     internal long Share { get; set; } = BatchBudget.DefaultShare;
 
     private MvccStore Store => _state.Store;
@@ -101,7 +104,9 @@ public sealed class KvStateMachine
         var (workBefore, heldBefore) = (_state.Work, Store.Held);
         var envelopes = Decode(batch.Commands);
 
-        // After a snapshot, the next step of a restore reads all pieces again, into the room that the offer reserves.
+        // Tests compare the batch's allocations with what it was charged. If this member loaded a snapshot in the
+        // middle of a restore, the next step of that restore decodes all earlier pieces again. Allow for that memory,
+        // which the restore reserved when it began.
         var reloadedBytes = _state is { Restore: { } restore, RestoreLoader: null }
             ? restore.ReceivedBytes + restore.Offer.Size.MemoryBytes
             : 0;
@@ -110,7 +115,8 @@ public sealed class KvStateMachine
         {
             var inputBytes = batch.Commands.Sum(command => (long)command.Length);
 
-            // The writes that the batch has trimmed were charged for that too.
+            // Freeing compacted versions allocates too. Allow for that here, because the writes that created those
+            // versions have already paid for it.
             measurement.Charge(Math.Max(0, (heldBefore - Store.Held).MemoryBytes));
             measurement.Charge(inputBytes + reloadedBytes + ((_state.Work - workBefore) * WorkBudget.BytesPerUnit));
             measurement.Check(envelopes.Select(envelope => envelope.Command.GetType().Name));
@@ -197,7 +203,8 @@ public sealed class KvStateMachine
         var state = stored.Renew(options);
         if (options.RevisionBump != 0)
         {
-            // The old cluster may have ended any of these leases, and given its locks to others.
+            // A bump means that the old cluster may have run on after the backup. It may have ended a lease and given
+            // its lock to another client, so keeping the lease would hand the lock back to a former holder.
             LeaseEndings.EndClientLeases(state);
         }
 
@@ -274,7 +281,8 @@ public sealed class KvStateMachine
             _pins.Clear();
         }
 
-        // A restore replaces the history or skips revisions. No event tells a watcher of that.
+        // A restore replaces the history or skips revisions, and produces no events. Publish wakes only the watchers of
+        // new events, so the others would keep waiting with stale data. Install wakes them all.
         if (Store != storeBefore || awaitedJump != _state.Cluster.AwaitsRevisionJump)
         {
             Watches.Install(_state.TakeView());
@@ -288,7 +296,10 @@ public sealed class KvStateMachine
         return applied;
     }
 
-    /// <summary>Hands over what the batch has compacted, before any view lacks it.</summary>
+    /// <summary>
+    /// Passes the events that the batch has compacted to the history store. This must precede the new view, whose
+    /// readers would otherwise find a gap in the history.
+    /// </summary>
     private void StoreCompactions()
     {
         foreach (var compaction in Store.Compactions)
@@ -306,13 +317,15 @@ public sealed class KvStateMachine
 
     private void CompactAndExpire()
     {
-        // A possibly corrupt state stays for inspection. Overdue leases expire after the alarm is disarmed.
+        // The data must not change during a migration, or while the CORRUPT alarm keeps it for inspection. Overdue
+        // leases expire after the alarm is disarmed.
         if (_state.IsFrozen)
         {
             return;
         }
 
-        // Compaction comes first, so that every revision of this batch is readable on its view.
+        // Compact before the batch writes anything. A compaction afterwards could discard the batch's own events before
+        // any watcher has had a chance to read them.
         _state.Quota.CompactUnderPressure();
         var maxWork = _state.Work + BatchBudget.DefaultShare;
         for (var i = 0; i < MaxLeaseExpiriesPerBatch && _state.Work < maxWork; i++)

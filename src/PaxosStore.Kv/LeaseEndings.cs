@@ -41,13 +41,16 @@ internal static class LeaseEndings
             state.EndLease(lease.Id);
         }
 
-        // A restore restarts timers from whole seconds. Patroni asks for 1 ms, and demotes its primary after a refusal.
+        // End the Consul lock delays of less than a second. A restore restarts timers in whole seconds, which would
+        // stretch Patroni's delay of 1 ms to 1 s. Patroni would be refused its leader lock in that time, and would
+        // demote its primary.
         foreach (var lease in state.Store.Leases.Table.Values.Where(IsShortLockDelay))
         {
             state.EndLease(lease.Id);
         }
 
-        // A watcher would take the events of a backup for new ones, and run them again.
+        // Delete Consul's user events. A watcher would take the restored events for new ones, and run its handler for
+        // them again.
         var edit = new CatalogEdit(state);
         edit.Keys.KeysUnder(CatalogKeys.Of(CatalogKeys.Events)).ForEach(key => edit.Keys.Delete(key));
         edit.Commit();

@@ -50,7 +50,7 @@ public readonly record struct AppliedCommand(ulong ClientId, long RequestNumber,
     /// </summary>
     public bool IsDeferred { get; init; }
 
-    /// <summary>What the command has cost this member, or null if it did not run.</summary>
+    /// <summary>The time that the command took on this member, or null if it did not run.</summary>
     public CommandTime? Time { get; init; }
 }
 

@@ -22,7 +22,10 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
 
     private WriteCommand Inner => new(Op) { Caller = Caller };
 
-    /// <summary>The inner command passes the quota, and the results have a limit of their own.</summary>
+    /// <summary>
+    /// The wrapper is exempt, because the quota is checked when the inner command runs, and the cached results have a
+    /// limit of their own.
+    /// </summary>
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
     /// <inheritdoc/>

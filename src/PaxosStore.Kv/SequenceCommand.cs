@@ -14,7 +14,7 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
 {
     internal const byte Tag = 23;
 
-    /// <summary>Each inner command passes the quota.</summary>
+    /// <summary>The sequence is exempt, because the quota is checked when each inner command runs.</summary>
     internal override QuotaRule QuotaRule => QuotaRule.Exempt;
 
     /// <inheritdoc/>
@@ -50,7 +50,8 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
     {
         var results = ImmutableArray.CreateBuilder<KvResult>(Commands.Length);
 
-        // The sequence has started within the share, so its first command runs even if the start has spent it.
+        // Stop when the caller has used up its share of the batch's work, but always run the first command. The
+        // overhead of the sequence itself may have used the rest of the share, and it would then make no progress.
         while (results.Count < Commands.Length && (results.Count == 0 || state.BatchBudget.HasRoom))
         {
             results.Add(state.Run(Commands[results.Count] with { Caller = Caller }));

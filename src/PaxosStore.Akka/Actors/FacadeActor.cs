@@ -117,7 +117,8 @@ internal sealed class FacadeActor : ReceiveActor
             return;
         }
 
-        // The subscriber's next request waits for the watch, so that the subscription reports its changes.
+        // Hold back the subscriber's next request until the watch has started. Otherwise a Put that follows Subscribe
+        // could be applied first, and the subscriber would miss that change.
         var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         started.Task.PipeTo(Self, success: () => new Completed(subscriber, Reply: null));
         var props = Props.Create<SubscriptionActor>(_store, _settings, request, subscriber, started);

@@ -10,7 +10,7 @@ internal sealed class FacadeSettings(Config config)
 {
     private const string FrameSizePath = "akka.remote.dot-netty.tcp.maximum-frame-size";
 
-    // Room for Akka.Remote's envelope, which holds two actor paths.
+    // The space reserved for Akka.Remote's envelope, which holds two actor paths.
     private const int EnvelopeBytes = 2048;
 
     private readonly long _maxFrameBytes = config.GetByteSize(FrameSizePath, null) ?? long.MaxValue;

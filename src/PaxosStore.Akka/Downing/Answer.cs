@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace PaxosStore.AkkaNet.Downing;
 
-/// <summary>What a node tells a roll call about the other nodes. It repeats its answer until the call ends.</summary>
+/// <summary>A node's report of which other nodes it can reach. The node repeats it until the roll call ends.</summary>
 /// <param name="Node">The node that answers.</param>
 /// <param name="Sequence">A number that changes with each repetition, and so shows that the node is alive.</param>
 /// <param name="Reached">The nodes that it can reach.</param>

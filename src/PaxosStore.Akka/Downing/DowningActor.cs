@@ -53,7 +53,8 @@ internal sealed class DowningActor : ReceiveActor, IWithTimers, IDisposable
         }
         catch (Exception e)
         {
-            // A restart would make the participant forget what it has read.
+            // Log the error and try again at the next tick. Throwing would restart the actor with a new Participant,
+            // which would have lost the last roster and the times since which nodes are unreachable.
             if (!_isFailing)
             {
                 _log.Warning("This node downs nobody until it can use {0} in the store. {1}", _store.Key, e.Message);
@@ -85,7 +86,9 @@ internal sealed class DowningActor : ReceiveActor, IWithTimers, IDisposable
         }
     }
 
-    // Akka removes an exiting member without a decision. The others vouch for it while it hands over its work.
+    // Returns whether a member counts in downing decisions. Akka removes an exiting member without downing, so that
+    // member takes no part itself. The others still report it while they reach it, or it could be downed while it hands
+    // over its singletons and shards.
     private bool IsActive(Member member, ClusterEvent.CurrentClusterState state) =>
         member.Status switch
         {
@@ -94,7 +97,8 @@ internal sealed class DowningActor : ReceiveActor, IWithTimers, IDisposable
             _ => true,
         };
 
-    // Gossip marks a member as unreachable if any node misses it. This node's own heartbeats tell which links work.
+    // Gossip marks a member as unreachable if any node misses its heartbeats. If only the link between A and B fails, C
+    // would thus report both as unreachable. So trust this node's own failure detector where it monitors the member.
     private bool IsReachable(Member member, ClusterEvent.CurrentClusterState state) =>
         !state.Unreachable.Contains(member)
         || (

@@ -2,7 +2,9 @@ namespace PaxosStore.AkkaNet.Downing;
 
 /// <summary>
 /// One node's part in downing, without clock or I/O. The downing actor and the simulation call <see cref="Step"/> after
-/// each read of the store, and carry out the result.
+/// each read of the store, and carry out the result. A node that is new, or has lost contact with another, opens a roll
+/// call and becomes its caller. The others answer through the store with the nodes that they reach, and the caller
+/// records the survivors in the roster.
 /// </summary>
 internal sealed class Participant(string self, DowningSettings settings)
 {
@@ -28,7 +30,9 @@ internal sealed class Participant(string self, DowningSettings settings)
         IReadOnlyList<Answer> answers
     )
     {
-        // A node that is out keeps its last roster, so every later step gives the same result.
+        // Return before Observe replaces _roster. Excludes also compares the two rosters, to catch a node that was
+        // downed so long ago that the roster no longer lists it. With the new roster in _roster, the next step would
+        // miss that, and the node would carry on.
         if (roster.Excludes(self, _roster))
         {
             return new Plan { Down = [self] };
@@ -60,7 +64,8 @@ internal sealed class Participant(string self, DowningSettings settings)
         return isNew || !answer.Lost.IsEmpty ? plan with { Roster = roster.OpenRollCall(self) } : plan;
     }
 
-    // Time in which the node was paused or had no store counts for nothing: the others may have had the same trouble.
+    // Restarts the timeouts after this node was paused or could not reach the store. After an outage of the store, a
+    // caller would otherwise find its roll call overdue at once, and decide before the others could answer.
     private void Observe(TimeSpan now, Roster roster)
     {
         var wasInterrupted = now - _lastStep > DowningSettings.MaxGap;
@@ -81,7 +86,8 @@ internal sealed class Participant(string self, DowningSettings settings)
 
     private Answer CreateAnswer(TimeSpan now, IReadOnlyDictionary<string, bool> members, Roster roster)
     {
-        // A survivor that is no member here counts as unreachable. It has left, or it is in another cluster.
+        // A node that the roster lists as a survivor, but that is not in this node's Akka cluster, counts as
+        // unreachable. It has either left, or belongs to a second cluster: a split brain that a roll call must resolve.
         var others = members.Keys.Union(roster.Survivors).Except([self, .. roster.Downed]).ToLookup(IsReachable);
         foreach (var node in _unreachableSince.Keys.Except(others[false]).ToArray())
         {
@@ -101,7 +107,8 @@ internal sealed class Participant(string self, DowningSettings settings)
         bool IsLost(string node) => now - _unreachableSince[node] >= settings.StableAfter;
     }
 
-    // A node may crash after it has answered. Its answer counts only while the caller sees it change.
+    // Returns the answers whose sequence number has changed recently. An answer stays in the store after its node has
+    // crashed, so counting every answer could make a dead side win and down the live one.
     private List<Answer> Fresh(TimeSpan now, IReadOnlyList<Answer> answers)
     {
         var fresh = new List<Answer>();

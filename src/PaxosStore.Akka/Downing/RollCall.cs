@@ -1,12 +1,17 @@
 namespace PaxosStore.AkkaNet.Downing;
 
-/// <summary>The downing decision: a pure function from a roster and the answers to the next roster.</summary>
+/// <summary>
+/// The downing decision: a pure function from a roster and the answers to the next roster. The roster lists the
+/// survivors of the last decision. The caller is the node that opened this roll call, and each answer tells which nodes
+/// its sender can reach.
+/// </summary>
 internal sealed class RollCall
 {
     private readonly Roster _roster;
     private readonly string _caller;
 
-    // The answers of the candidates. The caller's comes first, so that its side wins a tie.
+    // The answers of the candidates, which are the nodes that may survive. The caller's comes first, so that its side
+    // wins a tie.
     private readonly Answer[] _answers;
 
     // The answers of nodes that no survivor knows: they have just joined, or belong to a second cluster.
@@ -23,7 +28,9 @@ internal sealed class RollCall
         _caller = answers[0].Node;
         _hasSurvivorAnswered = ofSurvivors.Length > 0;
 
-        // If no survivor answers, the cluster has died or has no store, and any node may succeed it.
+        // Only the nodes that a previous survivor knows are candidates, so that a second cluster cannot outvote the
+        // running one. If no survivor answers, they have all died or lost the store. Then every node is a candidate, or
+        // a cluster could never start again after a full restart.
         var known = NodesOf(_hasSurvivorAnswered ? ofSurvivors : answers);
         _answers = [.. answers.Where(answer => known.Contains(answer.Node))];
         _strangers = [.. answers.Where(answer => !known.Contains(answer.Node))];
@@ -52,15 +59,16 @@ internal sealed class RollCall
             return null;
         }
 
-        // A caller that is still unknown after the whole call has joined through a node that the survivors never heard
-        // from again. They would ignore its gossip forever.
+        // Down the caller too unless it survives. If no survivor knows it by the end of the roll call, it joined
+        // through a node that was cut off before it could tell the others. They would ignore its gossip forever.
         return _roster.CloseRollCall(survivors, [.. decided.Append(_caller).Except(survivors)]);
     }
 
     private void FindConflicts()
     {
-        // Nodes notice a partition at different times. Once one has lost a node, the suspicions of the others complete
-        // the picture. A suspicion that its target does not return may be a short pause, so it does not count.
+        // An unreachable node is first "suspected", and "lost" after stable-after. Nodes notice a partition at
+        // different times, so once any node is lost, suspicions count as broken links too. The exception: if A suspects
+        // B but B still reaches A, B may only have paused briefly, and must not be downed for that.
         var isAnyLost = _answers.Any(answer => !answer.Lost.IsEmpty);
         var reached = _answers.ToDictionary(answer => answer.Node, answer => answer.Reached.ToHashSet());
         foreach (var answer in _answers)
@@ -76,7 +84,8 @@ internal sealed class RollCall
         }
     }
 
-    // Finding the largest such set is NP-hard. This greedy search is exact if the network has split into sides.
+    // Returns a set of nodes that includes the given one and has no conflicts. Finding the largest such set is NP-hard,
+    // but this greedy search is exact if the network has split into separate sides.
     private HashSet<string> SideOf(Answer first)
     {
         var side = new List<Answer> { first };
@@ -88,7 +97,8 @@ internal sealed class RollCall
             }
         }
 
-        // A node that cannot reach the store does not answer. It stays, because the others vouch for it.
+        // Include the nodes that did not answer, if the side knows them and has no conflict with them. Otherwise a
+        // healthy node would be downed only because it cannot reach the store.
         return [.. NodesOf(side).Where(node => _conflicts.ContainsKey(node) && Fits(node))];
 
         bool Fits(string node) => !side.Exists(answer => _conflicts[node].Contains(answer.Node));

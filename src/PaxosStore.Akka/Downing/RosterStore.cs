@@ -23,7 +23,8 @@ internal sealed class RosterStore(IPaxosStoreClient client, string prefix)
             return new Reading(Roster.Empty, [], Condition.Missing(Key));
         }
 
-        // The condition compares the value, because revisions repeat after a restore.
+        // The condition compares the value and not the revision. After a restore, a different roster could have the
+        // same revision, and a decision based on the old roster would overwrite it.
         var answers = withAnswers ? ranges[1].Entries : [];
         return new Reading(
             Parse(stored, DowningJson.Default.Roster),

@@ -27,6 +27,7 @@ internal readonly record struct Head(long SequenceNr, Guid WriterId, long Versio
 
     public Bytes ToBytes() => $"{SequenceNr} {WriterId} {Version}";
 
-    // The condition compares the value, because a store that is created anew repeats revisions.
+    // Compare the value and not the revision. A recreated store counts its revisions from 1 again, so another writer's
+    // head could have the revision that this writer remembers.
     public Condition IsStoredAt(string key) => Version == 0 ? Condition.Missing(key) : Condition.Value(key, ToBytes());
 }

@@ -67,7 +67,8 @@ internal sealed partial class StreamKeys(string prefix, string persistenceId)
     [GeneratedRegex("/(?<number>[0-9]{19})(-(?<number>[0-9]+))+$")]
     private static partial Regex Numbers();
 
-    // A dot sorts after the hyphen that follows each sequence number.
+    // Each key has a hyphen after its sequence number. A dot sorts right after a hyphen, so the exclusive end "{to}."
+    // includes all keys with the number "to".
     private KeyRange Between(string folder, long from, long to) =>
         new($"{_prefix}{folder}/{Math.Max(from, 0):D19}", $"{_prefix}{folder}/{Math.Max(to, 0):D19}.");
 }

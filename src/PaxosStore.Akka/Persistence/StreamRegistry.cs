@@ -16,12 +16,14 @@ namespace PaxosStore.AkkaNet.Persistence;
 /// </remarks>
 internal sealed class StreamRegistry(IPaxosStoreClient client, string prefix)
 {
-    // The table is weak, because an actor's last requests may still run after the actor has stopped.
+    // A session lives until its actor reference is garbage collected. Removing it when the actor stops would be too
+    // early: the actor's last requests may still be queued, and need the session to detect a second writer.
     private readonly ConditionalWeakTable<IActorRef, ConcurrentDictionary<string, StreamSession>> _sessions = [];
     private readonly Dictionary<string, Task> _lastRequests = [];
 
     public StreamSession SessionOf(IActorRef? actor, string persistenceId) =>
-        // A remote actor, behind Akka's journal proxy, has many references. It gets a new session for each request.
+        // The table compares actor references by identity. A remote actor, behind Akka's journal proxy, can arrive with
+        // a different reference object each time, so it gets a new session for each request.
         actor is IActorRefScope { IsLocal: true }
             ? _sessions.GetOrCreateValue(actor).GetOrAdd(persistenceId, NewSession)
             : NewSession(persistenceId);

@@ -92,14 +92,17 @@ internal sealed class Writer
                 return;
             }
 
-            // An actor lives on after a snapshot whose outcome was unknown. If that snapshot was stored, the head is
-            // newer than expected, but this writer is still the only one.
+            // The head differs, which usually means a second writer. But an actor keeps running after a snapshot save
+            // has timed out, and that save may have been applied. If the newer head has this writer's ID, adopt it and
+            // try again.
             var stored = Head.From(result.Results[0]);
             _head = stored.WriterId == _id && stored.Version > _head.Version ? stored : throw Stale(stored);
         }
     }
 
-    // A recovery reads the snapshot before the head, so the head does not reveal a snapshot that came in between.
+    // A recovery loads the snapshot first and reads the head later. If another writer saves a snapshot in between, the
+    // head matches although this actor never saw that snapshot. So check the snapshots too, until this writer has
+    // stored a head of its own.
     private Condition[] Conditions() =>
         _head.WriterId == _id ? [_head.IsStoredAt(_keys.Head)] : [_head.IsStoredAt(_keys.Head), HasNoNewerSnapshot];
 

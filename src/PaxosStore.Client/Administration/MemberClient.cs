@@ -119,7 +119,7 @@ public sealed class MemberClient
             return added;
         }
 
-        // etcd does not know the field, and has added a learner.
+        // The server is etcd, which ignored IsReplica and added an ordinary learner. Remove that learner again.
         await RemoveAsync(added.Id, CancellationToken.None).ConfigureAwait(false);
         throw new PaxosStoreException(
             StoreError.FailedPrecondition,

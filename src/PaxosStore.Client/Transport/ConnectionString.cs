@@ -53,7 +53,7 @@ internal static class ConnectionString
     private static List<string> SplitEndpoints(string text) =>
         [.. text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)];
 
-    // TimeSpan reads a bare number as days.
+    // Require a colon, because TimeSpan would read "15" as 15 days.
     private static TimeSpan ParseDuration(string text) =>
         text.Contains(':', StringComparison.Ordinal)
         && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var duration)

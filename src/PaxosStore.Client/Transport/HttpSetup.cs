@@ -9,7 +9,7 @@ namespace PaxosStore.Client.Transport;
 /// <summary>Turns the client's options into addresses and an HTTP client.</summary>
 internal static class HttpSetup
 {
-    // Long enough for one lost packet, which TCP sends again after a second.
+    // The minimum time to connect. It allows for one lost SYN packet, which TCP sends again after a second.
     private static readonly TimeSpan MinTcpTimeout = TimeSpan.FromSeconds(2);
 
     internal static Uri[] ParseEndpoints(PaxosStoreClientOptions options)

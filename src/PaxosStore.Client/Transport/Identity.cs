@@ -69,7 +69,8 @@ internal sealed class Identity
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
-            // As a failed attempt, the error keeps the outcome of the request's earlier attempts.
+            // Throw an RpcException, so that the retry loop treats this as a failed attempt. Any other exception would
+            // bypass the loop, and the caller would not learn that an earlier attempt may have been applied.
             throw new RpcException(new Status(StatusCode.Unauthenticated, $"PasswordProvider failed: {e.Message}"));
         }
     }

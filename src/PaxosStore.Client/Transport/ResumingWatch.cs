@@ -18,7 +18,9 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
     private AsyncDuplexStreamingCall<Wire.WatchRequest, Wire.WatchResponse>? _call;
     private long _nextRevision = request.FromRevision;
 
-    // The store has reported this revision and incarnation. The start revision is no proof: it can be in the future.
+    // The highest revision that the store has reported, and its incarnation: an ID that changes when the store is
+    // restored or recreated. A reconnect compares both to detect that. _nextRevision would not do, because a watch may
+    // start at a future revision.
     private long _reachedRevision;
     private string? _incarnation;
 
@@ -103,7 +105,8 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
         options.Headers!.RequireLeader();
         options.Headers!.Add(IncarnationHeader, "true");
 
-        // The attempt's time limit covers only the first reply.
+        // Pass only the headers. The attempt's cancellation token limits the wait for the first reply, and must not end
+        // the long-lived stream.
         _call = member.Watch.Watch(new CallOptions(options.Headers));
         var create = ToWire.Watch(request with { FromRevision = _nextRevision });
         var reply = await _call.ExchangeAsync(create, options.CancellationToken).ConfigureAwait(false);
@@ -130,7 +133,8 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
         return new WatchBatch(_nextRevision - 1, []);
     }
 
-    // etcd reports no incarnation, so only its revision shows a new store. A member may merely lag, though.
+    // etcd sends no incarnation header, so the only sign of a restored or recreated store is a revision that has gone
+    // back. A lagging member reports a lower revision too, so confirm it with a linearizable read.
     private async Task<bool> HasGoneBackAsync(Endpoint member, long memberRevision, CallOptions options)
     {
         if (memberRevision >= _reachedRevision)
@@ -176,7 +180,8 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
             return null;
         }
 
-        // While a watch on etcd catches up, the header's revision is ahead of the events.
+        // While a watch on etcd catches up, the header's revision is ahead of the events. Resuming from the header
+        // would skip the events in between, so use it only for a reply without events.
         var revision = reply.Events.Count > 0 ? reply.Events[^1].Kv.ModRevision : reply.Header.Revision;
         _nextRevision = Math.Max(_nextRevision, revision + 1);
         _reachedRevision = Math.Max(_reachedRevision, revision);

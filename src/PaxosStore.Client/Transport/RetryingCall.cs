@@ -16,7 +16,8 @@ internal sealed class RetryingCall<T>(
     private const int BackoffStepMilliseconds = 20;
     private const int MaxBackoffMilliseconds = 300;
 
-    // The members must carry and store every copy of a large request, so an early retry only delays the answer.
+    // A large request gets a longer attempt timeout. The members replicate and store each retry in full, so retrying a
+    // request that is merely slow would make it slower.
     private const int BytesPerExtraSecond = 2 << 20;
 
     private TimeSpan _attemptTimeout =
@@ -68,15 +69,15 @@ internal sealed class RetryingCall<T>(
             {
                 connection.FailOver(member);
 
-                // An attempt that its caller ended says nothing about the member.
+                // If the caller canceled the attempt, the member may be healthy, so do not log or count an outage.
                 if (!cancellationToken.IsCancellationRequested)
                 {
                     connection.OnUnavailable(member, failure);
                 }
             }
 
-            // The previous error is more useful if the deadline canceled this attempt, or if it came from a member
-            // that runs while this one is down.
+            // Keep the more useful error. If one member answered "no leader", the caller should see that, and not that
+            // the next member was down or that the deadline cut the last attempt short.
             var hidesCause =
                 failure.IsConnectionFailure
                 && failureToReport is { Error: StoreError.Unavailable, IsConnectionFailure: false };

@@ -31,7 +31,10 @@ public sealed record ApiSettings(string ConsulRoot, bool ClosesConsul = false, b
     /// <summary>Gets the length of <see cref="ConsulRoot"/> in bytes.</summary>
     internal int RootBytes => Encoding.UTF8.GetByteCount(ConsulRoot);
 
-    /// <summary>Returns whether a root is empty, or ends with a slash and so contains none of its siblings.</summary>
+    /// <summary>
+    /// Returns whether a root is empty or ends with a slash. Without the slash, the root <c>consul</c> would also
+    /// expose the keys under <c>consul-backup/</c>.
+    /// </summary>
     public static bool IsValidRoot(string root) => root is "" or ({ Length: <= MaxRootLength } and [.., '/']);
 
     /// <summary>See <see cref="AuthState.IsOpen"/>.</summary>

@@ -3,7 +3,8 @@ using PaxosStore.Kv.Mvcc;
 
 namespace PaxosStore.Kv.Auth;
 
-// Each change updates the size, the checksum and the indexes for its own records only.
+// Each change adjusts the size, the checksum and the indexes by the records that it touches. Recomputing them would
+// make every sign-in as expensive as a scan of all users, roles and tokens.
 public sealed partial record AuthState
 {
     /// <summary>The memory of one token.</summary>
@@ -23,7 +24,10 @@ public sealed partial record AuthState
     /// <summary>The quota cost of all users and roles.</summary>
     internal long Bytes { get; private init; }
 
-    /// <summary>The work of this member's changes, in units. Only its differences are equal on all members.</summary>
+    /// <summary>
+    /// Counts the work of all changes, for the work limit of a batch. The total depends on when this member loaded the
+    /// state, so a command may only use the difference between two readings.
+    /// </summary>
     internal long Work { get; init; }
 
     /// <summary>Gets whether the auth state was never used, in which case snapshots and checksums omit it.</summary>
@@ -107,7 +111,8 @@ public sealed partial record AuthState
 
     internal AuthState With(AuthUser user)
     {
-        // The users of a role share the string of its name.
+        // Reuse the strings that the state already holds, so that 10,000 users of one role do not keep 10,000 copies of
+        // its name.
         var roles = ImmutableArray.CreateRange(user.Roles, role => Roles.GetValueOrDefault(role)?.Name ?? role);
         var before = Users.GetValueOrDefault(user.Name);
         user = user with { Name = before?.Name ?? user.Name, Roles = roles };

@@ -17,7 +17,8 @@ public sealed partial record AuthState
     /// <summary>The user of Consul's anonymous token, which stands for every client that sends no token.</summary>
     public const string Anonymous = "consul-00000000-0000-0000-0000-000000000002";
 
-    // The permission keys of the catalog start with their AclResource. These ranges hold all but AclResource.Acl.
+    // The first byte of a catalog permission key is its AclResource, from 1 to 8. These ranges leave out 7,
+    // AclResource.Acl, because a caller who may write ACLs can create a token with the root role.
     private static readonly KeyRange[] CatalogWithoutAcls =
     [
         new(new byte[] { 1 }, new byte[] { 7 }) { Space = KeySpace.Catalog },
@@ -52,7 +53,8 @@ public sealed partial record AuthState
     internal AuthTokens Tokens { get; private init; } = AuthTokens.None;
 
     /// <summary>
-    /// The keys under Consul's root and the catalog without its ACLs, which could create a root user.
+    /// The permissions of a caller without credentials while the Consul API is open: the keys under Consul's root, and
+    /// the catalog except for its ACLs.
     /// </summary>
     internal AuthRole ConsulGuest { get; private init; }
 
@@ -80,8 +82,8 @@ public sealed partial record AuthState
             : null;
 
     /// <summary>
-    /// Checks that the caller exists, and that its credentials were verified after their last change. Other changes
-    /// outdate no caller, because each check uses the present permissions.
+    /// Checks that the caller exists, and that its credentials were verified after their last change. A change of roles
+    /// needs no new sign-in, because each check uses the current permissions.
     /// </summary>
     public KvErrorCode CheckUser(Caller? caller)
     {

@@ -47,7 +47,7 @@ internal sealed class AuthTokens
     /// <summary>The earliest deadline, or null if there is no token.</summary>
     public TimeSpan? NextDeadline => _byDeadline.IsEmpty ? null : _byDeadline.Min.Deadline;
 
-    /// <summary>The token that a full table gives up: the first to expire of the user who has the most.</summary>
+    /// <summary>The token that a full table evicts: the first to expire of the user who has the most.</summary>
     public string Victim => _byUser.Victim;
 
     public AuthToken? Find(string id) => _byId.GetValueOrDefault(id);

@@ -2,13 +2,19 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Auth;
 
-/// <summary>How a client became its user. It decides under which name the client takes turns.</summary>
+/// <summary>
+/// How a client authenticated. It decides whether fair queues and tables count the client by its user or by its
+/// address.
+/// </summary>
 public enum CallerKind : byte
 {
     /// <summary>With credentials that an administrator has issued.</summary>
     User = 0,
 
-    /// <summary>With the token of a login. One JWT gets any number of those, each with a user of its own.</summary>
+    /// <summary>
+    /// With a token from a Consul login. Each login creates a user, so a client that was counted by its user could get
+    /// any number of shares from one JWT.
+    /// </summary>
     Login = 1,
 
     /// <summary>Without credentials, through the default token of a member or an agent.</summary>
@@ -50,14 +56,15 @@ public readonly record struct Caller(string User, long AuthRevision)
     /// </summary>
     public static Caller Guest(ClientApi api) => new($"guest of {api}", 0) { GuestOf = api };
 
-    /// <summary>Returns the name under which a client at an address takes turns and fills shared tables.</summary>
+    /// <summary>Returns the name by which fair queues and tables count a client at an address.</summary>
     public string GetNameAt(string address) =>
         IsAnonymous ? address
         : Kind == CallerKind.Login ? $"login at {address}"
         : User;
 
     /// <summary>
-    /// Puts this user's name on a client. <see cref="Member"/> and guests have none, so the client keeps its own.
+    /// Returns the author of a change with this caller's user name. <see cref="Member"/> and guests have no user, so
+    /// they leave the author unchanged.
     /// </summary>
     public Author Sign(Author client)
     {

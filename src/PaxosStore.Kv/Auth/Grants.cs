@@ -119,7 +119,10 @@ internal readonly struct GrantUnion(
     Grants? other
 )
 {
-    /// <summary>As in etcd, an empty range is allowed if the union has it inside, with start and end swapped.</summary>
+    /// <summary>
+    /// Returns whether the whole range is allowed. As in etcd, a range whose end is not after its start is allowed if
+    /// the grants enclose both bounds.
+    /// </summary>
     public bool Allows(Access access, in KeyRange range)
     {
         var (start, end) = GetBounds(range);
@@ -147,8 +150,9 @@ internal readonly struct GrantUnion(
         );
 
     /// <summary>
-    /// It copies no key, and compares a key only with grants, which an administrator sets. Otherwise a renewal of a few
-    /// bytes would cost every member as much as the longest key of its lease.
+    /// Returns whether the grants cover all keys between two bounds. It copies no key, and compares a key only with
+    /// grants, whose length an administrator controls. Each renewal of a lease checks the lease's keys here, so a copy
+    /// would let a request of a few bytes make every member copy the longest key.
     /// </summary>
     private bool Covers(Access access, SpacedKey from, SpacedKey to, bool mayStartAtFrom, bool includesTo)
     {
@@ -162,7 +166,8 @@ internal readonly struct GrantUnion(
             var reached = FindEnd(needed, from, mayStartAtFrom);
             while (includesTo ? to.CompareWith(reached) >= 0 : to.CompareWith(reached) > 0)
             {
-                // Another role may go on where this one ends.
+                // The grants found so far end inside the range, but another role may cover the rest: one role with [a,
+                // m) and another with [m, z) together allow [a, z).
                 var next =
                     from.CompareWith(reached) > 0 ? [] : FindEnd(needed, SpacedKey.Of(reached), isInclusive: true);
                 if (ByteOrder.Instance.Compare(next, reached) <= 0)

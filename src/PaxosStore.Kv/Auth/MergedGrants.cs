@@ -11,7 +11,7 @@ internal sealed class MergedGrants
     /// <summary>The number of roles up to which a check asks each one.</summary>
     public const int MaxUnmergedRoles = 8;
 
-    // 16 bytes each.
+    // An interval takes 16 bytes, so the cache holds about 4 MiB.
     private const int MaxIntervals = 1 << 18;
     private const int IntervalsPerEntry = 16;
 
@@ -28,7 +28,8 @@ internal sealed class MergedGrants
         merged = Grants.Of([.. user.Roles.Where(roles.ContainsKey).Select(role => roles[role].Grants)]);
         cache = cache.Intervals > MaxIntervals ? Cache.Empty : cache;
 
-        // An entry keeps its user, whose list of roles may be all that is left of it.
+        // Count the user's list of roles too. After the user is changed or deleted, this cache entry still keeps the
+        // old record in memory.
         var intervals = cache.Intervals + merged.Count + user.Roles.Length + IntervalsPerEntry;
         Volatile.Write(ref _cache, new Cache(cache.ByUser.Add(user, merged), intervals));
         return merged;

@@ -64,7 +64,7 @@ public sealed record AclAuthMethodDeleteCommand(string Name) : AclCommand
     /// <summary>The rules and tokens that one command deletes.</summary>
     internal const int MaxRecords = 100;
 
-    /// <summary>A full store needs the command.</summary>
+    /// <summary>The command may use the quota's reserve, so that it also works in a full store.</summary>
     internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
     internal static AclAuthMethodDeleteCommand Read(ref ByteReader reader) => new(reader.Text());
@@ -73,7 +73,8 @@ public sealed record AclAuthMethodDeleteCommand(string Name) : AclCommand
 
     internal override KvErrorCode Change(AclEdit acl)
     {
-        // No login succeeds without rules, so the tokens run out.
+        // Each round deletes rules as well as tokens. A login needs a rule, so once the rules are gone no new tokens
+        // arrive, and the sender's repeats come to an end.
         var rules = acl.FindLinked(Name, CatalogKeys.BindingRules, AclBindingRule.Read, MaxRecords);
         var tokens = acl.FindLinked(Name, CatalogKeys.Tokens, AclToken.Read, MaxRecords);
         rules.ForEach(rule => acl.Replace(rule, after: null));

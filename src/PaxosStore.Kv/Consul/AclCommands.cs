@@ -154,7 +154,10 @@ public sealed record AclDeleteCommand(bool IsToken, string Id) : AclCommand
 {
     internal const byte Tag = 35;
 
-    /// <summary>The end of a deny rule can make roles larger.</summary>
+    /// <summary>
+    /// A delete can add data: without a deny rule, a role may get more permissions. So the command is not exempt from
+    /// the quota, but it may use the reserve of a full store.
+    /// </summary>
     internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
     internal static AclDeleteCommand Read(ref ByteReader reader) => new(reader.Flag(), reader.Text());

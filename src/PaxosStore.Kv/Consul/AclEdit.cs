@@ -14,7 +14,7 @@ internal sealed class AclEdit
 {
     private const long RuleBytes = 256;
 
-    // A command adds at most one token, so expired tokens cannot pile up.
+    // Bounds the cleanup in one command. A command adds at most one token, so expired tokens still cannot pile up.
     private const int MaxExpiriesPerCommand = 100;
 
     private readonly CatalogEdit _edit;
@@ -139,7 +139,9 @@ internal sealed class AclEdit
             return;
         }
 
-        // Only the tokens know all their users: an operator may have revoked the store role of a profile.
+        // The ACL role has gained or lost the management policy, so the users of its tokens gain or lose root. Scan the
+        // tokens instead of asking who has the derived store role: an operator may have revoked that role from a user,
+        // who would then be missed and stay root.
         var tokens = _edit.All(Of(Tokens), AclToken.Read);
         foreach (var token in tokens.Where(token => token.RoleIds().Any(other => CatalogEdit.IsSame(other, id))))
         {
@@ -235,7 +237,10 @@ internal sealed class AclEdit
 
     private bool IsManagement(AclProfile profile) => PoliciesOf(profile).Contains(AclPolicy.Management.Id);
 
-    /// <summary>Counts the work at once, because a rejected command never commits.</summary>
+    /// <summary>
+    /// Stages new users and roles, and counts their work at once. If the commit counted it, a command that is rejected
+    /// at its end would have used the members' time for free.
+    /// </summary>
     private void Change(AuthState next)
     {
         _edit.State.Budget.Record(next.Work - _auth.Work);
@@ -303,7 +308,8 @@ internal sealed class AclEdit
         var rules = all.Select(UnderRoot).ToList();
         defaults = isNamed ? [] : [.. defaults.Select(UnderRoot)];
 
-        // The size of the old role is credited, so the budget limits only the growth.
+        // Raise the work limit by the size of the old role, so that only growth counts. Otherwise roles that grew over
+        // many commands could become too large for any single command to update.
         var budget = _edit.State.Budget;
         var old = _auth.Roles.GetValueOrDefault(profile.Name);
         budget.AllowChange(old?.Permissions.Sum(permission => RuleBytes + permission.Range.Start.Length) ?? 0);

@@ -9,9 +9,10 @@ namespace PaxosStore.Kv.Consul;
 /// policy costs the same for any number of them.
 /// </summary>
 /// <remarks>
-/// Each host or service may have an identity of its own. Its token has two profiles: a shared one whose identities have
-/// no names, and a named one whose role holds only the <see cref="WriteRules"/>. The union of the roles is right,
-/// because only a denial of exactly the same name overrides an exact rule.
+/// Suppose that 10,000 services each have a token with the same policies and a service identity of their own. With one
+/// profile per token, the store would hold 10,000 copies of the policies' rules. So such a token has two profiles: a
+/// shared one whose identities have no names, and a named one whose role holds only the <see cref="WriteRules"/>. The
+/// union of both roles grants the same access, because only a denial of exactly the same name overrides an exact rule.
 /// </remarks>
 /// <param name="Policies">The policy IDs, in order.</param>
 /// <param name="Grants">The ACL roles and identities, in order.</param>

@@ -78,7 +78,8 @@ public readonly record struct AclRule(AclResource Resource, string Name, bool Is
             var defaultAccess = others.AdvanceTo(start);
             var access = ownAccess ?? defaultAccess ?? Access.None;
 
-            // Backups and etcd clients interpret an end of one zero byte as unbounded.
+            // Backups and etcd clients interpret an end of one zero byte as unbounded. That would grant every key. Such
+            // a segment holds only the empty key, so store it as a single key.
             var range = end is [_, 0]
                 ? KeyRange.SingleKey(start.AsMemory(1))
                 : new KeyRange(start.AsMemory(1), end.AsMemory(1));

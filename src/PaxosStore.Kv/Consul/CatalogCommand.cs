@@ -92,7 +92,8 @@ public sealed record CatalogRegisterCommand(
 
     internal override bool IsAllowed(CatalogRights rights)
     {
-        // For agent requests, the server chooses the node and creates it with its first service or check.
+        // In a request to the agent API, the server chooses the node and creates it with its first service or check.
+        // The client only asked to register those, so it needs no permission for the node.
         var createsNodeImplicitly =
             KeepsStatus && KeepsNode && rights.Rename(Node) && (Service is not null || !Checks.IsEmpty);
         return (createsNodeImplicitly || rights.Put(Node, KeepsNode))
@@ -248,7 +249,8 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
             return new RefusedResult(quota.Error);
         }
 
-        // Once the reserve is used up, the check keeps its old output, so that a renewal writes nothing.
+        // This command is exempt from the quota, so ever-changing outputs could grow a full store without limit. Once
+        // the quota's reserve is used up, the check keeps its old output, and a renewal only restarts its TTL.
         var output = quota.HasReserve ? Output : check.Output;
         edit.Put(check with { Status = Status, Output = output });
         return new DoneResult();

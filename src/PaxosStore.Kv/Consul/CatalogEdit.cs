@@ -19,7 +19,8 @@ internal sealed class CatalogEdit
     private const int MinCachedBytes = 256;
     private const int CacheBytes = 512 << 10;
 
-    // A decoded string is an object, and a reply keeps it.
+    // The work units for each string of a decoded record. Even an empty tag takes memory once it is decoded, so the
+    // stored bytes alone would underestimate a record with many short strings.
     private const int UnitsPerText = 2;
 
     // The staged deadlines by lease ID. Null removes the lease.
@@ -137,7 +138,10 @@ internal sealed class CatalogEdit
             .FirstOrDefault(other => !IsSame(other.Name, node.Name));
     }
 
-    /// <summary>As in Consul, a node with a live agent keeps its name from a node with another ID.</summary>
+    /// <summary>
+    /// Returns whether the name belongs to a node with another ID and a live agent. As in Consul, a registration cannot
+    /// take such a name.
+    /// </summary>
     public bool IsNameReserved(CatalogNode node) =>
         node.Id.Length > 0
         && Node(node.Name) is { } holder
@@ -495,7 +499,8 @@ internal sealed class CatalogEdit
             return;
         }
 
-        // Expiry cannot be refused, so the record must not grow in a full store.
+        // The "TTL expired" text makes the record larger, and the quota cannot refuse an expiry. So once the quota's
+        // reserve is used up, the check keeps its old output.
         var output =
             !State.Quota.HasReserve ? check.Output
             : check.Output.Length == 0 ? "TTL expired"
@@ -583,12 +588,15 @@ internal sealed class CatalogEdit
         }
         else if (_state is { Quota.AllowsRewrite: false })
         {
-            // Expiry cannot be refused, and a marker for each service would grow the history without a limit.
+            // A node check affects every service on the node, and normally writes a change marker for each to wake its
+            // blocking queries. This store is full and does not compact, but checks still expire, so those markers
+            // would keep growing the history. Write the one marker that all health queries watch instead.
             Mark(CatalogTopic.AllHealth);
         }
         else if (_markedNodes.Add(CatalogKeys.Of(CatalogKeys.Nodes, check.Node)))
         {
-            // Each node is processed only once. A service that is added later updates its own marker.
+            // A node check affects the health of every service on the node. Scan them once per command, however many of
+            // the node's checks change. A service that the command adds later marks itself.
             foreach (var service in ServicesOf(check.Node))
             {
                 Mark(CatalogTopic.Health(service.Name));
@@ -641,7 +649,8 @@ internal sealed class CatalogEdit
         _budget.ChargeBytes(writer.Written.Length);
         _budget.Record(writer.Items);
 
-        // A restore refuses a longer list, so no command may write one.
+        // A restore refuses a record with a longer list. If a command could write one, every later backup would fail to
+        // restore.
         _isIncomplete |= writer.LongestList > RestoreOffer.MaxItems;
         var content = new KeyContent(writer.Written.ToArray(), lease);
         if (Keys.Has(key, content))
@@ -680,8 +689,9 @@ internal sealed class CatalogEdit
     }
 
     /// <summary>
-    /// A decoded record can be many times its stored size, so the cache is small. It has room for the largest record
-    /// twice, so that decoding it again costs no more than the records that displaced it.
+    /// Caches a decoded record. A decoded record can be many times its stored size, so the cache is small. It always
+    /// fits the largest record twice, so that decoding that record again costs no more than decoding the records that
+    /// evicted it.
     /// </summary>
     private void Cache(byte[] key, ReadOnlyMemory<byte> bytes, object? record)
     {

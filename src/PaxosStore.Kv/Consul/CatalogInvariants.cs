@@ -5,7 +5,9 @@ using static PaxosStore.Kv.Consul.CatalogKeys;
 
 namespace PaxosStore.Kv.Consul;
 
-/// <summary>Checks what <see cref="CatalogEdit"/> maintains and relies on, in data that comes from outside.</summary>
+/// <summary>
+/// Checks that the records of a restore have the indexes and leases that <see cref="CatalogEdit"/> relies on.
+/// </summary>
 internal sealed class CatalogInvariants(MvccReader reader, IReadOnlyDictionary<long, KeyLease> leases)
 {
     private const int NumberedKeyBytes = 10;

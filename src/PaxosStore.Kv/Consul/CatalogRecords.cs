@@ -159,7 +159,9 @@ public sealed record CatalogService(
         }
     }
 
-    /// <summary>An empty list would be a second encoding of a service without ports.</summary>
+    /// <summary>
+    /// Rejects an empty list. A service without ports omits the list, and each record has only one valid encoding.
+    /// </summary>
     private static ImmutableArray<NamedPort> ReadPorts(ref ByteReader reader)
     {
         var ports = reader.List(static (ref reader) => new NamedPort(reader.Text(), reader.Signed()));

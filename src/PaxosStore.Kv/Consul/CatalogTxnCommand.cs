@@ -11,7 +11,10 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
 {
     internal const byte Tag = 32;
 
-    /// <summary>The cascade of a delete also writes, such as the release of a lock.</summary>
+    /// <summary>
+    /// A transaction without puts is exempt. A delete can cause writes, such as the release of a lock, and a full store
+    /// would otherwise refuse the deletes that free space.
+    /// </summary>
     internal override QuotaRule QuotaRule => Ops.Any(op => op.Puts) ? QuotaRule.Limited : QuotaRule.Exempt;
 
     /// <inheritdoc/>

@@ -287,7 +287,8 @@ public sealed class CatalogView(KvView view)
             return mark.ModRevision;
         }
 
-        // A marker is deleted with its last record. Use its tombstone or, after compaction, a bound for that.
+        // The marker of a service or node is deleted with its last record. Returning 0 then would hide the deletion
+        // from a blocking query. Use the revision of the marker's tombstone or, after compaction, an upper bound of it.
         return topic.Subject is null ? 0 : view.LastChange(topic.Range);
     }
 

@@ -78,7 +78,10 @@ public sealed record ConsulKvOp(
         return Verb is ConsulVerb.GetTree or ConsulVerb.DeleteTree ? KeyRange.Prefix(key) : KeyRange.SingleKey(key);
     }
 
-    /// <summary>A write of the value that a key has already changes nothing, so each write compares.</summary>
+    /// <summary>
+    /// Lists one comparison for each write. As in Consul, writing the value that a key already has changes nothing, so
+    /// a write must compare its value with the stored one.
+    /// </summary>
     internal static IEnumerable<ValueComparison> FindValueComparisons(IEnumerable<ConsulKvOp> ops, ApiSettings apis) =>
         from op in ops
         where op.Puts

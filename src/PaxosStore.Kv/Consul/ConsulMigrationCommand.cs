@@ -15,7 +15,8 @@ public sealed record ConsulMigrationCommand(long Index, long MinSessionTtlMs = 0
 {
     internal const byte Tag = 47;
 
-    // No Consul counts so far. Later revisions keep the 14 digits of the RevisionClock.
+    // Far above any real Consul index, and low enough that later revisions keep to 14 digits. Clients written in Lua
+    // print no more digits than that.
     private const long MaxIndex = 10_000_000_000_000;
 
     internal static ConsulMigrationCommand Read(ref ByteReader reader) => new(reader.Signed(), reader.Signed());
@@ -29,7 +30,8 @@ public sealed record ConsulMigrationCommand(long Index, long MinSessionTtlMs = 0
             return new RefusedResult(KvErrorCode.FutureRevision);
         }
 
-        // A backup knows only the revisions at which a key has changed.
+        // Write a marker key at the new revision instead of only raising the counter. A backup derives its revision
+        // from its keys, so it would otherwise lose the jump.
         state.Store.Begin(minRevision: Index + 1);
         state.Store.Put(CatalogTopic.KeyRoot.Key, default, lease: 0, attributes: null);
         if (MinSessionTtlMs > 0)

@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Consul;
 
 /// <summary>
 /// Sets the prefix of the Consul API's keys. Stored keys stay where they are, and ACL rules follow the root. Commands
-/// name keys relative to the root, so each uses the root at its own place in the log.
+/// name keys relative to the root, so each uses the root at its own position in the log.
 /// </summary>
 /// <param name="Root">A root that <see cref="ApiSettings.IsValidRoot"/> accepts.</param>
 public sealed record ConsulRootCommand(string Root) : CatalogCommand
@@ -31,7 +31,8 @@ public sealed record ConsulRootCommand(string Root) : CatalogCommand
             return new DoneResult();
         }
 
-        // A second session could take the same lock under the new root.
+        // Keys do not move with the root. If session A held the lock "leader" under the old root, session B would find
+        // "leader" free under the new root, and both would hold it.
         edit.State.Budget.Record(edit.State.Store.Leases.Table.Count);
         if (edit.State.Store.Leases.Table.Values.Any(HoldsLock))
         {
@@ -46,7 +47,8 @@ public sealed record ConsulRootCommand(string Root) : CatalogCommand
             return new RefusedResult(error);
         }
 
-        // An API that was closed because it shared all keys must not open as a side effect.
+        // With authentication enabled, an empty root closes the Consul API implicitly, because the API then reaches all
+        // keys. Make that explicit, or setting a root would open the API to callers without credentials.
         var closes = auth.Apis.ClosesConsul || !auth.IsOpen(ClientApi.Consul);
         acl?.Commit();
         edit.State.Auth = edit.State.Auth.With(auth.Apis with { ConsulRoot = Root, ClosesConsul = closes });

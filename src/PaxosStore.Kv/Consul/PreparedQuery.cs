@@ -83,7 +83,8 @@ public sealed record QueryPutCommand(PreparedQuery Query, bool IsNew) : CatalogC
         return new DoneResult();
     }
 
-    // Any number of queries may have no name, but only one template may match every name.
+    // Any number of queries may have no name. A template's name is a prefix, so a template without one matches every
+    // lookup, and only one such template may exist.
     private bool IsNameTaken(CatalogEdit edit)
     {
         var hasTemplate = !edit.Keys.IsEmptyUnder(CatalogKeys.Of(CatalogKeys.QueryTemplates, Query.Name));

@@ -6,8 +6,8 @@ namespace PaxosStore.Kv.Consul;
 /// <summary>Creates a session. The state machine generates its ID.</summary>
 /// <param name="Session">The requested session. Its ID is ignored.</param>
 /// <param name="Node">
-/// The node to register if the session's is missing, or null. An implied node ends with its last session, so an earlier
-/// command could not ensure it.
+/// The node to register if the session's node is missing, or null. A separate registration would not do: an
+/// automatically created node is removed with its last session, which could end between the two commands.
 /// </param>
 public sealed record SessionCreateCommand(CatalogSession Session, CatalogNode? Node = null) : CatalogCommand
 {

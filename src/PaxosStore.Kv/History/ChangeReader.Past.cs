@@ -7,7 +7,7 @@ using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.History;
 
-// Reads the revisions that are compacted in the view.
+// This part of the class reads the revisions that compaction has moved from memory to the member's history files.
 public sealed partial class ChangeReader
 {
     /// <summary>Gets how far back the history goes on this member.</summary>
@@ -87,7 +87,8 @@ public sealed partial class ChangeReader
     }
 
     /// <summary>
-    /// The ACL that the event wrote is unknown, so the one before it counts. The parent must still exist.
+    /// Returns whether the caller may see a compacted event. An event stores only the version that it replaced, so a
+    /// znode is checked against its ACL from before the event. The znode's parent must still exist.
     /// </summary>
     private bool MayRead(KeyVersion outline, HistoryBlock block, in PastEvent past)
     {
@@ -103,10 +104,12 @@ public sealed partial class ChangeReader
     /// <summary>Enumerates the compacted versions, and then those that were live at the start of the history.</summary>
     private IEnumerable<StampedEvent> PastVersions(EntryFilter filter)
     {
-        // The version that each key had before the events that have been read.
+        // An event stores the version that it replaced, not the one that it wrote. The loop goes from newest to oldest,
+        // so the version that it remembers here for a key is the one that the key's next older event wrote.
         var older = new Dictionary<byte[], KeyVersion?>(KeyEquality.Instance);
 
-        // The versions of a key end at the first value that the files have lost.
+        // Full history files drop some old values to free space. The listing of a key stops at the first such value,
+        // and this set holds the keys that have stopped.
         var ended = new HashSet<byte[]>(KeyEquality.Instance);
         var wanted = new RevisionRange(Reach.Start, view.CompactRevision);
         if (!filter.IsPrefix && Find(filter.Space!.Value, filter.Name, view.CompactRevision) is { } live)

@@ -25,7 +25,8 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         "the time is ambiguous, because a leader's clock went back: find the revision with 'paxosctl changes', and "
         + "specify that";
 
-    // Consul's libraries mark the keys of a semaphore with these flags. The key that lists its holders has no session.
+    // Consul's libraries mark the keys of a semaphore with these flags. The key that lists the holders has no session,
+    // so without this check a revert would take it for ordinary data and bring back old holders.
     private const ulong SemaphoreFlags = 0xe0f69a2baa414de0;
 
     private readonly bool _isAdmin = view.Auth.CheckAdmin(caller) == KvErrorCode.None;
@@ -55,7 +56,8 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
                 start--;
             }
 
-            // One wrong clock must not hide the revisions before it, so the search does not stop at an old time.
+            // Skip a revision that is too old, but keep searching. Times come from the leaders' wall clocks, so one
+            // leader with a slow clock would otherwise hide all the revisions before its own.
             if (last.ModifiedAtUnixMs >= sinceUnixMs && Summarize(start, end, filter, maxNames: 0) is { } change)
             {
                 yield return change;
@@ -177,7 +179,8 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         var now = new List<EntryState>();
         foreach (var name in names)
         {
-            // A version that the caller may not read must not pass for a missing one.
+            // Skip the entry unless the caller may read both versions. An unreadable old version would look like a
+            // missing one, and the undo would delete the entry instead of restoring it.
             if (reader.MayReadAt(space, name, then) && MayReadAt(space, name, view.Revision))
             {
                 before.AddRange(reader.FindState(filter, name, then));
@@ -242,7 +245,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         var end = view.History.Seek(revision + 1);
         for (var position = view.History.Seek(revision); position < end; position++)
         {
-            // The versions of one key share the array of its bytes.
+            // All versions of a key share one byte array, so comparing references finds a key that changed twice.
             var version = At(position);
             if (seen.Add(version.Key) && Select(version, filter) is { } name)
             {

@@ -62,7 +62,7 @@ internal static class EntryNames
     /// <summary>Returns a name as a path, or null if no znode can have it.</summary>
     public static string? ToPath(ReadOnlyMemory<byte> name)
     {
-        // Invalid UTF-8 becomes the replacement character, which no path may have.
+        // Invalid UTF-8 needs no check of its own: it decodes to U+FFFD, which IsValid rejects.
         var path = Encoding.UTF8.GetString(name.Span);
         return ZnodePaths.IsValid(path) ? path : null;
     }
@@ -80,7 +80,8 @@ internal static class EntryNames
             return ToKey(KeySpace.Znodes, filter.Name) is { } key ? [KeyRange.SingleKey(key)] : [];
         }
 
-        // The first range holds the siblings that continue the last name, and the second all znodes below them.
+        // A znode's key is its path with a zero byte in place of the last slash. So the prefix "/a/b" needs two ranges:
+        // "/a\0b" holds /a/b and /a/bc, and "/a/b" holds their descendants, such as /a/bc/d.
         byte[] below = [(byte)KeySpace.Znodes, ZnodeKeys.Nodes, .. filter.Name.IsEmpty ? "/"u8 : filter.Name.Span];
         if (below[2] != '/' || filter.Name.Span.Contains((byte)0))
         {

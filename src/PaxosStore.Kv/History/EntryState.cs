@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.History;
 /// <summary>A key or a znode at one revision.</summary>
 /// <param name="Name">The key or the path.</param>
 /// <param name="Revision">The revision of its last change.</param>
-/// <param name="Content">What a revert would write.</param>
+/// <param name="Content">The content that a revert would write.</param>
 public sealed record EntryState(ReadOnlyMemory<byte> Name, long Revision, EntryContent Content)
 {
     /// <summary>Gets whether the entry ends with a lease, a session or a TTL. Every lock does.</summary>

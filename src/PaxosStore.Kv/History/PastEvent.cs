@@ -16,7 +16,7 @@ internal struct PastEvent
     public bool IsDelete;
     public bool IsHeartbeat;
 
-    // The replaced version. Its number is 0 if the key was missing.
+    // The fields of the version that this event replaced. _version is 0 if the event created the key.
     private long _version;
     private long _modRevision;
     private long _createRevision;
@@ -42,7 +42,10 @@ internal struct PastEvent
     /// <summary>Overwrites the replaced value with zeros, among the values of the block.</summary>
     public readonly void ClearValue(Span<byte> values) => values.Slice(_valueOffset, _valueLength).Clear();
 
-    /// <summary>Returns the value that a block keeps for an event. Nothing reverts the catalog.</summary>
+    /// <summary>
+    /// Returns the value that a block keeps for an event. Catalog records cannot be reverted, so a block omits their
+    /// values.
+    /// </summary>
     public static StoredValue GetKeptValue(KeyVersion? replaced) =>
         replaced is null or { Space: KeySpace.Catalog } ? default : replaced.Value;
 

@@ -11,12 +11,14 @@ namespace PaxosStore.Kv.History;
 /// </summary>
 internal sealed class PastReader
 {
-    // No batch has this number, so a rewind copies every node of the tree that it changes.
+    // The key tree changes a node in place if the node belongs to the given batch number. No batch has this number, so
+    // a rewind copies the nodes instead, and cannot corrupt the tree that other readers share.
     private const long RewindEdit = -1;
 
     private readonly KvView _view;
 
-    // Newest first, without the revisions that have expired.
+    // The compacted revisions, newest first, each range with the run of events that holds it, or null for a gap.
+    // Revisions that are older than all runs have expired, and are no gap unless older runs may still arrive.
     private readonly List<(RevisionRange Part, IHistoryRun? Run)> _parts = [];
     private long _bufferBytes;
     private (HistoryBlock? Block, ReadOnlyMemory<byte> Bytes) _values;
@@ -129,7 +131,8 @@ internal sealed class PastReader
             }
         }
 
-        // A key that was missing needs no entry, because all its versions in the tree are newer.
+        // Put the old versions into a private copy of the tree. A key that did not exist at the revision can stay: all
+        // its versions in the tree are newer, so a read at that revision skips them.
         var root = _view.Root;
         foreach (var version in page.Versions)
         {
@@ -151,14 +154,15 @@ internal sealed class PastReader
     /// <summary>Keeps the versions of the smallest keys that fit a size.</summary>
     private sealed class OldVersions(IReadBudget? budget, long maxBytes)
     {
-        // A version's place in the queue, and its part of the copied tree.
+        // The memory that each version needs for its queue entry and for the tree nodes that the rewind copies.
         private const int EntryBytes = 2 * IReadBudget.RecordBytes;
 
         private readonly PriorityQueue<KeyVersion, byte[]> _largestFirst = new(
             Comparer<byte[]>.Create((x, y) => y.AsSpan().SequenceCompareTo(x))
         );
 
-        // The counters sort before all znodes, and any of them may belong to the page.
+        // The child counters of znodes, which do not count towards the page size. Their keys sort before all znodes, so
+        // they would otherwise fill the page, and any znode on the page may need its counters.
         private readonly List<KeyVersion> _counters = [];
         private long _bytes;
         private long _chargedBytes;

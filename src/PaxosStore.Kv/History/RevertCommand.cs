@@ -59,7 +59,9 @@ public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> St
             .List(Steps, static (w, step) => step.Write(w))
             .List(Ids, static (w, id) => id.Write(w));
 
-    /// <summary>The outcome reveals the revision of each key, so writing alone is not enough.</summary>
+    /// <summary>
+    /// Requires read permission as well as write permission, because the outcome reveals the revision of each key.
+    /// </summary>
     internal override KvErrorCode Check(in Authorizer caller)
     {
         var error =
@@ -147,7 +149,7 @@ public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> St
     {
         var write = new ZnodeWriteCommand(default, Ids, [], EnforcesQuota: !Ids.Contains(AclId.Super));
 
-        // GetOps unpacks the present ACL.
+        // GetOps decodes the znode's current ACL, which can be long, so count that against the work limit.
         edit.ChargeEntries(present);
         foreach (var op in GetOps(path, present, content))
         {

@@ -107,7 +107,8 @@ public sealed class RevertPlan
 
     private IEnumerable<EntryDifference> FindWrites(IEnumerable<EntryDifference> pairs)
     {
-        // The znodes that are missing or temporary after the revert, and so get no children.
+        // The znodes that will be missing or temporary after the revert. Skip their children too: a create below a
+        // missing or ephemeral parent would fail the whole command.
         var closed = new SortedSet<ReadOnlyMemory<byte>>(NameOrder);
         foreach (var pair in pairs)
         {

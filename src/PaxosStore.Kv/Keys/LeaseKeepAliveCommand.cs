@@ -13,7 +13,10 @@ public sealed record LeaseKeepAliveCommand(ImmutableArray<long> Ids) : KvCommand
     /// <summary>Renewals are harmless, because leases do not expire while the alarm is active.</summary>
     internal override bool RunsWhenCorrupt => true;
 
-    /// <summary>The other store may still be thawed, and would then expire a lease that was renewed here.</summary>
+    /// <summary>
+    /// During a migration, the old store may still resume service. It would know nothing of a renewal here, and would
+    /// expire a lease that its holder believes to be renewed.
+    /// </summary>
     internal override bool RunsOnStandby => false;
 
     /// <inheritdoc/>

@@ -13,7 +13,8 @@ namespace PaxosStore.Kv.Keys;
 /// <param name="isLogged">Whether the transaction goes through the log, which caches its result.</param>
 internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudget budget, bool isLogged)
 {
-    // A result that is not cached may be larger by this factor.
+    // The bytes of a read-only transaction cost this many times less. Only one member builds its result, whereas every
+    // member builds and caches the result of a transaction in the log.
     private const int UnloggedDiscount = 16;
 
     private readonly List<PutOp> _puts = [];
@@ -24,7 +25,9 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
     /// <summary>Records a put, which the transaction's reads may return.</summary>
     public void Add(PutOp put) => _puts.Add(put);
 
-    /// <summary>Records a delete, which can move other keys within the limit of a read.</summary>
+    /// <summary>
+    /// Records a delete. A later read with a limit may then return keys that were beyond its limit before.
+    /// </summary>
     public void AddDelete() => _hasDeletes = true;
 
     /// <summary>Returns false if the reads before this one have exhausted the budget.</summary>

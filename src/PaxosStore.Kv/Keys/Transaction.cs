@@ -11,8 +11,8 @@ namespace PaxosStore.Kv.Keys;
 internal sealed class Transaction
 {
     /// <summary>
-    /// The large values that a transaction may compare, and that one in the log may sort by. Without a limit, a request
-    /// of a few bytes could read the whole store once for each of its comparisons.
+    /// The total size of the large values that a transaction may compare or, if it writes, sort by. Without a limit, a
+    /// request of a few bytes could read the whole store once for each of its comparisons.
     /// </summary>
     public const long MaxComparedBytes = 32 << 20;
 

@@ -57,7 +57,8 @@ public static class ValueSorts
             },
             (RangeOp range, RangeResult candidates) => Sort(range, candidates),
 
-            // A client has repeated the number of a request for another one, and gets the first result.
+            // The result does not fit the operation. That happens if a client reuses a request number for a different
+            // request, and so gets the cached result of the first one.
             _ => result,
         };
 

@@ -42,7 +42,8 @@ internal sealed class BatchBudget(KvState state)
         _writes.Fill(share);
         _renewals.Fill(Math.Max(1, share / Shares));
 
-        // The sum is more than one caller can write, so no caller alone can keep the others waiting.
+        // One caller can write its share plus one more command, because a command that has started completes. The
+        // batch's limit covers both, or a single large writer could end every batch before the others get a turn.
         var commandUnits = state.Quota.WriteLimitBytes / MvccStore.WrittenBytesPerUnit;
         _endsAtWrittenUnits = WrittenUnits + Math.Max(Shares * share, share + commandUnits);
     }

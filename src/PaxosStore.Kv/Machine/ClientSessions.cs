@@ -136,7 +136,8 @@ internal sealed class ClientSession
 
         while (!_large.IsEmpty && _large.Min is var oldest && oldest.Number < number)
         {
-            // Its chunk may stay for a long time.
+            // Release a large result now. Its chunk is dropped only when all of its 64 requests are acknowledged, which
+            // may take long for a quiet client.
             Set(oldest.Number, null);
             _large = _large.Remove(oldest);
             _largeBytes -= oldest.Bytes;

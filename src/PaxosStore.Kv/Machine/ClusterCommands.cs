@@ -58,7 +58,7 @@ public sealed record RecordPromotionCommand(ulong MemberId) : KvCommand
 
     internal override KvResult Apply(KvState state)
     {
-        // A member repeats the command after an unknown outcome.
+        // A member sends this command again if it got no reply, so do not record the same promotion twice.
         if (
             state.Members.GetValueOrDefault(MemberId)?.Name is { } name
             && state.Cluster.Timeline.LastOrDefault(last => last.Subject == name)?.Kind

@@ -78,15 +78,15 @@ public sealed record ClusterMetadata
     internal static ClusterMetadata Initial { get; } = new();
 
     /// <summary>
-    /// A random value that is new at each founding and each restore, and part of every ID that the store generates. It
+    /// A random value that is new at each bootstrap and each restore, and part of every ID that the store generates. It
     /// is 0 until the first client session opens, which precedes every command.
     /// </summary>
     public ulong Incarnation { get; internal init; }
 
-    /// <summary>The incarnation that this store was moved from, whose signed tokens stay valid; or 0.</summary>
+    /// <summary>The incarnation that this store was migrated from, whose signed tokens stay valid; or 0.</summary>
     public ulong MigratedFrom { get; internal init; }
 
-    /// <summary>The incarnation that a move of this store hands on.</summary>
+    /// <summary>The incarnation that a migration passes on to the next store.</summary>
     internal ulong LastIncarnation => Incarnation != 0 ? Incarnation : MigratedFrom;
 
     /// <summary>The ID of the last restore that replaced the data of the running store; or 0.</summary>
@@ -94,7 +94,7 @@ public sealed record ClusterMetadata
 
     /// <summary>
     /// The lowest index that a blocking query of the Consul API reports. Any result may have changed at this revision,
-    /// by a restore or by a move from Consul.
+    /// by a restore or by a migration from Consul.
     /// </summary>
     public long IndexFloor { get; internal init; }
 
@@ -111,10 +111,10 @@ public sealed record ClusterMetadata
     /// </summary>
     public ulong HistoryId => BitMixer.Mix(Incarnation ^ BitMixer.Mix((ulong)ErasedAtSlot));
 
-    /// <summary>How far this store is in taking the place of another one.</summary>
+    /// <summary>The phase of a migration into or out of this store.</summary>
     public MigrationPhase Migration { get; internal init; }
 
-    /// <summary>Whether the store leaves the clients to another one; see <see cref="MigrationPhase"/>.</summary>
+    /// <summary>Whether a migration keeps the store from serving clients; see <see cref="MigrationPhase"/>.</summary>
     public bool IsStandby => Migration is MigrationPhase.Waiting or MigrationPhase.Copied or MigrationPhase.Retired;
 
     /// <summary>The newest membership changes, restores and alarms, oldest first.</summary>
@@ -133,7 +133,9 @@ public sealed record ClusterMetadata
     /// <summary>Whether the store is full because of the limit of memory, and not because of the quota.</summary>
     public bool LacksMemory => RequiredFree.MemoryBytes > 0;
 
-    /// <summary>What a full store needs of the limit that it has reached, before it accepts data again.</summary>
+    /// <summary>
+    /// The free space or memory that a full store needs before it accepts data again; zero if it is not full.
+    /// </summary>
     internal Footprint RequiredFree { get; init; }
 
     /// <summary>
@@ -187,7 +189,9 @@ public sealed record ClusterMetadata
         return combined with { Retention = Retention.Combine(published) };
     }
 
-    /// <summary>Returns the metadata for a restored cluster, which inherits the feature level and the lead.</summary>
+    /// <summary>
+    /// Returns the metadata for a restored cluster, which inherits the feature level and the clock lead.
+    /// </summary>
     internal ClusterMetadata ForNewCluster() =>
         new()
         {

@@ -33,11 +33,13 @@ public abstract record KvCommand
     /// </summary>
     public virtual int RequiredLevel() => FeatureLevel.Initial;
 
-    /// <summary>Returns whether the command may store a client's data, which a lack of disk refuses.</summary>
+    /// <summary>
+    /// Returns whether the command may store a client's data. Such a command is refused while the disks are full.
+    /// </summary>
     public virtual bool AddsData() => false;
 
     /// <summary>
-    /// Returns whether the command keeps a lease, a session or a check alive. Renewals have their own place in every
+    /// Returns whether the command keeps a lease, a session or a check alive. Renewals have their own share of every
     /// queue and budget, so that no other work can make them late.
     /// </summary>
     public virtual bool IsRenewal() => false;
@@ -46,7 +48,9 @@ public abstract record KvCommand
     public bool IsAnonymous() =>
         Caller is not { } caller || caller.IsAnonymous || (caller.IsMember && Origin is not null);
 
-    /// <summary>Returns the name under which the caller takes turns: its user, or else its address.</summary>
+    /// <summary>
+    /// Returns the name by which fair queues and tables count the caller: its user, or else its address.
+    /// </summary>
     public string GetCallerName() =>
         !IsAnonymous() ? Caller!.Value.GetNameAt(Origin?.Address ?? "")
         : Origin is { Address.Length: > 0 } origin ? origin.Address

@@ -12,7 +12,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>The value of <see cref="CommandInBatch"/> during lease expiry.</summary>
     public const int NoCommand = -1;
 
-    // The work of any command: its envelope, its session and its result.
+    // The fixed work that every command is charged, for decoding it, finding its session and caching its result.
     private const int UnitsPerCommand = 4;
 
     public MvccStore Store { get; private set; } = new();
@@ -41,7 +41,10 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>The budget of the current batch.</summary>
     public BatchBudget BatchBudget => field ??= new BatchBudget(this);
 
-    /// <summary>Counts visited records and written bytes. Only its differences are equal on all members.</summary>
+    /// <summary>
+    /// Counts visited records and written bytes. The total depends on when this member loaded the state, so a command
+    /// may only use the difference between two readings.
+    /// </summary>
     public long Work => Budget.Total + Store.Work + Auth.Work;
 
     public Quota Quota => new(this);
@@ -91,7 +94,8 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             RecordClockLead();
         }
 
-        // A remembered result keeps the revision of its first run.
+        // A result that already has a revision keeps it. For example, a retried write gets its cached result, which
+        // must report the revision of the original write.
         return result.Revision > 0 ? result : result with { Revision = Store.Revision, Term = Term };
     }
 
@@ -132,7 +136,8 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             JumpToClock();
         }
 
-        // The state machine has no randomness of its own, but a member draws the ID of each session at random.
+        // The incarnation must be random, so that two clusters do not generate the same lease IDs. The state machine is
+        // deterministic, so it borrows the randomness of the session ID, which a member has drawn.
         Cluster = Cluster with { Incarnation = BitMixer.Mix(clientId) | 1, AwaitsRevisionJump = false };
         RecordClockLead();
     }
@@ -167,10 +172,13 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             return;
         }
 
-        // A backup that is ahead of this cluster comes from another one, which may have counted further.
+        // A backup whose revision is ahead of this cluster's comes from another cluster. That cluster may have issued
+        // more revisions after the backup, so jump to a clock-based revision to avoid reusing them.
         var isForeign = Store.CompactRevision - RestoreOptions.ForRunningCluster.RevisionBump > replaced.Revision;
 
-        // A watcher resumes at the revision after its last one. That revision must be compacted too.
+        // Skip two revisions past the replaced data. A watcher that has seen revision R resumes at R + 1, and a watch
+        // may start at the compact revision. With a skip of one, it would resume and never notice the restore. With
+        // two, it gets "compacted" and reads again.
         Auth = restored.Auth.Succeed(Auth);
         Skip(Math.Max(0, replaced.Revision - Store.Revision) + 2);
         if (isForeign)

@@ -57,7 +57,7 @@ public sealed class KvView
     public long CompactRevision => _reader.CompactRevision;
 
     /// <summary>
-    /// The revision of the last compaction that made room before the retention had ended, or 0. It is local: a member
+    /// The revision of the last compaction that freed space before the retention had ended, or 0. It is local: a member
     /// forgets it when it loads a state.
     /// </summary>
     public long EarlyCompactRevision { get; }

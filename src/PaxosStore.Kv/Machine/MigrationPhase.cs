@@ -1,9 +1,9 @@
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
-/// How far a store is in taking the place of another one. In the phases <see cref="Waiting"/>, <see cref="Copied"/>
-/// and <see cref="Retired"/> it is on <em>standby</em>: it refuses writes and linearizable reads of keys, and none of
-/// its leases expires.
+/// The phase of a migration from one store to another. In the phases <see cref="Waiting"/>, <see cref="Copied"/> and
+/// <see cref="Retired"/> it is on <em>standby</em>: it refuses writes and linearizable reads of keys, and none of its
+/// leases expires.
 /// </summary>
 public enum MigrationPhase : byte
 {

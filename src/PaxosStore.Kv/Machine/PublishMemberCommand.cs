@@ -29,7 +29,8 @@ public sealed record PublishMemberCommand(
     {
         state.Members = state.Members.SetItem(MemberId, new MemberAttributes(Name, ClientUrls, PeerUrl));
 
-        // The former member can't run at an address that this one has taken.
+        // After a recovery, the cluster keeps trying to fence the members of the cluster that it replaced. A former
+        // member cannot be running at an address that this member now uses, so stop trying there.
         state.Cluster = state.Cluster.Without(former => former.PeerUrl == PeerUrl);
         return new DoneResult();
     }

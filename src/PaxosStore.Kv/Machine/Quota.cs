@@ -8,11 +8,15 @@ internal enum QuotaRule
     /// <summary>The command's writes must stay within the limit of one command, and fit into the quota.</summary>
     Limited,
 
-    /// <summary>Like <see cref="Limited"/>, but with the reserve, because a full store needs the command.</summary>
+    /// <summary>
+    /// Like <see cref="Limited"/>, but the command may exceed the quota by a small reserve. For example, a client must
+    /// be able to sign in to a full store in order to delete data.
+    /// </summary>
     Reserve,
 
     /// <summary>
-    /// The command must always work, because it deletes or renews. Its writes must be linear in the data that it ends.
+    /// The command must always work, because it deletes or renews. Its writes must be linear in the data that it
+    /// removes.
     /// </summary>
     Exempt,
 }
@@ -52,8 +56,9 @@ internal readonly struct Quota(KvState state)
     public long WriteLimitBytes => Math.Clamp(Limit.MemoryBytes / 8, MinWriteLimitBytes, MaxWriteLimitBytes);
 
     /// <summary>
-    /// The largest state that a restore may bring: whatever a store with these limits, or this store, can hold. It
-    /// arrives beside them, in the room that each member reserves for a second copy of the state.
+    /// The largest state that a restore may bring: whatever a store with these limits, or this store, can hold. It does
+    /// not count against the limits while it arrives, because it uses the memory that each member reserves for a second
+    /// copy of the state.
     /// </summary>
     public Footprint MaxRestore =>
         Footprint.Max(
@@ -101,7 +106,8 @@ internal readonly struct Quota(KvState state)
             return;
         }
 
-        // The cap keeps one oversized request from blocking a store that has room for ordinary ones.
+        // The store stays full until the refused write would fit. Cap that amount: otherwise one refused write of 30
+        // MiB would block all small writes while 20 MiB are free.
         var cap = Limit.Select(static limit => Math.Clamp(limit / 2, 1, MaxRequiredFreeBytes));
         var required =
             growth.Bytes > Math.Max(0, Free.Bytes)
@@ -128,7 +134,8 @@ internal readonly struct Quota(KvState state)
         var max = Footprint.Max(Free, Limit.Select(static limit => limit / 8));
         if (CompactsAutomatically && !History.IsWithin(max))
         {
-            // The margin keeps every batch from compacting.
+            // Compact to a little below the limit. Otherwise the next write would exceed it again, and every batch
+            // would compact.
             state.Store.CompactToSize(max - Limit.Select(static limit => limit / 64));
         }
     }

@@ -10,7 +10,7 @@ public readonly record struct Retention(TimeSpan Age = default, long Revisions =
     /// <summary>The retention of a cluster in which no member sets one: an hour.</summary>
     public static Retention Default { get; } = new(TimeSpan.FromHours(1)) { IsDefault = true };
 
-    /// <summary>Gets whether this is <see cref="Default"/>, which yields to any member's own setting.</summary>
+    /// <summary>Gets whether this is <see cref="Default"/>, which any member's own setting overrides.</summary>
     public bool IsDefault { get; private init; }
 
     /// <summary>

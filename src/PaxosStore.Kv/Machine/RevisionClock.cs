@@ -10,22 +10,26 @@ internal static class RevisionClock
     /// <summary>Exceeds the number of writes between a backup and the loss of its cluster.</summary>
     internal const long Margin = 1_000_000_000;
 
-    /// <summary>No command writes so many revisions. One that adds them has skipped them.</summary>
+    /// <summary>
+    /// A command that raises the revision by this much has skipped revisions, because no command writes so many.
+    /// </summary>
     internal const long MinSkip = 1_000_000;
 
     private const long RevisionsPerMs = 10;
     private const long MaxLead = 1L << 52;
 
-    // From the year 2025 to the year 2310. A clock beyond that leaves room for 10^13 revisions.
+    // The clock counts from the year 2025 and stops in 2310, at 9 * 10^13. Even a wall clock that is set far into the
+    // future thus leaves 10^13 revisions below the limit of 10^14.
     private const long EpochUnixMs = 1_735_689_600_000;
     private const long MaxMs = 9_000_000_000_000;
 
-    // The clock has passed this revision in April 2025, so a lower one does not come from it.
+    // The clock passed this value in April 2025. So a store with a lower revision has never jumped to the clock, and a
+    // lower reading means that the wall clock is not set.
     private const long MinRevision = 100_000_000_000;
 
     /// <summary>
-    /// Returns the bump that holds until the new cluster has a leader. The margin would put a recently restored store
-    /// ahead of the clock.
+    /// Returns the bump that a restore applies at once, before a leader supplies the time. A store that has jumped to
+    /// the clock before gets only 1, because the margin could put it ahead of the clock.
     /// </summary>
     internal static long GetFirstBump(long revision) => revision < MinRevision ? Margin : 1;
 
@@ -38,7 +42,9 @@ internal static class RevisionClock
             return clock - revision;
         }
 
-        // The clock is late, or the store has outrun it. The clock's last digits still tell two restores apart.
+        // The wall clock is behind, or the store has counted faster than the clock, so fall back to the margin. Add the
+        // clock's last digits, or two restores of one backup would issue the same revisions. A store below MinRevision
+        // already got the margin from GetFirstBump.
         return revision < MinRevision ? 0 : Margin + (clock % MinRevision);
     }
 

@@ -35,10 +35,12 @@ public enum ClusterEventKind : byte
 }
 
 /// <summary>An entry of the cluster's timeline. It informs people; no result depends on it.</summary>
-/// <param name="Kind">What happened.</param>
+/// <param name="Kind">The kind of event.</param>
 /// <param name="UnixMs">The leader's wall clock.</param>
 /// <param name="Subject">The name of the member or the alarm; otherwise empty.</param>
-/// <param name="Author">Who restored, moved or erased; null for other events, or if it is unknown.</param>
+/// <param name="Author">
+/// The client that restored, migrated or erased the data; null for other events, or if it is unknown.
+/// </param>
 public sealed record ClusterEvent(ClusterEventKind Kind, long UnixMs, string Subject, Author? Author)
 {
     internal static ClusterEvent Read(ref ByteReader reader) =>
@@ -57,7 +59,8 @@ public sealed record ClusterEvent(ClusterEventKind Kind, long UnixMs, string Sub
 }
 
 /// <summary>
-/// Adds to the timeline what has changed since its creation, so that no command needs to think of it.
+/// Remembers the state at its creation, and later adds the differences to the timeline, so that commands need not
+/// record their own events.
 /// </summary>
 internal readonly struct TimelineRecorder(KvState state)
 {

@@ -9,13 +9,14 @@ namespace PaxosStore.Kv.Memory;
 /// </summary>
 public sealed class MemoryAccount
 {
-    // The runtime, the log in memory, and the young generation of the heap.
+    // The fixed working set: the runtime, the log entries in memory, and the young generation of the heap.
     private const long WorkingBytes = 64 << 20;
 
-    // Holders below this size count as equal, so that one request does not make a connection the largest.
+    // When the account chooses a holder to cancel, those below this size count as equal, and the longest idle one goes
+    // first. Otherwise one request in flight would get an active connection cancelled before the idle ones.
     private const long SmallHolderBytes = 256 << 10;
 
-    // A connection with one small request.
+    // The memory of a connection with one small request.
     private const long OrdinaryHolderBytes = 128 << 10;
 
     private const long CheckIntervalBytes = 1 << 20;
@@ -49,7 +50,8 @@ public sealed class MemoryAccount
     internal long StateBytes => Volatile.Read(ref _stateBytes);
 
     /// <summary>
-    /// A restore into a full store is slightly larger than its quarter. It takes the room of the holders meanwhile.
+    /// The memory by which the state and an unfinished restore exceed their two quarters, as in a restore into a full
+    /// store. The holders get that much less meanwhile.
     /// </summary>
     private long ExcessStateBytes => Math.Clamp(StateBytes - (2 * MaxStateBytes), 0, CapacityBytes / 3 * 2);
 
@@ -106,7 +108,7 @@ public sealed class MemoryAccount
 
     /// <summary>
     /// Returns whether a holder may keep its latest charge, and cancels others if necessary. A cancelled holder frees
-    /// its memory only when its tasks end, so large holders cannot take all of its place before that.
+    /// its memory only when its tasks end, so large holders cannot take all of that memory before that.
     /// </summary>
     internal bool Admit(MemoryHolder requester) =>
         !OutrunsItsEvictions(requester)
@@ -143,7 +145,8 @@ public sealed class MemoryAccount
                 return true;
             }
 
-            // The margin keeps a flood of connections from causing one sort each.
+            // Free a little more than necessary. Ranking sorts all holders, and without the margin every connection of
+            // a flood would cause another sort.
             var targetBytes = CapacityBytes - (CapacityBytes / 32);
             foreach (var holder in Rank(requester).TakeWhile(holder => holder != requester && HeldBytes > targetBytes))
             {
@@ -164,8 +167,8 @@ public sealed class MemoryAccount
     }
 
     /// <summary>
-    /// Old views share the discarded history, so together they keep no more than was discarded. It first takes the room
-    /// that the state does not use.
+    /// Old views share the discarded history, so together they keep no more than was discarded. That history counts
+    /// against the holders only where it exceeds the unused part of the state's quarter.
     /// </summary>
     private void UpdateRetained()
     {
@@ -176,9 +179,9 @@ public sealed class MemoryAccount
     }
 
     /// <summary>
-    /// Returns the holders in the order of cancellation: large ones that make no progress, then those without a user
-    /// if they exceed their part, then those of the owner and the address that hold the most, so that no caller can
-    /// displace another. The requester counts double, because a refusal wastes less work than a cancellation.
+    /// Returns the holders in the order of cancellation: large ones that make no progress, then those without a user if
+    /// they exceed their part, then those of the owner and the address that hold the most, so that no caller can evict
+    /// another. The requester counts double, because a refusal wastes less work than a cancellation.
     /// </summary>
     private MemoryHolder[] Rank(MemoryHolder? requester)
     {

@@ -112,7 +112,7 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
         GC.SuppressFinalize(this);
     }
 
-    /// <summary>Gives up the holder's place. Its charges count as closing until it releases them.</summary>
+    /// <summary>Removes the holder from the account. Its charges count as closing until it releases them.</summary>
     protected internal void Close()
     {
         Account.Close(this);

@@ -30,6 +30,6 @@ public static class Metering
     /// <summary>Gets or sets the function that starts to measure the caller's work, or null.</summary>
     public static Func<MeteredWork, IMeasurement>? Meter { get; set; }
 
-    /// <summary>Gets or sets what learns of bytes that the running work has allocated for a bounded pool.</summary>
+    /// <summary>Gets or sets a callback for the bytes that the running work has allocated for a bounded pool.</summary>
     public static Action<int>? PoolGrown { get; set; }
 }

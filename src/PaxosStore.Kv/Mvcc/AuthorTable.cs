@@ -76,7 +76,8 @@ internal sealed class AuthorTable
         ById = ById.Remove(version.AuthorId);
         Bytes -= author.Bytes;
 
-        // Otherwise a burst of authors would leave its capacity behind, which nobody is charged for.
+        // A dictionary never shrinks by itself. After a burst of authors is compacted, the empty slots would stay in
+        // memory, and no limit would count them.
         if (_ids.Count < _ids.Capacity / 8)
         {
             _ids.TrimExcess(2 * _ids.Count);

@@ -17,10 +17,11 @@ internal sealed class DroppedDeletes
 {
     private const int Entries = 4096;
 
-    // This entry counts for all directories.
+    // The index of an extra entry, whose revision is the minimum for every directory; see AddAll.
     private const int Floor = Entries;
 
-    // A deletion in a deeper or longer directory counts for its parents only.
+    // These limits bound the work for one key. A deletion in a deeper or longer directory is recorded only for the
+    // parents that are within the limits.
     private const int MaxDepth = 8;
     private const int MaxDirectoryBytes = 256;
 
@@ -35,7 +36,8 @@ internal sealed class DroppedDeletes
     /// <summary>Returns a revision that no dropped deletion in a range of internal keys exceeds; or 0.</summary>
     public static long FindNewest(ImmutableSortedDictionary<int, long> table, in KeyRange range)
     {
-        // Each directory that holds the whole range gives a bound. The key space always does.
+        // A deletion of a/b/c is recorded for the key space, for a/ and for a/b/. So each directory that contains the
+        // whole range gives an upper bound, and the lowest is the most precise. The key space always gives one.
         var newest = long.MaxValue;
         var start = range.Start.Span;
         foreach (var length in FindDirectories(start, stackalloc int[MaxDepth]))
@@ -98,7 +100,8 @@ internal sealed class DroppedDeletes
         var count = 0;
         for (var at = 0; at < Math.Min(key.Length, MaxDirectoryBytes) && count < lengths.Length; at++)
         {
-            // In the other key spaces, the byte after the space names the table.
+            // User keys have a directory at each slash. Catalog and znode keys have just one below the key space: their
+            // table, which the second byte names.
             var endsDirectory = (KeySpace)key[0] == KeySpace.User ? key[at] == '/' : at == 1;
             if (at == 0 || endsDirectory)
             {

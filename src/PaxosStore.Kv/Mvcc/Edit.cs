@@ -127,8 +127,8 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
         store.Begin();
         foreach (var (key, content) in _changes)
         {
-            // Write a key even if this command both created and deleted it. The reply reports its revision, which must
-            // not be reused.
+            // Write a key even if this command both created and deleted it. The reply reports the revision of that put.
+            // If nothing were written, the store would not advance, and the next write would get the same revision.
             if (content is null && store.Find(key) is null)
             {
                 store.Put(key, default, 0, null);

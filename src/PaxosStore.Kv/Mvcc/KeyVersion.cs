@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Mvcc;
 internal sealed class KeyVersion : KeyEntry
 {
     /// <summary>
-    /// The memory of a version beside its key and value: three objects, and its place in tree and history.
+    /// The memory of a version beside its key and value: three objects, and its entries in tree and history.
     /// </summary>
     public const int Overhead = 199;
 
@@ -33,7 +33,7 @@ internal sealed class KeyVersion : KeyEntry
 
     public StoredValue Value { get; set; }
 
-    /// <summary>Whether the value counts as large, wherever it lies.</summary>
+    /// <summary>Whether the value counts as large, whether it is in memory or in a file.</summary>
     public bool IsLarge => IsLargeValue(Key, Value.Length);
 
     /// <summary>The revision at which the key was most recently created, or 0 for a tombstone.</summary>

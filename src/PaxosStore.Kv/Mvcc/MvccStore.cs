@@ -26,12 +26,13 @@ internal sealed class MvccStore
     /// <summary>The written bytes that count as one unit of <see cref="WorkBudget"/>.</summary>
     public const int WrittenBytesPerUnit = 16;
 
-    // A change copies a path in each of two immutable trees.
+    // The work units for changing a lease, which copies a path in two immutable trees: by ID and by deadline.
     private const int UnitsPerLeaseChange = 16;
 
     private const int MinTrimPerBatch = 512;
 
-    // Less than half of the smallest version, so that trimming is faster than writing.
+    // For each 64 bytes that a batch writes, the next batch frees one more compacted version. The smallest version is
+    // more than twice that size, so a steady writer cannot add versions faster than they are freed.
     private const int WrittenBytesPerTrim = 64;
 
     private readonly PinnedVersions _pinned = new();
@@ -42,7 +43,8 @@ internal sealed class MvccStore
     private long _maxPutBytes = long.MaxValue;
     private long _savedEnd = -1;
 
-    // The last version that the author of the running command had at the savepoint.
+    // The newest version that the running command's author had written before the command. The author table drops an
+    // author when its newest version is compacted, so a rollback must put this one back.
     private KeyVersion? _authorsLastVersion;
 
     public KeyNode? Root { get; private set; }
@@ -406,7 +408,7 @@ internal sealed class MvccStore
         Sum += live.Hash;
     }
 
-    /// <summary>Takes the place of another store in the middle of a batch, and continues its counters.</summary>
+    /// <summary>Replaces another store in the middle of a batch, and continues its counters.</summary>
     public void Succeed(MvccStore replaced)
     {
         Edit = replaced.Edit;
@@ -416,7 +418,8 @@ internal sealed class MvccStore
         CompactedBytes = replaced.CompactedBytes + (replaced.Data + replaced.Superseded).MemoryBytes;
         Files = replaced.Files;
 
-        // The loaded history is no burst of events that the next batch would have to trim at once.
+        // TrimSlice frees history in proportion to the units written since its last run. Without this reset, it would
+        // take the inherited counter for one huge write, and stall the next batch by freeing everything at once.
         _unitsAtLastTrim = WrittenUnits;
     }
 
@@ -543,7 +546,8 @@ internal sealed class MvccStore
                 continue;
             }
 
-            // Each version frees only its predecessor, which has its own turn for the older ones.
+            // Subtract only the direct predecessor. Every version passes through this loop, so subtracting the whole
+            // chain would count the older versions twice.
             Held -= version.Previous?.Size ?? default;
             version.Previous = null;
             if (!version.IsTombstone || !ReferenceEquals(KeyTree.Find(Root, version.Key), version))

@@ -71,7 +71,8 @@ internal struct StateHash
 
     public readonly UInt128 End() => new(Fold(_a ^ K1, _b ^ K2), Fold(_b ^ K3, _a ^ K0));
 
-    // The two halves of the 128-bit product, combined. A portable native build does not inline Math.BigMul.
+    // XORs the two halves of the 128-bit product. The product is written out, because a Native AOT build for a generic
+    // processor does not inline Math.BigMul.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static ulong Fold(ulong x, ulong y)
     {

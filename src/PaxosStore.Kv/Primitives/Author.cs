@@ -33,7 +33,9 @@ public enum ChangeSource : byte
     Http = 8,
 }
 
-/// <summary>Who made a revision. It informs people; no permission and no result depends on it.</summary>
+/// <summary>
+/// The client or the cause behind a revision. It informs people; no permission and no result depends on it.
+/// </summary>
 public sealed record Author
 {
     /// <summary>The characters of a user name that an author keeps.</summary>
@@ -41,7 +43,7 @@ public sealed record Author
 
     private const int MaxAddressLength = 64;
 
-    // This object, its strings, and its entries in both indexes of the author table.
+    // The fixed memory of an author: this object, its string headers, and its entries in the author table.
     private const int Overhead = 256;
 
     /// <summary>Creates an author. Clients choose their names, so a long one is shortened.</summary>
@@ -99,7 +101,8 @@ public sealed record Author
     {
         text = text.Length > maxLength ? text[..maxLength] : text;
 
-        // Half of a surrogate pair could not be encoded. The round trip replaces it.
+        // The cut may have split a surrogate pair, and the log's strict UTF-8 encoder would throw on the remaining
+        // half. This round trip replaces it with U+FFFD.
         return text.AsSpan().ContainsAnyInRange('\uD800', '\uDFFF')
             ? Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text))
             : text;

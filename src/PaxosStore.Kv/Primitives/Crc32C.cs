@@ -10,11 +10,12 @@ public static class Crc32C
 {
     private const uint Polynomial = 0x82F63B78;
 
-    // The polynomial 1, with the bits reflected.
+    // The polynomial 1. This CRC stores its bits in reverse order, so the constant term is the highest bit.
     private const uint One = 1u << 31;
     private const int LaneBytes = 4 << 10;
 
-    // Multiplying by this factor has the same effect as a lane of zeros.
+    // Multiplying a CRC by this factor equals feeding it LaneBytes zero bytes. UpdateThreeLanes uses that to join the
+    // CRCs of three adjacent blocks (lanes), which it computes side by side.
     private static readonly uint LaneFactor = Update(One, new byte[LaneBytes]);
 
     /// <summary>Computes the checksum of a byte sequence.</summary>

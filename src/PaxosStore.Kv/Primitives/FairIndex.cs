@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace PaxosStore.Kv.Primitives;
 
 /// <summary>
-/// Indexes the entries of a shared table by caller, so that a full table can take from its largest caller. It is
+/// Indexes the entries of a shared table by caller, so that a full table can evict from its largest caller. It is
 /// immutable, and each operation takes logarithmic time.
 /// </summary>
 internal sealed class FairIndex<TId>

@@ -1,6 +1,9 @@
 namespace PaxosStore.Kv.Primitives;
 
-/// <summary>A size by both limits of the store. Equal states have equal sizes, wherever their values lie.</summary>
+/// <summary>
+/// A size, measured against both limits of the store: quota and memory. Equal states have equal sizes, whether their
+/// values are in memory or in files.
+/// </summary>
 /// <param name="Bytes">All keys and values, and the overhead of each record. The quota bounds it.</param>
 /// <param name="MemoryBytes">The same without the large values. The memory of the voters bounds it.</param>
 public readonly record struct Footprint(long Bytes, long MemoryBytes)

@@ -177,17 +177,17 @@ public enum KvErrorCode
     /// <summary>There is no such auth method.</summary>
     AuthMethodNotFound = 88,
 
-    // Errors of restores and moves. The data is unchanged.
+    // Errors of restores and migrations. The data is unchanged.
     /// <summary>The restore was cancelled, has expired, or was replaced by another one.</summary>
     RestoreNotFound = 110,
 
     /// <summary>The snapshot of a restore is damaged or incomplete, or differs from its announcement.</summary>
     RestoreInvalid = 111,
 
-    /// <summary>Another store cannot move into this one, because this one has been used.</summary>
+    /// <summary>Another store cannot be migrated into this one, because this one has been used.</summary>
     StoreInUse = 112,
 
-    /// <summary>The store waits for the end of a move, or was retired, and serves no clients.</summary>
+    /// <summary>The store waits for the end of a migration, or was retired, and serves no clients.</summary>
     Standby = 113,
 
     /// <summary>

@@ -29,7 +29,10 @@ internal sealed class WorkBudget
 
     public bool IsExhausted => Spent > _limit;
 
-    /// <summary>The work of all commands since this member loaded the state. Only differences are replicated.</summary>
+    /// <summary>
+    /// The work of all commands since this member loaded the state. Members load at different times, so only the
+    /// difference between two readings is equal on all of them.
+    /// </summary>
     public long Total { get; private set; }
 
     public void Charge(long units)

@@ -7,7 +7,9 @@ namespace PaxosStore.Kv.Restore;
 /// Puts an unused store on standby, or withdraws the copy of one that is on standby. After this command no
 /// <see cref="SwitchCommand"/> for an earlier copy succeeds, so the other store may take writes again.
 /// </summary>
-/// <param name="Retires">Whether the store retires instead, whatever it holds, so that its data can move away.</param>
+/// <param name="Retires">
+/// Whether the store retires instead, whatever it holds, so that its data can be migrated to another store.
+/// </param>
 public sealed record StandbyCommand(bool Retires = false) : KvCommand
 {
     internal const byte Tag = 48;
@@ -23,7 +25,8 @@ public sealed record StandbyCommand(bool Retires = false) : KvCommand
         var isUnused = state.Store.Data.Bytes == 0 && state.Store.Leases.Table.IsEmpty;
         var refusal = (Retires, state.Cluster.Migration) switch
         {
-            // A switch would later serve a copy that was never completed, or was withdrawn.
+            // A store cannot retire while it is the target of a migration. SwitchCommand makes a retired store serve
+            // again, and it would then serve a copy that is incomplete or was withdrawn.
             (true, MigrationPhase.Waiting or MigrationPhase.Copied) => KvErrorCode.Standby,
             (true, _) or (false, MigrationPhase.Waiting or MigrationPhase.Copied) => KvErrorCode.None,
             (false, MigrationPhase.None) when isUnused => KvErrorCode.None,
@@ -50,6 +53,7 @@ public sealed record SwitchCommand(ulong RestoreId) : KvCommand
     internal const byte Tag = 49;
 
     // A stopping etcd closes its ports at once, but confirms keep-alives on open streams for about seven more seconds.
+    // Without this extra time, a lease could expire here while its holder still trusts such a confirmation.
     private static readonly TimeSpan LeaseGrace = TimeSpan.FromSeconds(15);
 
     internal override bool RunsOnStandby => true;

@@ -52,7 +52,8 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepComman
             return new RefusedResult(KvErrorCode.StoreInUse);
         }
 
-        // A restore that is too large must not mark the store as full.
+        // Refuse an oversized restore without raising the NOSPACE alarm. The current data still fits, and the alarm
+        // would stop the writes of all clients.
         var max = state.Quota.MaxRestore;
         if (!Offer.Size.IsWithin(max))
         {
@@ -129,7 +130,8 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
         }
         catch (FormatException)
         {
-            // All members reject the same bytes, and the sender gets an error.
+            // Refuse the piece instead of throwing, which would stop every member. All members decode the same bytes,
+            // so they all refuse it.
             return false;
         }
     }
@@ -166,7 +168,8 @@ public sealed record RestoreCommitCommand(ulong Id, string DefaultTokenDigest = 
             return new RefusedResult(KvErrorCode.RestoreInvalid);
         }
 
-        // A move keeps its revisions, and the revision of a store never decreases.
+        // A migration keeps the revisions of its source. If this store has already counted further, its revision would
+        // go back, and clients would see the same revision twice.
         if (restore.Offer.IsMigration && restored.Store.Revision < state.Store.Revision)
         {
             return new RefusedResult(KvErrorCode.StoreInUse);

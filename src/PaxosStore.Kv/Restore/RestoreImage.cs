@@ -28,7 +28,8 @@ public sealed class RestoreImage
             view.Auth.Bytes
         );
 
-        // A member holds one record at a time in memory.
+        // Large values go to files, but each passes through memory while a member decodes its record. So count the
+        // largest one as memory.
         var largest = versions.Select(version => version.Size.LargeBytes).DefaultIfEmpty().Max();
         Offer = new RestoreOffer(id, length, size.Bytes, isMigration) { LargeBytes = size.LargeBytes - largest };
 

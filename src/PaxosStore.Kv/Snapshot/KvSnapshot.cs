@@ -159,7 +159,8 @@ public static class KvSnapshot
             }
         }
 
-        // The trim mark is raised before any history is removed, so this check proves that nothing was missed.
+        // A concurrent compaction may have freed history that this snapshot needed. The store raises the trim mark
+        // before it frees anything, so if this check passes, the snapshot is complete.
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
         var digest = hashSoFar();
         Begin(writer, SnapshotTag.End);

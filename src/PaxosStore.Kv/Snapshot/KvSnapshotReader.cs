@@ -12,7 +12,8 @@ namespace PaxosStore.Kv.Snapshot;
 /// </summary>
 public sealed class KvSnapshotReader : IDisposable
 {
-    // A restore's offer counts every record but its few settings.
+    // A restore announces its size in its offer, and a longer record is refused before it is buffered. The offer omits
+    // a few records, such as the settings, so allow this much more.
     private const int MaxUncountedRecordBytes = 1 << 20;
 
     private readonly IncrementalHash _hash = KvSnapshot.NewHash();

@@ -302,7 +302,8 @@ internal static class SnapshotVersions
                 ?? throw new KvException(KvErrorCode.Compacted, compactRevision: view.Trim.Through);
         }
 
-        // Seek skips trimmed events silently, so check the trim mark.
+        // If a concurrent compaction freed the oldest events, Seek skipped them silently. Throw in that case, instead
+        // of returning an incomplete history.
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
     }
 }

@@ -48,7 +48,9 @@ internal sealed class StateBuilder(
     /// <exception cref="FormatException">The record is damaged or out of order.</exception>
     public void Take(ReadOnlyMemory<byte> record, IValueWriter? files)
     {
-        // The lists of a restore are grants and permissions, and its offer must cover each.
+        // A restore comes from outside, and a decoded list item takes far more memory than its bytes. So a small
+        // crafted record could exhaust the heap of every member. Each item (a user's role or a role's permission)
+        // counts at least GrantBytes, so no valid list is longer than the restore's announced size allows.
         var maxItems = Math.Min(offer?.Size.MemoryBytes / AuthState.GrantBytes ?? int.MaxValue, int.MaxValue);
         var reader = new ByteReader(record) { MaxItems = (int)maxItems };
         var tag = (SnapshotTag)reader.Byte();

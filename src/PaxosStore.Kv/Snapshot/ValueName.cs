@@ -25,7 +25,7 @@ public enum ValueOwner
 /// The length and the hash would not suffice, because a client can forge a hash. It could write other bytes with that
 /// hash under a key of its own, and a repair would put them under the key of somebody else.
 /// </remarks>
-/// <param name="Owner">What the value belongs to.</param>
+/// <param name="Owner">The part of the state that holds the value.</param>
 /// <param name="Key">The key of a version; otherwise empty.</param>
 /// <param name="Id">The ID of the client session, the client or the restore; otherwise 0.</param>
 /// <param name="Number">The revision of a version, the request number of a result, or the index of a piece.</param>

@@ -14,7 +14,9 @@ public sealed record RoleGrantCommand(string Role, Permission Permission) : Auth
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
-        // Backups cannot represent an end of one zero byte (it means unbounded) or a permission without access.
+        // A backup writes an unbounded range with an end of one zero byte, so after a restore this empty range would
+        // grant all keys from its start on. A backup cannot hold a permission without access either, so such a grant
+        // only removes the old permission below.
         if (Permission.Range.End is { Span: [0] })
         {
             return KvErrorCode.InvalidAuthManagement;

@@ -14,7 +14,7 @@ public sealed record UserPasswordCommand(string Name, string PasswordHash) : Aut
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
-        // In a backup, an empty hash means that the user has no password.
+        // Refuse an empty hash. In a backup it means that the user has no password, so a restore would change the user.
         if (PasswordHash.Length == 0)
         {
             return KvErrorCode.InvalidAuthManagement;
@@ -25,7 +25,7 @@ public sealed record UserPasswordCommand(string Name, string PasswordHash) : Aut
             return KvErrorCode.UserNotFound;
         }
 
-        // A user that was added without a password never gets one.
+        // As in etcd, a user that was added without a password never gets one.
         var changed = user.PasswordHash is null ? user : user with { PasswordHash = PasswordHash };
         auth = auth.SignOut(Name).With(changed with { ValidFrom = auth.Revision + 1 }).Next();
         return KvErrorCode.None;

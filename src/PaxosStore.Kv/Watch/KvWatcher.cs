@@ -119,8 +119,9 @@ internal sealed class KvWatcher : IKvWatcher
 
     public WatchBatch TryRead(int maxBytes, IReadBudget? budget = null)
     {
-        // The order of these reads matters: every event up to the published revision has woken the watcher, and the
-        // view holds every event that has woken it.
+        // The apply thread sets the view, then wakes the watchers, then raises Published. Read them in the opposite
+        // order. If Published were read after _pending, a batch could arrive in between, and this read would report its
+        // revision as delivered without its events. If the view were read first, it could lack the waking event.
         var published = Math.Max(_hub.Published, CreatedRevision);
         var woken = Interlocked.Exchange(ref _pending, 0);
         var view = _hub.View;
@@ -145,7 +146,9 @@ internal sealed class KvWatcher : IKvWatcher
             throw new KvException(KvErrorCode.Compacted, compactRevision: view.CompactRevision);
         }
 
-        // No earlier event matches, so a scan that its budget stops can start here again.
+        // Move the cursor before the scan, which is safe because no earlier event matches. The wake-up is already
+        // consumed, so if the budget aborts the scan, the next read would otherwise start at the old cursor, which may
+        // be compacted.
         Volatile.Write(ref _delivered, from - 1);
         var events = new List<KvEvent>();
         long through;

@@ -10,8 +10,9 @@ namespace PaxosStore.Kv.Watch;
 /// events. For any other range, the key tree names the few revisions to read.
 /// </summary>
 /// <remarks>
-/// After each number of foreign events, the reader gives the tree as many visits, and doubles that number if they do
-/// not suffice. A read therefore costs a small multiple of the cheaper way.
+/// The reader starts with a scan. After skipping 64 events of other keys, it tries the tree with a limit of 64 visits.
+/// If that is not enough, it scans on and tries again at 128, and so on. A read therefore costs a small multiple of the
+/// cheaper way.
 /// </remarks>
 /// <param name="view">The state. The caller must check its trim mark after the read.</param>
 /// <param name="range">Internal keys.</param>
@@ -35,7 +36,7 @@ internal struct RangeHistory(KvView view, KeyRange range, long from, IReadBudget
         var history = view.History;
         while (_position < history.End)
         {
-            // A null entry was trimmed concurrently.
+            // A concurrent compaction has freed this event. The caller detects that after the read.
             if (history[_position] is not { } version)
             {
                 _position++;

@@ -61,7 +61,8 @@ public sealed class WatchHub
     {
         lock (_gate)
         {
-            // The view and the published revision change under this lock, so they are equal here.
+            // Publish sets the view and wakes its watchers under this lock. So the new watcher cannot miss a batch:
+            // each is either in this view, or will wake the watcher.
             var watcher = new KvWatcher(this, spec, _view.Revision);
             if (spec.Progress)
             {

@@ -45,7 +45,7 @@ public readonly record struct AclId(string Scheme, string Id)
     /// <summary>Whether the scheme is <c>sasl</c>.</summary>
     public bool IsSasl => Scheme == "sasl";
 
-    /// <summary>The stored size in bytes, with room for the rights of an ACL entry.</summary>
+    /// <summary>The stored size in bytes, including the rights of an ACL entry.</summary>
     public int Size => Encoding.UTF8.GetByteCount(Scheme) + Encoding.UTF8.GetByteCount(Id) + 8;
 
     internal static AclId Read(ref ByteReader reader) => new(reader.Text(), reader.Text());

@@ -12,16 +12,19 @@ namespace PaxosStore.Kv.Znodes;
 /// </summary>
 internal sealed class ZnodeEdit
 {
-    // Counting a quota's subtree also scans the staged changes. At most nine counts fit into the budget.
+    // Creating a quota's statistics znode counts the quota's subtree and scans all staged changes. A multi with
+    // thousands of such creates would stall every member, so each costs a ninth of the work budget.
     private const long RecountUnits = (WorkBudget.MaxUnits / 9) + 1;
     private const long RecountUnitsPerZnode = 4;
 
-    // The end of a lease writes its steps in slices, because a session may have any number of znodes.
+    // A session may own any number of ephemeral znodes. When it ends, their deletes are written in groups of this size,
+    // so that staging them takes bounded memory. They still share one revision.
     private const int MaxStagedZnodes = 256;
 
     private const long UnitsPerLookup = 2;
 
-    // An edit of a view is discarded, so it stops early. The log gives a longer request its answer.
+    // Limits a dry run, which only finds out whether a request would fail. A request that stages more bytes than this
+    // ends the dry run, and goes through the log instead.
     private const long MaxEvaluatedBytes = 4 << 20;
 
     /// <summary>

@@ -3,7 +3,9 @@ using PaxosStore.Kv.Mvcc;
 
 namespace PaxosStore.Kv.Znodes;
 
-/// <summary>Checks what <see cref="ZnodeEdit"/> maintains and relies on, in data that comes from outside.</summary>
+/// <summary>
+/// Checks that the records of a restore have the parents, counters and leases that <see cref="ZnodeEdit"/> relies on.
+/// </summary>
 internal sealed class ZnodeInvariants(MvccReader reader, IReadOnlyDictionary<long, KeyLease> leases)
 {
     private readonly ZnodeTree _tree = new(reader, reader.Revision);
@@ -77,7 +79,8 @@ internal sealed class ZnodeInvariants(MvccReader reader, IReadOnlyDictionary<lon
             return node is { Owner: 0, TtlMs: 0, IsContainer: false };
         }
 
-        // Counters belong to a znode that exists, and they are checked against its children.
+        // The parent must have a record of child counters. That also proves that the parent exists and counts this
+        // child, because Holds checks both for every such record.
         var isCounted = _tree.Live(ZnodeKeys.Of(ZnodeKeys.Counters, ZnodePaths.GetParent(path))) is not null;
         var hasSession = _tree.Live(ZnodeKeys.Session(node.Owner)) is not null;
         return isCounted && (node.Owner == 0 || (hasSession && _tree.CountersOf(path).Count == 0));

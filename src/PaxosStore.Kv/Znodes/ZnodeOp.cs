@@ -348,7 +348,8 @@ public sealed record ZnodeRestore(string Path, ZnodeStat Original) : ZnodeOp(Pat
             return new(ZnodeError.BadArguments);
         }
 
-        // A jump of the revision affects the clients of all APIs.
+        // Restoring a zxid from the future makes the store's revision jump. All APIs share that revision and it never
+        // goes back, so the admin right on one znode is not enough.
         if (zxids.Max() >= edit.Zxid && !edit.IsRoot)
         {
             return new(ZnodeError.NoAuth);
@@ -369,7 +370,8 @@ public sealed record ZnodeRestore(string Path, ZnodeStat Original) : ZnodeOp(Pat
             ZnodeChange.None
         );
 
-        // The sum is twice the number of children ever created, and may have wrapped.
+        // Cversion is creates plus deletes, and NumChildren is creates minus deletes, so their sum is twice the
+        // creates. The unsigned shift gives the right result even if the sum overflows.
         var created = (Original.Cversion + Original.NumChildren) >>> 1;
         if (created > node.Children.Created)
         {

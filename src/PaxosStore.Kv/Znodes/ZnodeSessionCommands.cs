@@ -10,7 +10,7 @@ namespace PaxosStore.Kv.Znodes;
 /// Opens a ZooKeeper session, or moves an existing session to a new connection. Fails with
 /// <see cref="KvErrorCode.SessionNotFound"/> if the session has ended or the secret is wrong. It may use the quota
 /// reserve, because a client must connect before it can delete data. Fails with <see cref="KvErrorCode.NoSpace"/> if
-/// its owner has its part of the sessions, which together may take an eighth of the quota.
+/// its owner already has its fair share of the sessions, which together may take an eighth of the quota.
 /// </summary>
 /// <param name="Id">The session to resume or to open; 0 opens one with a generated ID.</param>
 /// <param name="Secret">The hash of the session's password.</param>
@@ -76,7 +76,10 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
         return new ZnodeConnectResult(new ZnodeSession(id, store.Revision));
     }
 
-    /// <summary>A session must not end early, so a full table cannot take one back.</summary>
+    /// <summary>
+    /// Returns whether the owner may open another session. Evicting a session would release its locks early, so the
+    /// table refuses a large owner before it is full.
+    /// </summary>
     private bool HasRoomForSession(KvState state)
     {
         var reader = state.Store.Reader;
@@ -137,7 +140,8 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
 
         store.Leases.Set(id, deadline, state.LogTime, LeaseEnding.Znodes);
 
-        // A frozen store changes no key, and ends no session either.
+        // The mark records by when the client must sign in. Leave it alone while the store is frozen by a migration or
+        // the CORRUPT alarm: no key may change then, and no session expires.
         if (!state.IsFrozen && isUnadmitted && mark is null)
         {
             store.Put(key, ZnodeKeys.Append([], deadline.Ticks), id, null);

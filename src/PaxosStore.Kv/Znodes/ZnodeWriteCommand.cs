@@ -25,10 +25,14 @@ public sealed record ZnodeWriteCommand(
 {
     internal const byte Tag = 24;
 
-    // Each operation has an object and an outcome, even if an earlier one fails.
+    // The fixed work of an operation. Every member decodes all operations of a multi and allocates their outcomes, even
+    // if the first one fails.
     private const int UnitsPerOp = 2;
 
-    /// <summary>A delete also writes the counters of its parent.</summary>
+    /// <summary>
+    /// Deletes are exempt. Each also writes the child counters of its parent, so a full store would otherwise refuse
+    /// the deletes that free space.
+    /// </summary>
     internal override QuotaRule QuotaRule =>
         Ops.All(static op => op is ZnodeDelete or ZnodeCheck) ? QuotaRule.Exempt : QuotaRule.Limited;
 
@@ -87,8 +91,8 @@ public sealed record ZnodeWriteCommand(
         }
         catch (WriteLimitException)
         {
-            // Only operations that passed their ACLs stage bytes, so this caller may write. The command goes to the
-            // log, where the state machine enforces the limit.
+            // The request is too large for a dry run, so send it to the log, where the real limit applies. A client
+            // without permissions cannot get here, because only operations that passed their ACLs stage bytes.
             return null;
         }
     }
