@@ -21,7 +21,7 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
 {
     private const int PageBytes = 512 << 10;
 
-    // Each page of a compacted revision scans the history files again.
+    // Pages of a compacted revision are larger, because each one scans the history files again.
     private const int PastPageBytes = 2 << 20;
 
     /// <inheritdoc/>
@@ -167,7 +167,8 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
             }
         );
 
-        // The history files are read on the request's own thread.
+        // Reading the history files blocks this thread. Move to the queue for slow requests, which has its own threads,
+        // so that the read does not hold up the thread pool.
         await context.Store().Account.Clock.TakeSlowTurnAsync(context.CancellationToken);
         var reader = new ChangeReader(seen.View, seen.Caller, adminError == KvErrorCode.None ? [AclId.Super] : null);
         return (seen.View, reader);

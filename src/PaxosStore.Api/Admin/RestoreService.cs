@@ -14,7 +14,7 @@ using StepKind = Paxosstorepb.RestoreStepRequest.StepOneofCase;
 
 namespace PaxosStore.Api.Admin;
 
-/// <summary>Passes the steps of a restore or a move to the log. See <c>restore.proto</c>.</summary>
+/// <summary>Passes the steps of a restore or a migration to the log. See <c>restore.proto</c>.</summary>
 internal sealed class RestoreService(
     IKvStore store,
     IStoreAdmin admin,
@@ -38,7 +38,8 @@ internal sealed class RestoreService(
     /// <inheritdoc/>
     public override Task<RestoreSummary> Summary(RestoreSummaryRequest request, ServerCallContext context)
     {
-        // The check for the role root has made a linearizable read.
+        // The local view is up to date: the check for the root role, which precedes this method, has made a
+        // linearizable read.
         var view = store.View;
         return Task.FromResult(
             new RestoreSummary

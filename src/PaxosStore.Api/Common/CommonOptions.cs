@@ -72,7 +72,8 @@ internal static class CommonServices
         services.AddHostedService(provider => provider.GetRequiredService<RestoreMonitor>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, ClientAccounts.RequestFilter>());
 
-        // Limit the transport's read-ahead, which is part of each connection's fixed charge.
+        // Limit the bytes that a socket buffers before anybody reads them. The memory account assumes this limit for
+        // each connection.
         services.Configure<SocketTransportOptions>(sockets =>
             sockets.MaxReadBufferSize = ConnectionAccount.ReadAheadBytes
         );

@@ -25,7 +25,8 @@ internal sealed class RestoreMonitor(IKvStore store, TimeProvider time, ILogger<
     /// <summary>Serves a connection with a <see cref="Connection"/> among its features.</summary>
     public async Task ServeAsync(ConnectionContext context, ConnectionDelegate next)
     {
-        // A connection that follows a restore has seen nothing of the old data, and stays open.
+        // Handle a pending restore before adding this connection. It has seen none of the old data, and would otherwise
+        // be closed with the older ones.
         Check();
         var connection = new Connection(context);
         context.Features.Set(connection);
@@ -52,7 +53,8 @@ internal sealed class RestoreMonitor(IKvStore store, TimeProvider time, ILogger<
                 return;
             }
 
-            // No request is answered before the member has its state, so the first one ends no connection.
+            // The first state that the member loads may record an old restore. That closes no connection, because no
+            // request has been answered yet, so no client can have cached older data.
             var isFirst = !_hasState;
             _hasState = true;
             var last = store.View.Cluster.Timeline.LastOrDefault(happened =>

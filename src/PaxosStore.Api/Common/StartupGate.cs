@@ -33,7 +33,8 @@ internal sealed class StartupGate(IKvStore store, TimeProvider time)
             }
             catch (KvException e) when (e.Code == KvErrorCode.Timeout && store.Status.LeaderId == 0)
             {
-                // The cluster is still forming. With a leader, another member can serve the request.
+                // There is no leader yet, so keep waiting. If there is one, the timeout goes to the client, which can
+                // then try another member.
             }
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {

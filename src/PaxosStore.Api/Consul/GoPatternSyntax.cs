@@ -36,7 +36,7 @@ internal static partial class GoPatternSyntax
                     ['[', ':', .. var name, ':', ']'] => GetPosixClass(name),
                     ['\\', var letter] => FindPerlClass(letter) ?? item,
 
-                    // .NET would begin a subtraction.
+                    // Inside a character class, "[" is a literal in Go, but can begin a class subtraction in .NET.
                     "[" => @"\[",
                     _ => item,
                 }

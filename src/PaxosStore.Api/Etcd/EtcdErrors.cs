@@ -202,7 +202,8 @@ internal static class EtcdErrors
         {
             { Code: KvErrorCode.Overloaded, Outcome: KvOutcome.Unknown } => RequestTimedOut,
 
-            // Only the reply of a write fails so, and a retry would repeat that write.
+            // The write was applied, and only its reply is too large. Use a code that clients do not retry, or they
+            // would write twice.
             { Code: KvErrorCode.ReplyTooLarge, Outcome: KvOutcome.Unknown } => CreateError(
                 StatusCode.Unknown,
                 "the write was applied, but its reply needs more memory than the member has; ask for fewer values"
@@ -237,7 +238,7 @@ internal static class EtcdErrors
             _ => null,
         };
 
-    // Exception.Source needs metadata that the native executable lacks.
+    // Reads the stack trace, because Exception.Source needs reflection metadata that the Native AOT build lacks.
     private static bool IsFromGrpc(Exception exception) =>
         exception.StackTrace.AsSpan().TrimStart().StartsWith("at Grpc.", StringComparison.Ordinal);
 

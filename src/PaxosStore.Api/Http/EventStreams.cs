@@ -46,7 +46,8 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
         }
         catch (KvException e) when (e.Code == KvErrorCode.ReplyTooLarge)
         {
-            // The client would resume before the same revision for ever. As after a compaction, it must list again.
+            // One revision is too large to send, and a client that reconnects would hit it again forever. Report it as
+            // compacted, so that the client lists the keys again and watches from there.
             throw new KvException(KvErrorCode.Compacted);
         }
     }
@@ -70,8 +71,8 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
             after = HttpCall.ParseNumber("Last-Event-ID", id, min: 0);
         }
 
-        // The read is linearizable, so a later revision than its own does not come from this store. The watch would
-        // silently skip all changes until the store got there.
+        // The read is linearizable, so a client with a higher revision must have got it from another store. Refuse it,
+        // or the watch would silently skip all changes until this store reached that revision.
         var view = await call.Store.ReadKeysAsync(new RangeOp(call.Keys), serializable: false, cancellation);
         return after > view.Revision ? throw new KvException(KvErrorCode.FutureRevision) : after ?? view.Revision;
     }
@@ -196,8 +197,9 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
             await response.StartAsync(cancellation);
         }
 
-        // Only the client may cancel the write. If the member stopped in the middle of an event, the empty line after
-        // its last words would complete that event, and the client would resume after a revision that it got in part.
+        // Only the client may cancel the write. If a shutdown cut an event short, the empty line that ends the final
+        // "problem" event would complete it, and the client would resume after a revision that it received only in
+        // part.
         call.Record(new RequestCounts { Bytes = events.Length });
         if (!await events.SendAsync(response.BodyWriter, call.Aborted))
         {

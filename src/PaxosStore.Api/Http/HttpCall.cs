@@ -26,7 +26,8 @@ internal sealed class HttpCall
     internal const string KeysPath = "/kv";
     internal const string WatchPath = "/watch";
 
-    // No key is empty, and a role for all keys begins at the zero byte, as in etcd.
+    // Start at the zero byte, not at the empty key, which cannot exist. As in etcd, a permission for all keys starts
+    // there, and would not cover a range that starts earlier.
     private static readonly KeyRange AllKeys = new(new byte[1], ReadOnlyMemory<byte>.Empty);
 
     private readonly HttpContext _http;

@@ -9,7 +9,7 @@ namespace PaxosStore.Api.Http;
 
 /// <summary>An error of the HTTP facade, which the client gets as the problem details of RFC 9457.</summary>
 /// <param name="status">The HTTP status.</param>
-/// <param name="detail">What is wrong, and what to do next.</param>
+/// <param name="detail">The problem, and what to do next.</param>
 [SuppressMessage("Design", "CA1064", Justification = "It never leaves the facade.")]
 internal sealed class HttpProblem(int status, string detail) : Exception(detail)
 {

@@ -85,7 +85,8 @@ internal static class KeyListing
             return (count, null);
         }
 
-        // A key can be too long for a URL, so the link keeps only as much of the next key as tells it from the last.
+        // A key can be too long for a URL, so the link holds only the shortest prefix of the next key that sorts after
+        // the last key of this page.
         var next = entries[count].Key;
         return (count, next[..(next.Span.CommonPrefixLength(entries[count - 1].Key.Span) + 1)]);
     }

@@ -22,7 +22,8 @@ internal sealed class KeyOperations(int maxWriteBytes)
     {
         var preconditions = Preconditions.Parse(call.Headers);
 
-        // The store would keep a part of a value, or its compressed bytes, and return them as the whole value.
+        // Refuse partial and compressed bodies. The store would keep their bytes as they are, and later return them as
+        // the whole value.
         if (call.Headers.ContentRange.Count > 0 || call.Headers.ContentEncoding is not ([] or ["identity"]))
         {
             throw HttpProblem.BadRequest("Send the whole value, without Content-Range and Content-Encoding.");

@@ -50,7 +50,7 @@ internal readonly record struct Preconditions(ETagSet? IfMatch, ETagSet? IfNoneM
 /// </param>
 internal sealed record ETagSet(IReadOnlyList<long>? Revisions)
 {
-    // Each tag becomes a comparison that every member evaluates.
+    // Each tag becomes a comparison that every member evaluates, so limit their number.
     private const int MaxTags = 32;
 
     /// <summary>Reads a header. Returns null if the request lacks it.</summary>

@@ -18,7 +18,7 @@ internal sealed class ClientIdentity
 
     private const string DigestPrefix = "digest:";
 
-    // Each check compares every identity with every entry of an ACL.
+    // Bounds the work of an ACL check, which compares every identity with every entry.
     private const int MaxIds = 32;
 
     private readonly string? _superDigest;
@@ -75,7 +75,8 @@ internal sealed class ClientIdentity
         Add(new AclId("digest", digest));
         if (parts is [var user, var password])
         {
-            // Without a colon, the whole credential is a secret and gives no name.
+            // Take a name only from the form user:password. Without a colon, the whole text may be a secret, which must
+            // not appear in logs as a name.
             Credentials = Credentials with { Login = new Login(user, password) };
             Name = Name.Length == 0 ? DigestPrefix + user : Name;
         }

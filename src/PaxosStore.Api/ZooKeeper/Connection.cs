@@ -39,7 +39,8 @@ internal sealed class Connection(
     private bool _isClosing;
     private long _inputBytes;
 
-    // Whether the member has passed a read barrier since it received the current batch.
+    // Whether this member has made a linearizable read since the current batch of requests arrived. One such read
+    // serves the whole batch.
     private bool _isCurrent;
 
     private RequestFrames Frames =>
@@ -107,7 +108,7 @@ internal sealed class Connection(
             await FlushIfFullAsync();
         }
 
-        // The last request may have been the sign-in.
+        // If the batch ended with the sign-in, admit the client now instead of at its next request.
         if (!_isAdmitted && !_isClosing)
         {
             await AdmitAsync();
@@ -311,7 +312,8 @@ internal sealed class Connection(
         await FlushAsync();
         var results = await TryEvaluateAsync(commands[0]) is { } result ? [result] : await ExecuteAsync(commands);
 
-        // Writes without a result did not run. They start the next batch.
+        // The store may run only the first writes of a sequence, for example when the caller has used up its share of
+        // work. The writes without a result did not run, and are sent again next.
         var last = positions[results.Count - 1];
         await SendResultsAsync(first, last, results);
         return last - first + 1;
@@ -406,7 +408,8 @@ internal sealed class Connection(
                 return result;
             }
 
-            // Another member may have changed the znode a moment ago.
+            // The write fails or changes nothing on the local state, but this member may lag. Catch up and evaluate it
+            // again before answering.
             await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
             _isCurrent = true;
         }
@@ -424,7 +427,8 @@ internal sealed class Connection(
         }
         catch (KvException e) when (e.Code is KvErrorCode.NoSpace or KvErrorCode.NoMemory && commands.Count > 1)
         {
-            // A lack of disk space refuses the whole sequence, although its deletes could run.
+            // Full disks make the store refuse the whole sequence, including the deletes that would free space. So send
+            // the commands one at a time.
             return await ExecuteAsync(commands[..1]);
         }
         catch (KvException e) when (e.Code is KvErrorCode.NoSpace or KvErrorCode.NoMemory or KvErrorCode.TooCostly)

@@ -131,7 +131,8 @@ internal sealed class Handshake(
         CancellationTokenSource cancellation
     )
     {
-        // The client needs the rest of its session timeout to try the other members.
+        // Wait for a starting member for at most a quarter of the session timeout. The client needs the rest to try the
+        // other members before its session expires.
         var timeoutMs = Math.Clamp(request.TimeoutMs, options.MinTimeoutMs, options.MaxTimeoutMs);
         await gate.PassAsync(TimeSpan.FromMilliseconds(timeoutMs / 4), cancellation.Token);
         if (status.Value.LeaderId == 0 && status.Refresh().LeaderId == 0)

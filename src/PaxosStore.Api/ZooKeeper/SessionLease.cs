@@ -31,7 +31,8 @@ internal sealed class SessionLease(
 
     private bool _isAdmitted;
 
-    // Whether the store may count the time that the session runs without a sign-in.
+    // Whether the store was told that this session's client has not signed in. The store allows that only for a limited
+    // time, so AdmitAsync must renew the session to report the sign-in.
     private bool _wasUnadmitted;
 
     public ZnodeSession Session { get; private set; }
@@ -70,7 +71,7 @@ internal sealed class SessionLease(
 
     /// <summary>Learns that the client may use the API, and stores a session that is new.</summary>
     /// <param name="owner">The user or address for which the session counts.</param>
-    /// <exception cref="KvException">The store is unavailable, or has no room for the session.</exception>
+    /// <exception cref="KvException">The store is unavailable, or has no space for the session.</exception>
     public async ValueTask AdmitAsync(string owner)
     {
         _isAdmitted = true;
@@ -92,7 +93,9 @@ internal sealed class SessionLease(
             return;
         }
 
-        // A slow renewal may take a third of the timeout, because clients disconnect after two thirds.
+        // The lease's age counts from when the renewal was sent, so after a slow renewal it can already exceed a tick,
+        // and this loop might never end. Allow a third of the timeout more after a renewal. That is safe, because a
+        // client disconnects after two thirds of the timeout without a reply.
         for (var allowedMs = options.TickMs; AgeMs >= allowedMs; allowedMs = options.TickMs + (TimeoutMs / 3))
         {
             await RenewAsync();

@@ -13,7 +13,8 @@ namespace PaxosStore.Api.ZooKeeper;
 /// </summary>
 internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifetime)
 {
-    // More watchers of one path are woken once for all new revisions, so that the work is not events times watchers.
+    // If a path has more watchers than this, they are woken once for all new revisions instead of for each event.
+    // Otherwise the work would be events times watchers.
     private const int MaxWatchersPerEvent = 8;
 
     private readonly Lock _gate = new();
@@ -24,7 +25,7 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     private int _recursiveCount;
     private bool _isFollowing;
 
-    // The last revision of the changes that the table is dispatching, or else its revision.
+    // The last revision of the changes that are being dispatched. Between dispatches it equals _revision.
     private long _passEnd;
 
     /// <summary>Gets the revision up to which all changes have been dispatched.</summary>
@@ -64,7 +65,8 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
                 _isFollowing = true;
                 _revision = _passEnd = after;
 
-                // The task outlives this request, and must not keep its context.
+                // The task outlives this request, so start it without the request's execution context, which it would
+                // otherwise keep alive.
                 ThreadPool.UnsafeQueueUserWorkItem(static table => _ = table.FollowAsync(), this, preferLocal: false);
             }
             else if (after < _passEnd)
@@ -129,7 +131,8 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     {
         lock (_gate)
         {
-            // The table must not keep an old view in memory.
+            // Drop the table's own view once the store has caught up with it, or it would keep compacted data in
+            // memory.
             _view = _view?.Revision > store.View.Revision ? _view : null;
             return _isFollowing = Count > 0 || _view is not null;
         }
@@ -156,7 +159,8 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
         }
         catch (KvException e) when (e.Code == KvErrorCode.Compacted)
         {
-            // Each watcher finds out whether it has missed events.
+            // The changes were compacted before they were dispatched, so their paths are unknown. Wake all watchers,
+            // and let each find out whether it has missed events.
             Array.ForEach(GetWatchers(), watcher => watcher.Wake(Revision + 1, view.Revision));
         }
 

@@ -26,7 +26,7 @@ internal sealed class Watcher(
 
     private const WatchKinds OneShot = WatchKinds.Data | WatchKinds.Children;
 
-    // A watched path has an entry here, and a dictionary of its own in the table.
+    // The memory of a watched path: an entry in _watches, and a dictionary of watchers in the WatchTable.
     private const int PathBytes = 416;
     private const int EventBytes = 128;
     private const int MinTrimmedCapacity = 64;
@@ -79,7 +79,7 @@ internal sealed class Watcher(
             return;
         }
 
-        // This step can fail, so it comes first.
+        // Charge the memory before changing anything, so that a refusal leaves no half-registered watch.
         if (before == WatchKinds.None)
         {
             Charge(PathBytes, path);
@@ -196,7 +196,8 @@ internal sealed class Watcher(
     /// </summary>
     private List<ZnodeEvent> FindEvents(KvView view)
     {
-        // The table wakes before it advances, so its revision must be read first.
+        // Read the table's revision before _woken. The table wakes watchers first and then raises its revision, so in
+        // the other order a wake-up could arrive in between, and its events would be skipped.
         var dispatched = table.Revision;
         (long From, long Through) woken;
         lock (_wakeGate)

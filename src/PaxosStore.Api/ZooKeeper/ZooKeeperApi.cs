@@ -31,7 +31,8 @@ public static class ZooKeeperApi
         port.Protocols = HttpProtocols.None;
         tls?.Use(port);
 
-        // The handler needs the store, which must not be created while the web server is configured.
+        // Resolve the handler for each connection, not here. It depends on the store, and resolving that while the web
+        // server is configured would start the member too early.
         port.Run(connection => port.ApplicationServices.GetRequiredService<Handshake>().OnConnectedAsync(connection));
     }
 

@@ -100,7 +100,7 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
 /// A Consul ACL token. Each token maps to a store user, who has the roles of the token's <see cref="AclProfile"/>s.
 /// </summary>
 /// <param name="Accessor">The public ID: a UUID in lower case.</param>
-/// <param name="Secret">What clients send. It is empty in the anonymous token.</param>
+/// <param name="Secret">The secret that clients send. It is empty in the anonymous token.</param>
 /// <param name="Description">A human-readable description.</param>
 /// <param name="Policies">The policy IDs. Deleted policies are ignored.</param>
 /// <param name="IsLocal">Whether the token is for this datacenter alone, which is the only one.</param>

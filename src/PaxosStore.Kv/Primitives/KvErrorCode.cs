@@ -104,7 +104,9 @@ public enum KvErrorCode
     /// <summary>The caller lacks the permission.</summary>
     PermissionDenied = 61,
 
-    /// <summary>Users or roles have changed since the caller's credentials were checked. Check them again.</summary>
+    /// <summary>
+    /// The user or its password has changed since the caller's credentials were checked. Check them again.
+    /// </summary>
     AuthOldRevision = 62,
 
     /// <summary>There is no such user, it has no password, or the password is wrong.</summary>

@@ -170,7 +170,8 @@ internal sealed class Authenticator(
             );
         }
 
-        // The secret of a token that has moved from Consul's configuration can be any text.
+        // Try the token as a Consul secret even if it is no UUID. Consul accepts any text as the secret of a token in
+        // its configuration, and a migration keeps that secret.
         if (credentials.Api == ClientApi.Consul && token.Length > 0 && BySecret(view, token) is { } moved)
         {
             return new CallerView(view, moved);
@@ -178,7 +179,8 @@ internal sealed class Authenticator(
 
         if (_jwt is not null)
         {
-            // Another member may have applied the store's first command a moment ago.
+            // A JWT names the store's incarnation, an ID that the store's first command sets. If this member has not
+            // applied that command yet, it would reject a valid token from another member, so catch up first.
             if (!isFresh && view.Cluster.Incarnation == 0)
             {
                 view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
@@ -194,7 +196,7 @@ internal sealed class Authenticator(
             return new CallerView(view, caller) { TokenId = id };
         }
 
-        // Another member may have issued the token a moment ago.
+        // Another member may have issued the token a moment ago, so catch up before rejecting it.
         if (!isFresh)
         {
             view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);

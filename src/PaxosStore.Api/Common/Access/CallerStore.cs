@@ -135,7 +135,8 @@ internal sealed class CallerStore(
             account.Clock.BeginMessage();
         }
 
-        // A write can wait for seconds, and must not keep a view: nobody is charged for its old values.
+        // Keep only the revision, not the view. A write can wait for seconds, and a view would keep compacted values in
+        // memory for that long, outside of any memory limit.
         var before = store.View.Revision;
         for (var attempt = 1; ; attempt++)
         {
@@ -216,13 +217,14 @@ internal sealed class CallerStore(
         var isFresh = consistency == ReadConsistency.Linearizable;
         var seen = await IdentifyAsync(await store.ReadAsync(consistency, cancellation), isFresh, cancellation);
 
-        // One barrier releases many reads at once, and only now is their user known.
+        // Wait for the caller's turn after the linearizable read, not before it. One confirmation by the leader
+        // releases many reads at once, and fair scheduling needs their users, which are known only now.
         var turn = account.Clock.TakeTurnAsync(cancellation);
         var waits = !turn.IsCompleted;
         await turn;
         if (waits)
         {
-            // Garbage collection may have freed values of the older view meanwhile.
+            // Take a new view. During the wait, garbage collection may have deleted values that the old one refers to.
             seen = await IdentifyAsync(store.View, isFresh, cancellation);
         }
 
@@ -314,7 +316,8 @@ internal sealed class CallerStore(
             return seen.Caller;
         }
 
-        // Another member may have granted the permission a moment ago.
+        // This member may lag, and lack a permission that was granted a moment ago. Catch up before denying the
+        // request.
         var latest = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
         if (
             latest.Auth.Revision != seen.View.Auth.Revision
@@ -410,7 +413,8 @@ internal sealed class CallerStore(
             _guest = (credentials, view.Auth.Revision);
             NameUnauthenticated(view);
 
-            // An open API accepts an administrator's password, so it can be guessed here too.
+            // On an API that needs no credentials, a wrong password just makes the caller a guest. But the right
+            // password of an administrator works, so record the failure, or it could be guessed here unnoticed.
             if (credentials.Login is { } login && view.Auth.Users.GetValueOrDefault(login.User) is { IsRoot: true })
             {
                 RecordRefusedSignIn(login.User);
@@ -437,12 +441,13 @@ internal sealed class CallerStore(
     private bool IsOutdated(KvErrorCode code, Caller? caller) =>
         code switch
         {
-            // A signed token ends with its user's password. Only a long-lived call that has already signed in may
-            // continue.
+            // The user's password has changed. A retry cannot help a JWT, which stays tied to the old password, unless
+            // the call is long-lived and has already signed in.
             KvErrorCode.AuthOldRevision => caller is not null
                 && (!authenticator.SignsTokens || getCredentials().Token is null || _user is not null),
 
-            // Authentication was enabled, or a guest's API was closed.
+            // Authentication was enabled, or a guest's API was closed, after the caller was identified. Retry if
+            // identifying the caller again can give another result.
             KvErrorCode.UserEmpty => caller is null or { GuestOf: not null }
                 && (
                     getCredentials() is { IsNone: false } or { Api: not ClientApi.Etcd }

@@ -21,10 +21,11 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
     private const string CommonNameOid = "2.5.4.3";
     private const int HashDigits = 8;
 
-    // A proxy's certificate does not identify the callers behind the proxy.
+    // These headers mark a request from a proxy. Its client certificate is then ignored, or every caller behind the
+    // proxy would get the permissions of the proxy's user.
     private static readonly string[] ProxyHeaders = ["Forwarded", "X-Forwarded-For", "Via"];
 
-    // Every request of a connection asks for the name.
+    // Caches the common name of each certificate, which every request of a connection would otherwise parse again.
     private static readonly ConditionalWeakTable<X509Certificate2, StrongBox<string?>> CommonNames = [];
 
     /// <summary>

@@ -10,8 +10,8 @@ namespace PaxosStore.Api.Common;
 
 /// <summary>
 /// Creates and validates JSON Web Tokens, which are not stored in the replicated state. A token contains the user name,
-/// the auth revision and the store's incarnation. It is valid until it expires, until any user or role changes, or
-/// until the store is restored.
+/// the auth revision and the store's incarnation. It is valid until it expires, until its user is deleted or gets a new
+/// password, until authentication is disabled, or until the store is restored.
 /// </summary>
 internal sealed class JwtTokens
 {
@@ -172,7 +172,8 @@ internal sealed class JwtTokens
             return issuer != "0" && (issuer == $"{cluster.Incarnation:x}" || issuer == $"{cluster.MigratedFrom:x}");
         }
 
-        // etcd issued the token before a move, or the private key belongs to an external issuer.
+        // The token names no incarnation, so this store did not sign it. Accept it only if the store was migrated from
+        // etcd, whose tokens have none, or if an external issuer holds the private key.
         return cluster.MigratedFrom == ClusterMetadata.ForeignIncarnation || _signingCredentials is null;
     }
 

@@ -55,7 +55,8 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
         var digest = HMACSHA256.HashData(_key, bytes);
         return IsCached(hash, digest) || await RunAsync(Verify, account, cancellation);
 
-        // After a restart, many clients wait with the same password.
+        // Check the cache again after the wait. When a member restarts, many clients queue up with the same password,
+        // and only the first needs to run bcrypt.
         bool Verify()
         {
             var isValid = IsCached(hash, digest) || BCrypt.Net.BCrypt.Verify(password, hash);
@@ -70,8 +71,9 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
 
     private static async Task<T> RunAsync<T>(Func<T> work, RequestAccount account, CancellationToken cancellation)
     {
-        // All checks count as one caller, whose flows are the clients. Otherwise guesses from four addresses would take
-        // all places in the queue, with turns that can't pause.
+        // The fair queue counts all password checks as one caller, within which the clients take turns. bcrypt cannot
+        // be paused, so if each client counted separately, password guesses from four addresses could occupy all of the
+        // queue's threads.
         var flow = new Flow("(passwords)", account.Connection.Caller);
         await account.Clock.TakeSlowTurnAsync(cancellation, flow).ConfigureAwait(false);
         var result = work();

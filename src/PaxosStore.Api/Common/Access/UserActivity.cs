@@ -17,7 +17,8 @@ internal sealed class UserActivity(TimeProvider time)
         var now = time.GetTimestamp();
         if (_seenAt.TryGetValue(name, out var seenAt))
         {
-            // All requests of a user would otherwise contend for one lock.
+            // Update the time at most once a second. Each write takes a lock in the dictionary, for which all requests
+            // of a user would otherwise contend.
             if (time.GetElapsedTime(seenAt, now).TotalSeconds >= 1)
             {
                 _seenAt[name] = now;

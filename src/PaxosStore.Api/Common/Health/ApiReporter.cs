@@ -20,7 +20,8 @@ internal sealed class ApiReporter(
 {
     private const int MaxClients = 6;
 
-    // Every peer asks, and a summary reads the whole table of requests.
+    // The summary is cached for this long, because every peer polls the status, and each summary scans the whole table
+    // of requests.
     private static readonly TimeSpan SummaryMaxAge = TimeSpan.FromSeconds(0.5);
 
     private readonly long _startedAt = time.GetTimestamp();

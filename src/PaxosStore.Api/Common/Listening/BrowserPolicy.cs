@@ -35,7 +35,8 @@ public static class BrowserPolicy
         var namesEngine =
             agent.Contains("Gecko", StringComparison.Ordinal) || agent.Contains("Trident/", StringComparison.Ordinal);
 
-        // WebSocket libraries send an origin too. A page cannot hide the browser's language in a handshake.
+        // An Origin header alone does not prove a browser, because WebSocket libraries send one too. A browser's
+        // handshake also has Accept-Language, which a page cannot remove.
         var isLibrarySocket = headers.SecWebSocketKey.Count > 0 && headers.AcceptLanguage.Count == 0;
         return namesEngine || headers.ContainsKey("Sec-Fetch-Site") || (headers.Origin.Count > 0 && !isLibrarySocket);
     }
@@ -90,7 +91,8 @@ public static class BrowserPolicy
             );
         }
 
-        // Without an origin, another site could still load a reply as a script or an image.
+        // A page of another site can load a reply as a script or an image, and the browser sends no Origin for that.
+        // This header makes the browser block such a load.
         http.Response.Headers["Cross-Origin-Resource-Policy"] = "same-origin";
         return next(http);
     }

@@ -10,7 +10,7 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal sealed class ConnectionLimit(RefusalLog log, IServiceProvider services)
 {
-    // The runtime keeps its assemblies open.
+    // The file descriptors reserved for the .NET runtime, which keeps its assemblies open.
     private const int RuntimeFiles = 512;
     private const int MaxReservedFiles = 4_096;
     private const int MinConnections = 64;
@@ -28,7 +28,8 @@ internal sealed class ConnectionLimit(RefusalLog log, IServiceProvider services)
     /// <summary>Gets the limit for DNS connections, and separately for probes. Both use the reserved files.</summary>
     public static int MaxAuxiliarySockets { get; } = Math.Clamp((MaxOpenFiles ?? int.MaxValue) / 16, 16, 1_024);
 
-    // The store must not be created while the web server is configured.
+    // Resolved on first use. This class is created while the web server is configured, and resolving the store then
+    // would start the member too early.
     private IKvStore Store => field ??= services.GetRequiredService<IKvStore>();
 
     /// <summary>Returns a listener whose connections have a <see cref="ConnectionTable.Place"/>.</summary>

@@ -18,7 +18,7 @@ internal sealed class ConnectionTable(int capacity)
     /// <param name="remote">The client.</param>
     /// <param name="close">Closes the connection if it loses its place. It must not block.</param>
     /// <param name="maySignIn">
-    /// Whether the connection may be a user's. It then also displaces the oldest anonymous one of its own address.
+    /// Whether the connection may be a user's. It then also evicts the oldest anonymous one of its own address.
     /// </param>
     public Place? TryAdd(EndPoint? remote, Action close, bool maySignIn = false)
     {

@@ -7,7 +7,7 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal sealed class HpackMeter
 {
-    // Two string objects and an entry in a dictionary.
+    // The fixed memory of a decoded header field: two string objects and a dictionary entry.
     private const int FieldBytes = 96;
 
     private const int StaticEntries = 61;

@@ -33,7 +33,8 @@ internal static class HttpServer
     /// <summary>Makes the ports of a member charge their connections, and close them after a restore.</summary>
     public static void TrackConnections(this KestrelServerOptions kestrel)
     {
-        // These services need the store, which must not be created while the web server is configured.
+        // Resolve these services for each connection, not here. They depend on the store, and resolving it while the
+        // web server is configured would start the member too early.
         kestrel.ConfigureEndpointDefaults(port =>
         {
             var services = port.ApplicationServices;
@@ -67,13 +68,15 @@ internal static class HttpServer
     {
         kestrel.AddServerHeader = false;
 
-        // An idle connection would keep the headers of its last requests, which no request is charged for.
+        // By default, Kestrel keeps the header strings of a connection's last request for reuse. Idle connections could
+        // then hold large headers that no memory limit counts.
         kestrel.DisableStringReuse = true;
 
         // Response headers are few and short, so HPACK compression costs more than it saves.
         kestrel.AllowResponseHeaderCompression = false;
 
-        // Clients put anything into the scheme and the host.
+        // Clients send schemes and hosts that do not match the connection. Go's server accepts them, whereas Kestrel
+        // would refuse the request by default.
         kestrel.AllowAlternateSchemes = true;
         kestrel.AllowHostHeaderOverride = true;
         kestrel.RequestHeaderEncodingSelector = AuthorityEncoding.Select;

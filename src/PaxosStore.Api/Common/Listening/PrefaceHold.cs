@@ -16,7 +16,8 @@ internal static class PrefaceHold
     private const int FrameHeaderBytes = 9;
     private const byte HeadersType = 1;
 
-    // A client that waits has sent only its settings.
+    // A client that waits for the server's answer has sent only its preface and settings. More bytes than this count as
+    // a request.
     private const int MaxWaitingBytes = 512;
 
     /// <summary>Waits for the member's state or the client's first request. Consumes no input.</summary>

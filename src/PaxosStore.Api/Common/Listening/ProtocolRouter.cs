@@ -87,8 +87,9 @@ internal sealed class ProtocolRouter : IAsyncDisposable
 
     private async Task RouteAsync(ConnectionContext connection)
     {
-        // The web server opens its account only after the detection. Until then, only the limit of open files would
-        // bound the connections that send nothing, and that can be a million.
+        // Charge the connection's memory during protocol detection, because its regular account opens only afterwards.
+        // Otherwise only the limit of open files, which can be a million, would bound the connections that send
+        // nothing.
         using var account = new ConnectionAccount(
             _accounts,
             DualStack.Unmap(connection.RemoteEndPoint),

@@ -93,7 +93,8 @@ internal sealed class SharedPortTransport(
     {
         if (endpoint is TakeoverEndPoint takeover)
         {
-            // The store must not be created while the web server is configured.
+            // Resolve the store only now. In the constructor, that would start the member while the web server is still
+            // being configured.
             var store = services.GetRequiredService<IKvStore>();
             var blocked = services.GetRequiredService<BlockedPorts>();
             return new TakeoverListener(takeover, this, store, blocked, time, loggers.CreateLogger<TakeoverListener>());

@@ -84,8 +84,9 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
             await WaitForTurnAsync();
         }
 
-        // A slice of 3 KB can decode to a megabyte of headers. Those of 1,000 connections would hold up the pool for
-        // seconds, so they take turns too. Most of them lose their memory meanwhile, and are never decoded.
+        // Header compression lets 3 KB of input decode to a megabyte. Decoding that for 1,000 connections would block
+        // the thread pool for seconds, so such input waits for a turn too. In a flood, the memory limit closes most of
+        // these connections while they wait, and their headers are never decoded.
         var slice = Cut(await reading);
         if (_sliceHeaderBytes > MaxHeaderBytesWithoutTurn)
         {
@@ -146,7 +147,8 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
             throw new ConnectionAbortedException("The connection closed before its streams had their turn.", e);
         }
 
-        // The transport learns that the client has left only after all its bytes, and nobody waits for their replies.
+        // Check now whether the client has left. The transport would report that only after all buffered input, so the
+        // member would first serve thousands of requests whose replies nobody reads.
         if (!account.IsOpen || HasClientLeft())
         {
             throw new ConnectionAbortedException("The client left before its streams had their turn.");

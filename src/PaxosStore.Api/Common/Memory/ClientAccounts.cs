@@ -84,7 +84,8 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
                 await ServeAsync(http, connection, next);
             }
 
-            // etcd's client resets the stream of a single renewal after its reply.
+            // A reset after the reply has begun does not count as abuse. etcd's client ends every single lease renewal
+            // that way, and a busy client would otherwise be disconnected.
             if (aborted.IsCancellationRequested && http.Response.HasStarted)
             {
                 return;
@@ -95,7 +96,8 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
                 connection.OnStreamReset(startedAt);
             }
 
-            // Trailers become available when the client ends its half of the stream.
+            // Count the streams that the client leaves open after the reply, because Kestrel keeps them for a while.
+            // Trailers become available when the client ends its half of the stream, so they show whether it has.
             if (!http.Request.CheckTrailersAvailable())
             {
                 connection.OnStreamHalfClosed();

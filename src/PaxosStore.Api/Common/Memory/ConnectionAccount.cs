@@ -13,32 +13,34 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
     /// <summary>The bytes that the transport may receive before anybody reads them.</summary>
     public const int ReadAheadBytes = 32 << 10;
 
-    /// <summary>What the web server allocates for a request or a stream.</summary>
+    /// <summary>The memory that the web server allocates for a request or a stream.</summary>
     public const int RequestBytes = 14 << 10;
 
-    /// <summary>What the web server allocates for an idle connection.</summary>
+    /// <summary>The memory that the web server allocates for an idle connection.</summary>
     public const int ConnectionBytes = 11 << 10;
 
-    // What HTTP/2 adds to an idle connection: its tables, its frame writer and a pooled stream.
+    // The memory that HTTP/2 adds to an idle connection: its tables, its frame writer and a pooled stream.
     private const int Http2Bytes = 24 << 10;
 
-    // What TLS adds to an idle connection.
+    // The memory that TLS adds to an idle connection.
     private const int TlsBytes = 24 << 10;
 
     // OpenSSL allocates a message of the handshake when its length is announced, which takes up to 171 KB, outside
     // of the heap. Its keys and record buffers come on top.
     private const int HandshakeBytes = 232 << 10;
 
-    // Pings and flow control belong to no request, so they must not add up on an idle connection.
+    // Input up to this size is not charged while no request is reading. Only a request releases such a charge, so pings
+    // and flow-control frames would otherwise add up until an idle connection is closed for its memory.
     private const int MaxControlBytes = 256;
 
-    // A stream that ends this early has cost its client nothing (CVE-2023-44487). A deadline is longer.
+    // Limits the HTTP/2 rapid reset attack (CVE-2023-44487), in which a client opens streams and resets them at once,
+    // so that only the server does any work. A later reset may be an ordinary deadline, and does not count.
     private const int MaxRapidResets = 500;
     private static readonly TimeSpan RapidResetTime = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan ResetWindow = TimeSpan.FromSeconds(1);
 
-    // Kestrel keeps a stream that its client has not ended for five seconds after the reply. It visits all of them
-    // after each frame.
+    // If a client does not end its stream, Kestrel keeps the stream for five seconds after the reply, and visits all
+    // such streams after each frame. Without a limit, one client could make every frame expensive.
     private const int MaxHalfClosedStreams = 1_000;
 
     private static readonly TimeSpan StallTime = TimeSpan.FromSeconds(2);

@@ -36,7 +36,8 @@ internal sealed class MeteredBody : PipeReader, IRequestBodyPipeFeature, IDispos
         SetBusy(reading.IsCompleted);
         var result = Meter(await reading);
 
-        // The reader decodes next, and a caller needs no credentials for that. Two KB of gzip hold a million fields.
+        // Wait for the caller's turn before a large or compressed message is decoded. Decoding precedes authentication,
+        // and 2 KB of gzip can hold a million fields, so anybody could otherwise keep the thread pool busy.
         if (result.Buffer.Length > MaxTrivialBytes || _http.Request.Headers.GrpcEncoding.Count > 0)
         {
             await TakeTurnAsync(result, cancellationToken);

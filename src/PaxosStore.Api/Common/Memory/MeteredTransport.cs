@@ -101,7 +101,8 @@ internal sealed class MeteredTransport(IDuplexPipe inner, ConnectionAccount acco
 
     private sealed class ProgressWriter(PipeWriter inner, ConnectionAccount account) : PipeWriter
     {
-        // Less than this may be only pings, or fit into the system's buffers.
+        // The output that proves that a client is reading. Less may be only replies to pings, or may just fill the
+        // kernel's socket buffer.
         private const int ProgressBytes = 64 << 10;
 
         private long _writtenBytes;

@@ -31,10 +31,12 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
 {
     private const long MaxChargeAheadBytes = 2 << 20;
 
-    // Most requests stay below this size in each part, and never touch the shared account for it.
+    // A request's input, read and reply may each use this much without a charge. Most requests stay below it, and so do
+    // not contend for the member's shared account.
     private const long UnchargedBytes = 4 << 10;
 
-    // The work of any message or read of a stream. The charge of the stream covers its memory.
+    // The allocation that tests allow for any message or read of a stream, besides its bytes. The fixed charge of the
+    // stream already covers that memory.
     private const long MessageBytes = 256;
 
     private const long MaxPooledDecodingBytes = 2 << 20;
@@ -46,12 +48,14 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
     private Part _reply;
     private long _reservedBytes;
 
-    // A handler is charged for all that it reads. A stream keeps its views for long, and is charged for single reads.
+    // A request handler (_isHandler) is charged for everything that it reads. A stream lives too long for that, so it
+    // is charged only for the read in progress (_isReading).
     private bool _isHandler;
     private bool _isReading;
     private CancellationToken _disconnected;
 
-    // Whether a read runs whose caller will fetch its cold values, and those values.
+    // Whether the running read may postpone the values that need the disk, and the values that it has postponed. Its
+    // caller fetches them afterwards.
     private bool _defersValues;
     private ColdValues? _cold;
 
@@ -87,7 +91,8 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
 
     public void Release(long bytes)
     {
-        // Taking an entry out of a table is as much work as putting it in.
+        // Tests compare a request's allocations with its charges. A release counts for them too, because removing an
+        // entry from a table is as much work as adding it.
         _measurement?.Charge(bytes);
         Interlocked.Add(ref _chargedBytes, -bytes);
         connection.Release(bytes);
@@ -204,7 +209,8 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
         }
         catch (KvException e) when (e.IsValueFreed && _isHandler)
         {
-            // The client may have named no revision, so "compacted" would be wrong. It can simply ask again.
+            // Garbage collection deleted a value while this read waited for the disk. The client may have asked for the
+            // latest revision, for which "compacted" makes no sense, so return an error that it can retry.
             member.Log.ValueFreed(connection.Remote);
             throw Refuse(KvErrorCode.Overloaded);
         }
@@ -285,7 +291,8 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
     /// <exception cref="KvException">The member has no memory for them.</exception>
     public void ChargeReply(long bytes)
     {
-        // A reply can repeat records, so it can be far larger than its read.
+        // A reply needs a charge of its own, because it can repeat records and so be far larger than its read. Use up
+        // the bytes that ReserveReply has set aside first.
         _measurement?.Charge(bytes);
         var reserved = Math.Min(Math.Min(bytes, _reservedBytes), _read.ChargedBytes);
         _reservedBytes -= reserved;
@@ -296,7 +303,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
 
     /// <summary>
     /// Charges a later reply as part of the running read. A stream's client could not repeat a refused reply, and a
-    /// stream that kept its read while it waited for room could wait forever.
+    /// stream that kept its read while it waited for free memory could wait forever.
     /// </summary>
     /// <exception cref="KvException">The member has no memory for it.</exception>
     public void ReserveReply(long bytes)
@@ -373,7 +380,8 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
             await FetchAsync(cold, disconnected);
             if (use == ValueUse.Inspects)
             {
-                // The new run charges the same buffers again.
+                // The read looks at its values, so run it again now that they are loaded. Reset its size first, or the
+                // same buffers would be charged twice.
                 _read.Bytes = bytesBefore;
                 (result, _) = RunWithoutDisk(state, read, cold);
             }
@@ -384,7 +392,8 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
 
     private KvException Refuse(KvErrorCode code) => new(code, HasWritten ? KvOutcome.Unknown : KvOutcome.DidNotHappen);
 
-    // The connection, its input and the other clients always take a part.
+    // One request never gets the whole capacity, because its connection and the other clients always hold some. Above
+    // seven eighths it fails as too large, since "overloaded" would make the client retry in vain.
     private bool CanEverFit(long bytes) =>
         _read.Bytes + _reply.Bytes + bytes <= connection.Account.CapacityBytes / 8 * 7;
 

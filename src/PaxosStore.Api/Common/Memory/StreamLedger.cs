@@ -44,19 +44,21 @@ internal sealed class StreamLedger(ConnectionAccount connection)
     private int _seconds;
     private bool _isBlocked;
 
-    // The streams whose request has not begun, and those whose request runs. Rejected streams wait forever.
+    // The numbers of streams whose request has not begun, and of those whose request is running. If Kestrel rejects a
+    // stream, its request never begins, so it stays in _waiting.
     private int _waiting;
     private int _serving;
 
-    // The most streams at one time, in this period of KeptSeconds and in the one before. The pool has no more.
+    // The highest number of concurrent streams in this period of KeptSeconds, and in the one before. Kestrel's pool of
+    // reusable streams cannot hold more than that.
     private int _peak;
     private int _previousPeak;
 
     private long _openBytes;
     private long _chargedBytes;
 
-    // Kestrel does not tell which closed streams it keeps. Their headers take no more than those of all closed streams,
-    // and no more than the largest for each.
+    // Kestrel does not tell which closed streams it keeps, so their headers are charged by the lower of two bounds: the
+    // sum over all closed streams, and the largest size times the number that it may keep.
     private long _closedHeaderBytes;
     private long _largestClosedHeaderBytes;
 
@@ -82,7 +84,7 @@ internal sealed class StreamLedger(ConnectionAccount connection)
             ref var stream = ref CollectionsMarshal.GetValueRefOrNullRef(_open, id);
             if (Unsafe.IsNullRef(ref stream))
             {
-                // A draining stream drops its body, but keeps its trailers.
+                // The stream is closed, but the client still sends. Kestrel discards a body then, but keeps trailers.
                 _closedHeaderBytes += headerBytes;
                 _largestClosedHeaderBytes = Math.Min(_largestClosedHeaderBytes + headerBytes, MaxHeaderBytes);
                 return;

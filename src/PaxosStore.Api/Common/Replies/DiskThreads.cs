@@ -63,7 +63,7 @@ internal sealed class DiskThreads
         {
             _threads++;
 
-            // Starting a thread waits for it, which must not happen under the lock.
+            // Thread.Start blocks until the thread runs, so start it from the pool instead of under this lock.
             ThreadPool.UnsafeQueueUserWorkItem(static self => self.StartThread(), this, preferLocal: false);
         }
     }

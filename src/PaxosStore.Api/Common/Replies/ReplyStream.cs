@@ -30,7 +30,7 @@ internal sealed class ReplyStream(
     /// <summary>The time after which a reply ends whose client takes none of it.</summary>
     public static readonly TimeSpan MaxStall = TimeSpan.FromMinutes(1);
 
-    // The web server copies what it gets, and nobody is charged for that copy.
+    // The size of one write. Kestrel copies the bytes into a buffer that no memory limit counts, so keep it small.
     private const int WriteBytes = 64 << 10;
 
     private const int Http2Cancel = 8;
@@ -151,7 +151,8 @@ internal sealed class ReplyStream(
             return;
         }
 
-        // gRPC clients take any other code at their deadline for an internal error.
+        // Reset the stream with CANCEL. Abort alone sends another HTTP/2 error code, and a gRPC client whose deadline
+        // has passed would report an internal error.
         if (cancellation.IsCancellationRequested)
         {
             http.Features.Get<IHttpResetFeature>()?.Reset(Http2Cancel);
@@ -217,7 +218,8 @@ internal sealed class ReplyStream(
         {
             output.Write(_buffer.AsSpan(offset, Math.Min(WriteBytes, _used - offset)));
 
-            // A reply that is too small to be charged leaves in one packet with its headers and trailers.
+            // Flush only a reply that is large enough to be charged. A small one stays in the buffer, so that it leaves
+            // in one packet with its headers and trailers.
             if (account.IsSending)
             {
                 var flush = output.FlushAsync(cancellation).AsTask();

@@ -99,7 +99,8 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
 
         if (Describe(command) is var (operation, subject))
         {
-            // Any holder of a JWT can log in and out.
+            // Part of the queue is reserved for the actions of administrators. Logins and logouts may not use it, or
+            // any holder of a JWT could flood the queue until those actions go unrecorded.
             var usesReserve = operation != LoginOperation && sender.LastCaller?.Kind is null or CallerKind.User;
             RecordAdministration(sender.Client, operation, subject, isCertain: result is not null, usesReserve);
         }
@@ -246,7 +247,8 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
             return;
         }
 
-        // Anybody can cause the other lines, so they must leave room for those of administrators.
+        // Reserve the last quarter of the queue for the actions of administrators. Any client can cause the other
+        // lines, and a flood of them would otherwise keep those actions out of the log.
         var hasRoom = usesReserve || Queue.Count < MaxQueuedLines / 4 * 3;
         if (!hasRoom || !_queue.Writer.TryWrite(Format(kind, time.GetUtcNow(), client, writeFields)))
         {

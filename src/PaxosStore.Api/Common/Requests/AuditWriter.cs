@@ -89,7 +89,8 @@ internal sealed class AuditWriter(IKvStore store, IStoreAdmin admin, AuditLog lo
             var after = _writtenThrough ??= FindStart(view);
             if (after < view.CompactRevision)
             {
-                // A restore skips revisions that never existed.
+                // Count the compacted revisions as lost, unless a restore caused the gap: the revisions that it skips
+                // never existed.
                 log.CountLost(view.Cluster.RestoreId == _restoreId ? view.CompactRevision - after : 0);
                 lines.Add(log.FormatGap(after, view.CompactRevision));
                 _writtenThrough = after = _lostThrough = view.CompactRevision;
@@ -98,7 +99,7 @@ internal sealed class AuditWriter(IKvStore store, IStoreAdmin admin, AuditLog lo
             _restoreId = view.Cluster.RestoreId;
             foreach (var change in ChangeReader.Unrestricted(view).After(after, MaxNames))
             {
-                // A change without an author has come with a move from etcd.
+                // Skip changes without an author. A migration imported them from etcd, so they did not happen here.
                 if (change.Stamp.Author is not null)
                 {
                     lines.Add(AuditLog.Format(change));

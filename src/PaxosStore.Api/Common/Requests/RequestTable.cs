@@ -56,7 +56,7 @@ internal readonly record struct RequestRow(Author Client, string Prefix, Request
 /// </summary>
 internal sealed class RequestTable(TimeProvider time)
 {
-    /// <summary>Stands for the values that the table had no room for.</summary>
+    /// <summary>Stands for the values that the table had no space for.</summary>
     public const string Others = "(others)";
 
     /// <summary>The rows that each level of detail may add in one window.</summary>

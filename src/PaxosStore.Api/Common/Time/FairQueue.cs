@@ -13,15 +13,17 @@ internal sealed class FairQueue(int cores)
 {
     public const string ThreadName = "slow requests";
 
-    // Each paused turn keeps its thread.
+    // Each paused turn blocks a thread, so this bounds the number of threads.
     private const int MaxPausedTurns = 64;
 
     private static readonly TimeSpan MaxIdleTime = TimeSpan.FromSeconds(1);
 
-    // A caller that has had the queue to itself must not wait for minutes when others arrive.
+    // Caps how far the time that a caller has used can delay its next turn. Otherwise a caller that has had the queue
+    // to itself for minutes would wait that long when others arrive.
     private static readonly TimeSpan MaxLead = TimeSpan.FromSeconds(2);
 
-    // Even on one core, another caller finds a place beside a turn that can't pause, such as a password check.
+    // At least four turns run at once, even on one core. With only one, a turn that cannot pause, such as a password
+    // check, would block all other callers.
     private readonly int _maxTurns = Math.Max(4, cores);
     private readonly int _maxTurnsOfFlow = Math.Max(1, cores / 2);
     private readonly object _gate = new();
@@ -149,7 +151,7 @@ internal sealed class FairQueue(int cores)
         Monitor.Pulse(_gate);
         if (_freeThreads < _awaitingThread.Count)
         {
-            // Starting a thread waits for it, which must not happen under the lock.
+            // Thread.Start blocks until the thread runs, so start it from the pool instead of under this lock.
             _freeThreads++;
             ThreadPool.UnsafeQueueUserWorkItem(static queue => queue.StartThread(), this, preferLocal: false);
         }

@@ -6,7 +6,8 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal sealed class RequestClock(ConnectionAccount connection, TimeLedger ledger, FairQueue queue)
 {
-    // A client can keep a loop over cheap requests from ever waiting.
+    // The time after which a request loop must yield its thread. A client that sends cheap requests fast enough would
+    // otherwise keep the loop from ever waiting, and so hold the thread forever.
     private static readonly TimeSpan MaxTurn = TimeSpan.FromMilliseconds(5);
 
     private long _allowanceTicks = TimeLedger.Allowance.Ticks;
@@ -112,7 +113,8 @@ internal sealed class RequestClock(ConnectionAccount connection, TimeLedger ledg
 
     private async ValueTask WaitAsync(Flow flow, CancellationToken cancellation)
     {
-        // The request may keep a view meanwhile.
+        // A waiting request may hold a view of the state, which keeps compacted data in memory. Report the wait, so
+        // that the connection is charged for that data.
         connection.OnWaiting(true);
         try
         {

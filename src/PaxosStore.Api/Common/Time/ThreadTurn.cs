@@ -16,7 +16,7 @@ internal sealed class ThreadTurn
 
     private readonly Queue<FairQueue.Ticket> _unsubmitted = new();
 
-    // The watchdog reads or writes these three.
+    // The thread of TurnWatchdog also accesses these three fields.
     private volatile RequestClock? _clock;
     private volatile bool _isOverdue;
     private int _number;
@@ -129,7 +129,8 @@ internal sealed class ThreadTurn
             Ticket = null;
         }
 
-        // A timer or a loop that a request has started keeps its context after the request has ended.
+        // Do not measure for a request that has ended. A timer or a loop that it started inherits its execution
+        // context, and the caller would otherwise keep being charged for that background work.
         if (next is not { HasEnded: false })
         {
             _clock = null;

@@ -21,7 +21,8 @@ internal sealed class TimeLedger
 
     private const int RepaymentFactor = 10;
 
-    // A flow is slow with a debt of 20 ms, and forgets all that exceeds a second.
+    // A debt is stored as the time needed to repay it, hence the factor. A flow is slow above a debt of 20 ms. The debt
+    // is capped at one second, so a flow is back to normal at most ten seconds after its last slow request.
     private static readonly TimeSpan Tolerance = RepaymentFactor * TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan MaxMemory = RepaymentFactor * TimeSpan.FromSeconds(1);
 

@@ -71,7 +71,8 @@ internal sealed class AclAuthMethodEndpoint(AclStore acl, TimeProvider time) : I
         Validate(method);
         var verifier = new JwtVerifier(JwtSettings.Parse(method.Config), time);
 
-        // The issuer may be stopped during a move.
+        // Check that the issuer's keys can be fetched, except in a migration from Consul, during which the issuer may
+        // be stopped.
         if (!AclStore.IsMigration(call) && await verifier.FindKeyProblemAsync(call.Aborted) is { } problem)
         {
             throw JwtSettings.Invalid(problem);

@@ -13,7 +13,8 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
 {
     private readonly CatalogView _records = new(view);
 
-    // A list of tokens names the same policies many times, and a policy can have many rules to decode.
+    // Caches the policies by ID. A list of tokens names the same policies many times, and each lookup would decode all
+    // of a policy's rules.
     private readonly Dictionary<string, AclLink?> _policies = [];
 
     internal static bool IsIdentityName(string name) => IdentityName().IsMatch(name);
@@ -49,7 +50,8 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
     /// <summary>Returns one grant for each datacenter of each identity.</summary>
     internal ImmutableArray<AclGrant> ResolveIdentities(AclGrantee body)
     {
-        // An identity without datacenters applies in all, whatever its namesakes say.
+        // An identity without datacenters applies in all of them, even if another entry for the same service lists
+        // some.
         var services = body
             .ServiceIdentities.GroupBy(identity => identity.ServiceName, identity => identity.Datacenters)
             .SelectMany(same =>

@@ -20,11 +20,12 @@ internal sealed class AclLoginEndpoint(
     TimeProvider time
 ) : IConsulEndpoint
 {
-    // Anybody may try a login, and its metadata is stored.
+    // These limits are small, because a login needs no token, and its metadata is stored in the token's description.
     private const int MaxBodyBytes = 64 << 10;
     private const int MaxDescriptionLength = 2 << 10;
 
-    // A token takes a quarter of this at most, so the holders of a JWT can't fill the store.
+    // An auth method may have one token for each 16 KiB of the store's memory limit. A token takes at most a quarter of
+    // that, so a client that logs in over and over cannot fill the store.
     private const int LimitBytesPerToken = 16 << 10;
 
     private static readonly Credentials Anonymous = new() { Api = ClientApi.Consul, Secret = "" };
@@ -45,7 +46,8 @@ internal sealed class AclLoginEndpoint(
 
     private async Task LoginAsync(ConsulCall call)
     {
-        // A client may still send the token that has expired.
+        // Ignore the request's token. A client that logs in again may still send its expired one, which would get the
+        // login refused.
         call.Store = authenticator.For(ChangeSource.Consul, () => Anonymous, isLong: false, call.Account, call.Aborted);
         await call.ReadBodyAsync(MaxBodyBytes);
         var body = await call.ReadJsonAsync<LoginRequest>();

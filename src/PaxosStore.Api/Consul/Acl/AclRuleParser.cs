@@ -77,7 +77,7 @@ internal static class AclRuleParser
             _ => throw ConsulException.ServerError($"Invalid {kind} policy: \"{level}\" is not read, write or deny"),
         };
 
-        // These rules guard features that the store lacks.
+        // Accept and ignore the rules for features that the store lacks, so that existing Consul policies still load.
         var isUnused = path is ["keyring" or "mesh" or "peering"] or ["service" or "service_prefix", _, "intentions"];
         if (isUnused)
         {

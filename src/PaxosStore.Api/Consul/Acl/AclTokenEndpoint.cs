@@ -13,7 +13,7 @@ namespace PaxosStore.Api.Consul.Acl;
 internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOptions options, TimeProvider time)
     : IConsulEndpoint
 {
-    // The first ACL command stores the anonymous token.
+    // Stands in for the anonymous token until the first ACL command stores it.
     private static readonly Recorded<AclToken> UnusedAnonymous = new(
         AclToken.Anonymous,
         CreateRevision: 1,
@@ -112,7 +112,8 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
             throw ConsulException.ServerError("AuthMethod field is disallowed outside of Login");
         }
 
-        // Consul takes any text as the secret of the first token in its configuration.
+        // A secret must be a UUID, except in a migration: Consul accepts any text as the secret of the initial token in
+        // its configuration, and that token must keep working.
         var secret = isMigration && IsSecret(body.SecretID) ? body.SecretID : UuidOrNew(body.SecretID, "SecretID");
         await SaveAsync(call, ToCommand(view, AclTokenMode.Create, NewToken(body, secret), body));
     }

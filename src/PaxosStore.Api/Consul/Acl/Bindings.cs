@@ -7,7 +7,7 @@ using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Acl;
 
-/// <summary>What the binding rules of an auth method give to one login.</summary>
+/// <summary>The permissions that the binding rules of an auth method give to one login.</summary>
 internal sealed partial record Bindings(ImmutableArray<string> Policies, ImmutableArray<AclGrant> Grants)
 {
     private const int MaxNameLength = 256;
@@ -81,7 +81,8 @@ internal sealed partial record Bindings(ImmutableArray<string> Policies, Immutab
                     ? getValue(key)
                     : throw Invalid($"invalid BindName: the auth method's ClaimMappings lack {variable.Value}");
 
-                // Some other letters have a lower case in ASCII, and could pass for another name.
+                // Lowercase only ASCII text. The Kelvin sign, for example, lowercases to "k", so a claim with it could
+                // pass for another name and get that name's permissions.
                 var start = value[..Math.Min(value.Length, MaxNameLength + 1)];
                 return Ascii.IsValid(start) ? start.ToLowerInvariant() : start;
             });

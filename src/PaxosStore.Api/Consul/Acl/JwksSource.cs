@@ -12,7 +12,7 @@ internal sealed record IssuerKeys(IReadOnlyList<SecurityKey> Keys, string? Probl
 /// <summary>Downloads and keeps the keys at a JWKS address. All logins share one download. Thread-safe.</summary>
 internal sealed class JwksSource(Uri url, X509Certificate2Collection authorities, TimeProvider time)
 {
-    // Clients look for these words.
+    // Consul's error text, which clients match.
     private const string Error = "error checking JWKSURL";
     private const int MaxBytes = 1 << 20;
 
@@ -42,7 +42,7 @@ internal sealed class JwksSource(Uri url, X509Certificate2Collection authorities
         IssuerKeys result;
         try
         {
-            // An issuer that lists no usable key has withdrawn the old ones.
+            // Replace the old keys even with an empty list. The issuer has withdrawn them, so they must stop working.
             var keys = await DownloadAsync();
             result = new IssuerKeys(keys, keys.Length > 0 ? null : $"{Error}: it has no signing key for RSA or ECDSA");
         }

@@ -9,7 +9,7 @@ namespace PaxosStore.Api.Consul.Acl;
 /// <summary>The <c>Config</c> of an auth method of the type <c>jwt</c>.</summary>
 internal sealed class JwtSettings
 {
-    // Never HMAC, whose secret would be the public key.
+    // HMAC is left out on purpose. Its secret would be the issuer's public key, so anybody could sign a JWT.
     private static readonly string[] KnownAlgorithms =
     [
         "RS256",

@@ -37,7 +37,7 @@ internal sealed class JwtVerifier(JwtSettings settings, TimeProvider time)
         var keys = await GetKeysAsync(MaxKeyAge, cancellation);
         var token = await ReadSignedAsync(jwt, keys);
 
-        // The issuer may have a new key.
+        // The issuer may have rotated its keys since they were cached, so fetch them again before refusing the JWT.
         if (token is null && await GetKeysAsync(MinKeyAge, cancellation) is var newer && newer != keys)
         {
             keys = newer;

@@ -13,7 +13,7 @@ internal sealed class AgentConnections(TimeProvider time, RefusalLog log)
     /// <summary>The bytes that the transport may receive before anybody reads them.</summary>
     public const int ReadAheadBytes = 8 << 10;
 
-    // A connection with its read-ahead, a request, and the connection that forwards the request.
+    // The fixed memory of a client: its connection, the read-ahead, one request, and the connection to the server.
     private const int ConnectionBytes = 48 << 10;
 
     // The web server, the proxy and the HTTP client each keep copies of a request's target.

@@ -53,7 +53,8 @@ internal sealed class AgentProxy(IHttpForwarder forwarder, ServerClient client, 
             return await base.TransformResponseAsync(httpContext, proxyResponse, cancellationToken);
         }
 
-        // The server has only authorized the client.
+        // For a reload, the server only checks the client's permission. The files are on this host, so the agent does
+        // the reload itself.
         if (await files.RegisterAsync(rereads: true, cancellationToken) is { } error)
         {
             await WriteErrorAsync(httpContext, error);

@@ -2,13 +2,17 @@ using Microsoft.AspNetCore.Http;
 
 namespace PaxosStore.Api.Consul.Agent;
 
-/// <summary>Bounds the request bodies that the agent keeps for its retries. It checks no token before.</summary>
+/// <summary>
+/// Bounds the request bodies that the agent keeps for its retries. The agent checks no tokens, so any client could
+/// otherwise fill its memory.
+/// </summary>
 internal sealed class BodyBudget
 {
-    // The largest request fits.
+    // The total for all bodies. It exceeds the largest request that a server can accept.
     private const long MaxBytes = 48 << 20;
 
-    // Large bodies must not displace the renewal of a session or a check.
+    // The first bytes of each body do not count. Otherwise a few large uploads could use up the budget, the agent would
+    // refuse the small renewals of sessions and checks, and those would expire.
     private const int FreeBytesPerBody = 16 << 10;
 
     private long _usedBytes;

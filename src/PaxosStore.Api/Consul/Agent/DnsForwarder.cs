@@ -11,7 +11,7 @@ namespace PaxosStore.Api.Consul.Agent;
 /// <summary>Forwards a DNS query to the selected server, and to the others if that one fails.</summary>
 internal sealed class DnsForwarder(AgentOptions options, ServerSelector servers) : IDnsResponder
 {
-    // A server needs two seconds to give up on its first recursor.
+    // Longer than the two seconds after which a server gives up on its first upstream resolver and tries the next.
     private const int TimeoutMs = 2500;
     private const int MaxConcurrentQueries = 512;
 
@@ -38,7 +38,8 @@ internal sealed class DnsForwarder(AgentOptions options, ServerSelector servers)
                     await AskAsync(server, forwarded, protocol) is { ReturnCode: not ReturnCode.ServerFailure } response
                 )
                 {
-                    // The library replaces an ID of 0.
+                    // Restore the client's transaction ID. The DNS library replaces an ID of 0 when it sends a query,
+                    // and the client would discard a response with another ID.
                     response.TransactionID = failure.TransactionID;
                     response.IsEDnsEnabled &= query.IsEDnsEnabled;
                     return response;

@@ -20,7 +20,8 @@ internal sealed class FileRegistrar(
     private readonly LogThrottle _logThrottle = new(time);
     private DefinitionFiles _files = files;
 
-    // Only these are retried, because a registration restarts the TTL of its checks. Null starts over.
+    // The definitions that still need to be registered, or null for all. A retry skips the others, because a
+    // registration restarts the TTL of its checks, and constant retries would keep a dead service passing.
     private List<FileDefinition>? _unregistered;
     private bool _isRegistrationRequested;
     private bool _isReloadRequested;

@@ -88,7 +88,8 @@ internal sealed class LocalChecks(
         };
         while (true)
         {
-            // Any client can write to the catalog, so only the files decide what runs and how often.
+            // Take the script and its interval from the agent's files, never from the catalog. Otherwise any client
+            // that may write to the catalog could run programs on this host.
             var script = definition.LocalScript ? files.FindScript(stored.Id) : null;
             try
             {

@@ -16,7 +16,8 @@ internal sealed partial class ScriptCheck(string[] arguments, CheckDefinition de
     private static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(1);
 
-    // Gives the script its own process group, which also holds the processes whose parent has exited.
+    // setsid gives the script its own process group. Killing that group also ends the children whose parent has exited,
+    // which a kill of the process tree would miss.
     private static readonly string? SetSid = Array.Find(["/usr/bin/setsid", "/bin/setsid"], File.Exists);
 
     private long? _startedAt;

@@ -47,7 +47,8 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         using var response = await RetryAsync(new BufferedRequest(HttpMethod.Put, path, headers, body), cancellation);
         var text = await response.Content.ReadAsStringAsync(cancellation);
 
-        // Consul registers a definition without a token with the default token, so the agent's may lack the right.
+        // Retry with the default token. Consul uses that one for a definition without a token, so in a setup that comes
+        // from Consul, the agent's own token may lack the permission.
         if (
             response.StatusCode == HttpStatusCode.Forbidden
             && string.IsNullOrEmpty(token)
@@ -128,7 +129,8 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
             }
             catch (Exception e) when (IsFailure(e) && !cancellation.IsCancellationRequested)
             {
-                // A blocking query can outlive several servers, so each new outage opens a new window.
+                // Retries stop some time after the first failure. A blocking query can run for minutes and see several
+                // servers fail, so restart that time for each new outage.
                 var isAbandoned = server.Abandoned.IsCancellationRequested;
                 var hasSwitched = servers.Current.Url != server.Url;
                 var wasServed = IsInterruption(e) && time.GetElapsedTime(start) >= MinServedTime;

@@ -82,7 +82,8 @@ internal sealed class ServerSelector : BackgroundService
         {
             var state = await PingAsync(_current.Url, stoppingToken);
 
-            // A switch fails the writes in flight, so an ordinary election must not cause one.
+            // Switching servers fails the writes in flight. So give a server that has just lost its leader one more
+            // ping interval, in which an ordinary election can finish.
             var mayBeElection = state == ServerState.NoLeader && previous == ServerState.Healthy;
             if (state != ServerState.Healthy && !mayBeElection)
             {
@@ -96,7 +97,9 @@ internal sealed class ServerSelector : BackgroundService
             }
             else if (_time.GetElapsedTime(waitingSince) >= AgentLease.Ttl)
             {
-                // The host may have lost its locks. Their holders learn that when their blocking queries fail.
+                // No server has been healthy for as long as the agent's lease lasts, so this host may have lost its
+                // locks. Selecting the server again aborts the blocking queries, which is how the lock holders find
+                // out.
                 await SelectAsync(_current.Url);
                 waitingSince = _time.GetTimestamp();
             }
@@ -171,7 +174,7 @@ internal sealed class ServerSelector : BackgroundService
             return isRefusal ? "if the server uses TLS, write https:// in --servers and set --ca-file" : null;
         }
 
-        // The runtime has no code for these failures.
+        // Match the message text, because .NET has no error codes for these TLS failures.
         var cause = isHandshake && failure.InnerException is AuthenticationException tls ? tls.Message : "";
         if (cause.Contains("remote certificate", StringComparison.Ordinal))
         {

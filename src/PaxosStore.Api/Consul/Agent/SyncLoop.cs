@@ -67,7 +67,8 @@ internal sealed class SyncLoop(
 
     private async Task SyncAsync(CancellationToken cancellation)
     {
-        // The store may have been restored during an outage, so the old version proves nothing.
+        // After a failed sync, send no version, so that the server returns all checks. The store may have been restored
+        // meanwhile, and the same version could then stand for other checks.
         var request = new SyncRequest(_isInSync ? _version : "", [.. checks.GetUnreported()]);
         var body = JsonSerializer.SerializeToUtf8Bytes(request, AgentJson.Default.SyncRequest);
         var json = await client.PutAsync(AgentProtocol.SyncPath, body, token: null, cancellation);

@@ -44,7 +44,8 @@ internal sealed class AgentAuthenticator(Authenticator authenticator)
 
     private async ValueTask<CatalogView> AuthorizeAsync(ConsulCall call, string node)
     {
-        // Hosts may share this token, and the connection carries the requests of others, so it takes turns by address.
+        // IsDefault makes fair queues and limits count this connection by its address instead of by the token's user.
+        // Many hosts may use the same agent token, and all their clients would otherwise share one user's part.
         var credentials = new Credentials
         {
             Api = ClientApi.Consul,

@@ -110,7 +110,7 @@ internal sealed class AgentSyncEndpoint(ConsulStore store, IKvStore unguarded) :
 
         try
         {
-            // The agent probes for every service on its node, but does not have their tokens.
+            // Write as the member. The agent probes for every service on its node, but does not have their tokens.
             var command = new CheckStatusCommand(agent.Node, result.Id, result.Status, result.Output, result.Revision);
             await unguarded.ExecuteAsync(command with { Caller = Caller.Member }, cancellation);
         }
@@ -128,7 +128,8 @@ internal sealed class AgentSyncEndpoint(ConsulStore store, IKvStore unguarded) :
             return CreateRegistration(agent, catalog, lease?.Definition ?? "");
         }
 
-        // Unlike a registration, this command also passes when the store is full.
+        // Renew with a status update instead of a registration. A full store refuses registrations, so the agent's
+        // lease would expire and its host would lose its locks.
         var alive = AgentLease.Create(agent.Node);
         return new CheckStatusCommand(agent.Node, alive.Id, alive.Status, alive.Output, Definition: 0);
     }
@@ -162,7 +163,8 @@ internal sealed class AgentSyncEndpoint(ConsulStore store, IKvStore unguarded) :
             ))
             .ToArray();
 
-        // A removal lowers the count, and any other change raises the highest revision.
+        // The count and the highest revision identify the set of checks: a removal lowers the count, and any other
+        // change raises the highest revision.
         var version = $"{checks.Length}-{checks.Select(check => check.Stored.Revision).DefaultIfEmpty().Max()}";
         var hasManifest = AgentLease.Find(catalog, agent.Node) is { Definition.Length: > 0 };
         return new SyncReply(version, version == knownVersion ? null : checks, hasManifest, view.Cluster.Incarnation);

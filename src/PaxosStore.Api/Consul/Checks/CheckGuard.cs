@@ -99,7 +99,8 @@ internal sealed class CheckGuard(IKvStore store, ConsulOptions options) : IProbe
     /// </summary>
     private static bool MayReach(IPNetwork[] networks, IPAddress address)
     {
-        // A prefix of the wrong length reads zeros from a harmless address, and no translator forwards to 0.0.0.0/8.
+        // Skip embedded addresses that begin with 0. All NAT64 prefix lengths are tried, and a wrong one reads the zero
+        // padding of a harmless address, which would be blocked as 0.0.0.0/8. No translator forwards there.
         var bytes = address.GetAddressBytes();
         return Embeddings
             .Where(form => address.AddressFamily == AddressFamily.InterNetworkV6 && form.Network.Contains(address))

@@ -14,7 +14,8 @@ internal readonly record struct ProbeResult(CheckStatus Status, string Output);
 /// <summary>Probes a service over HTTP, TCP, UDP, HTTP/2 or gRPC. Each probe opens a new connection.</summary>
 internal sealed class CheckProbe(IProbeTargetResolver resolver, ConsulOptions options)
 {
-    // The gRPC library allocates the announced length at once. A real reply has two bytes.
+    // The gRPC library allocates the length that a reply announces at once, so a hostile target could use up the
+    // memory. A real health reply has two bytes.
     private const int MaxGrpcReplyBytes = 4 << 10;
 
     // Nobody reads the reply to a UDP probe, so all probes share one buffer.

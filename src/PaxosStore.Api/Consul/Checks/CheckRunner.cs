@@ -26,7 +26,8 @@ internal sealed class CheckRunner(
 {
     private static readonly int MaxConcurrentProbes = ConnectionLimit.MaxAuxiliarySockets;
 
-    // A probe keeps its record, the parsed definition and the request that it makes of that.
+    // The memory of a running probe: a fixed part, and a part for each character of its check. The probe holds that
+    // text several times: in the record, the parsed definition and the request.
     private const int ProbeBytes = 16 << 10;
     private const int BytesPerCharacter = 8;
 
@@ -109,7 +110,8 @@ internal sealed class CheckRunner(
             RefreshSchedule();
             _running.RemoveAll(check => check.Probe.IsCompleted);
 
-            // The most overdue check goes first, and no node takes all probes, so that slow targets starve nobody.
+            // The most overdue check goes first, and no node may use all probe slots. Otherwise one node with many
+            // hanging targets would delay the checks of all other nodes.
             var now = Now;
             var due = _schedule.Values.Where(check => check.Probe.IsCompleted && check.DueAt <= now);
             var runningByNode = _running.CountBy(check => check.Node).ToDictionary();
@@ -173,7 +175,8 @@ internal sealed class CheckRunner(
         }
         catch (Exception e) when (e is not OutOfMemoryException)
         {
-            // A restore can bring any definition, and it must not stop the member that runs it.
+            // A restored backup can contain a definition that does not parse. Skip that check, because the exception
+            // would otherwise stop this member.
             logger.CheckFailed(e, check.Id, check.Node);
             return null;
         }
@@ -191,7 +194,8 @@ internal sealed class CheckRunner(
             memory.Charge(ProbeBytes);
             if (scheduled.IsAlias)
             {
-                // It reads all checks of a node, and there may be as many aliases.
+                // An alias check reads all checks of its target node, so many aliases take quadratic time. Run them in
+                // the queue for slow requests, where they cannot block the thread pool.
                 await accounts.SlowTurns.WaitAsync(new Flow(ProbeMemory.User, "alias check"), stopping);
             }
 

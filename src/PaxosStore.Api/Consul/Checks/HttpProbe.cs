@@ -11,7 +11,8 @@ internal sealed partial class HttpProbe(ProbeConnector connector, CheckDefinitio
 {
     private const int MaxRequests = 10;
 
-    // The status is known before the body, which may be endless or highly compressed.
+    // Stop reading a body after this size. It may be endless or highly compressed, and only the status code decides the
+    // result.
     private const int MaxBodyBytes = 1 << 20;
 
     private readonly Uri _url = new(EmptyHost().Replace(definition.HTTP, "localhost"));
@@ -108,7 +109,8 @@ internal sealed partial class HttpProbe(ProbeConnector connector, CheckDefinitio
             }
         }
 
-        // A check cannot remove this header, so a member recognizes its own probes.
+        // Set this header last, so that a check's definition cannot override it. Members recognize probes by it.
+        // Otherwise a client could point a check at a member's own port, and read keys from the check's output.
         headers[BrowserPolicy.ProbeHeader] = [Uri.EscapeDataString(runnerName)];
         return headers;
     }

@@ -121,7 +121,7 @@ internal sealed class ProbeConnector(
             throw new IOException($"the target sent more than {MaxReceivedBytes} bytes");
         }
 
-        // A byte of a header becomes a character of a string.
+        // Charge twice the size, because each byte of a header becomes a two-byte character in a string.
         memory?.Charge(2L * bytes);
     }
 

@@ -10,7 +10,8 @@ internal sealed class ProbeEvaluator(CheckRole role, CheckDefinition definition)
     private readonly long _failuresBeforeCritical = definition.FailuresBeforeCritical;
     private readonly long _successesBeforePassing = definition.SuccessBeforePassing;
 
-    // The secondary starts one below the threshold, so a single failure confirms the primary's suspicion.
+    // When the primary server suspects a failure, a secondary server verifies it. The primary has already counted up to
+    // the threshold, so the secondary starts one below, and a single failure confirms it.
     private long _failures = role == CheckRole.Secondary ? FailureThreshold(definition) - 1 : 0;
     private long _successes;
 

@@ -28,7 +28,7 @@ internal sealed class DnsResponder(
     private const int MaxAliasDepth = 3;
     private const int QueryBytes = 8 << 10;
 
-    // Resolvers repeat a query after a few seconds.
+    // Waiting longer is useless, because a resolver gives up and repeats its query after a few seconds.
     private static readonly TimeSpan MaxHold = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxLookupTime = TimeSpan.FromSeconds(2);
 
@@ -94,7 +94,8 @@ internal sealed class DnsResponder(
             : CallerView.Anonymous(view);
         var catalog = new ConsulCatalog(anonymous, store.Status.Members, options.Datacenter);
 
-        // A token that is gone must not stop the resolution of other names.
+        // Look up the token only for names that the catalog may answer. Otherwise a deleted or expired token would also
+        // fail the queries that are only forwarded to other resolvers.
         if (DnsZone.MayAnswer(question.Name, options) && FindTokenDigest(query) is { } digest)
         {
             catalog = catalog.ForToken(digest, time.GetUtcNow(), store.LogTimeEstimate);

@@ -20,7 +20,7 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
             new("GET", "/v1/agent/members", ListMembersAsync),
             new("GET", "/v1/agent/metrics", GetMetricsAsync),
             new("PUT", "/v1/agent/force-leave/", ForceLeaveAsync) { AllowsGet = true },
-            // A client must not stop a server.
+            // In Consul, this stops the client's local agent. Here it would stop a server that all clients share.
             new("PUT", "/v1/agent/leave", _ =>
                 throw ConsulException.Forbidden("Endpoint is blocked by agent configuration")
             ),
@@ -78,7 +78,7 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
         var name = call.RequireArgument("Missing node name");
         if (call.Boolean("wan"))
         {
-            // In Consul, this request leaves the node's services and locks alone.
+            // In Consul, ?wan leaves the node's services and locks alone. Ignoring the parameter would delete them.
             throw ConsulException.BadRequest("?wan is not supported by PaxosStore: omit it to remove the whole node");
         }
 

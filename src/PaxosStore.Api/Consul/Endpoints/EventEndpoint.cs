@@ -63,7 +63,8 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
             IndexIsId = true,
         };
 
-        // Compiling is slow, and events often repeat their filters.
+        // Caches the result for each set of filters, because compiling their patterns is slow and events often share
+        // them.
         bool IsTargeted(UserEvent fired)
         {
             var filters = (fired.NodeFilter, fired.ServiceFilter, fired.TagFilter);

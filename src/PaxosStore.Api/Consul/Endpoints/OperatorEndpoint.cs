@@ -100,7 +100,8 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options,
         var (view, caller) = await store.ReadAsync(call, ReadConsistency.Linearizable);
         Authenticator.ThrowIfError(view.Auth.CheckAdmin(caller));
 
-        // A value near the limit exceeds it in base64.
+        // Allow twice the usual size. The values are in base64, so one that is just within the limit needs a larger
+        // body.
         await call.ReadBodyAsync(2 * options.MaxRequestBytes);
         var keys = await call.ReadJsonAsync<ImportedKey[]>();
         if (keys.Length > MaxImportedKeys || Array.Exists(keys, key => key is not { Key: [not '/', ..] }))

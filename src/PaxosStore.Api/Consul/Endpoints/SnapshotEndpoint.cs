@@ -26,7 +26,8 @@ internal sealed class SnapshotEndpoint(IStoreAdmin admin, ConsulStore store) : I
         var (view, caller) = await store.ReadAsync(call, consistency);
         Authenticator.ThrowIfError(view.Auth.CheckAdmin(caller));
 
-        // Without passwords, client certificates or a firewall may be all that protects the other APIs.
+        // A snapshot holds the data of all APIs. With authentication disabled, the etcd and ZooKeeper ports may rely on
+        // client certificates or a firewall, and any Consul client could bypass those by saving a snapshot.
         if (!view.Auth.Enabled && new CatalogView(view).HasOtherApisData)
         {
             throw ConsulException.Forbidden(

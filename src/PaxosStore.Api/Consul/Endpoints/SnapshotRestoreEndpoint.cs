@@ -19,7 +19,8 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store, IOptions<Common
     private const int TarBlockBytes = 512;
     private const int MaxMetadataBytes = 64 << 10;
 
-    // The file, and the state in it. A version takes at least 45 bytes in the file and 200 more in memory.
+    // The memory needed for each byte of the file, which is held together with its decoded state. In the worst case, a
+    // key version takes 45 bytes in the file, and those 45 plus 200 more once decoded.
     private const int MemoryPerFileByte = 7;
 
     // The buffers that convert the state into pieces.
@@ -62,7 +63,8 @@ internal sealed class SnapshotRestoreEndpoint(ConsulStore store, IOptions<Common
         var (view, caller) = await store.ReadAsync(call, ReadConsistency.Linearizable);
         Authenticator.ThrowIfError(view.Auth.CheckAdmin(caller));
 
-        // Without passwords, client certificates or a firewall may be all that protects the other APIs.
+        // A restore replaces the data of all APIs. With authentication disabled, the etcd and ZooKeeper ports may rely
+        // on client certificates or a firewall, and any Consul client could bypass those by restoring a snapshot.
         if (!view.Auth.Enabled && (ReachesOtherApis(view) || (restored is not null && ReachesOtherApis(restored))))
         {
             throw ConsulException.Forbidden(

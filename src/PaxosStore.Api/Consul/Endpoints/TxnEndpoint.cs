@@ -121,7 +121,8 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
         var state = await store.ReadAsync(call, isReadOnly ? store.GetConsistency(call) : ReadConsistency.Serializable);
         if (!isReadOnly && !command.NeedsLog(state.View, state.Caller))
         {
-            // This member may not have applied a new permission or record yet.
+            // The transaction seems to be denied or to change nothing, but this member may lack a new permission or
+            // record. Catch up before answering without the log.
             state = await store.ReadAsync(call, ReadConsistency.Linearizable);
         }
 

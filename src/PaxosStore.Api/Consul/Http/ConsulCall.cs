@@ -159,7 +159,8 @@ internal sealed partial class ConsulCall
 
     internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes)
     {
-        // A handler that has authorized its caller keeps that view while the body arrives.
+        // The handler may hold the view with which it authorized the caller, and a slow upload makes that view keep
+        // compacted data in memory. Report the wait, so that the connection is charged for that data.
         Account.Connection.OnWaiting(true);
         try
         {

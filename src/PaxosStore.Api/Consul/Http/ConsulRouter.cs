@@ -139,7 +139,8 @@ internal sealed class ConsulRouter(
 
     private static async Task RunAsync(ConsulCall call, ConsulRoute route)
     {
-        // The get of a key has the route of a list, but must not wait behind the lists of its own caller.
+        // Slow requests are throttled by caller and operation. A list and a get share one route, so name the list
+        // separately, or a caller's cheap gets would wait behind its slow lists.
         var isList = route.Path == "/v1/kv/" && (call.Has("recurse") || call.Has("keys"));
         await call.Account.AdmitAsync(isList ? "Consul list" : GetOperation(call), call.Aborted);
         await route.Handler(call);

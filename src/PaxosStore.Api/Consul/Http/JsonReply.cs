@@ -54,7 +54,8 @@ internal sealed class JsonReply(Utf8JsonWriter json, ReplyStream body)
         json.WritePropertyName("Value"u8);
         if (entry.Stored is { Length: > 0 } value)
         {
-            // The JSON writer takes the opening quote for the whole value. The rest goes past it.
+            // Give the JSON writer only the opening quote, so that it considers the value written. Then write the
+            // base64 text and the closing quote directly to the body, which can stream a large value from its file.
             json.WriteRawValue("\""u8, skipInputValidation: true);
             json.Flush();
             body.WriteValue(value, asBase64: true);

@@ -7,10 +7,10 @@ namespace PaxosStore.Api.Consul.Model;
 [UnsupportedFields("use Description", "Name")]
 internal sealed record TokenInfo : AclGrantee
 {
-    /// <summary>What Consul shows to a client that may not see a secret.</summary>
+    /// <summary>The text that Consul shows to a client that may not see a secret.</summary>
     internal const string HiddenSecret = "<hidden>";
 
-    /// <summary>What Consul shows as the secret of the anonymous token.</summary>
+    /// <summary>The text that Consul shows as the secret of the anonymous token.</summary>
     internal const string AnonymousSecret = "anonymous";
 
     /// <summary>Repeats the secret in the reply to a bootstrap, for legacy clients.</summary>

@@ -71,7 +71,7 @@ internal sealed record KvOperation : VerbOperation
         {
             ("", not ConsulVerb.DeleteTree) => "Must provide key",
 
-            // No URL could reach such a key.
+            // The paths of /v1/kv/ cannot name such a key, so a client could not read or delete it there.
             (['/', ..], ConsulVerb.Set or ConsulVerb.Cas or ConsulVerb.Lock) => "Key must not begin with a slash",
             _ => null,
         };

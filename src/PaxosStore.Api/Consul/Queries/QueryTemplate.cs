@@ -6,7 +6,7 @@ namespace PaxosStore.Api.Consul.Queries;
 /// <summary>Fills the variables of a query template, such as <c>${name.suffix}</c>, from the requested name.</summary>
 internal static partial class QueryTemplate
 {
-    // Each variable can expand to the whole name.
+    // Each variable can expand to the whole requested name, so this limit bounds the size of a rendered query.
     private const int MaxVariables = 256;
 
     /// <summary>Returns the query for a name. A query that is not a template is returned unchanged.</summary>

@@ -47,7 +47,8 @@ internal sealed class ConsulStore(
 
     internal async ValueTask<KvResult> ExecuteAsync(ConsulCall call, KvCommand command)
     {
-        // A request that has read keeps its view while its write waits, so its connection is charged for that.
+        // A request that has read still holds its view while its write waits, which keeps compacted data in memory.
+        // Report the wait, so that the connection is charged for that data.
         var connection = call.HasRead ? call.Account.Connection : null;
         connection?.OnWaiting(true);
         try
@@ -148,19 +149,24 @@ internal sealed class ConsulStore(
             state = await ReadAsync(call, ReadConsistency.Linearizable);
         }
 
-        // An unchanged result is watched from the current revision, because the index may have been compacted.
+        // If the result has not changed since the client's index, watch from the current revision. That index may be
+        // compacted, and a watch could not start there.
         var result = Run(query, state, index);
         var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
         call.Account.EndRead();
         return (result.WiderTopic is { } wider ? [result.WatchedKeys, wider.Range] : [result.WatchedKeys], lastSeen);
     }
 
-    /// <summary>A restored record keeps its old revision, so only the floor shows its client a change.</summary>
+    /// <summary>
+    /// Runs a query, and raises its index to at least the revision of the last restore. A restored record keeps its old
+    /// revision, so a blocking query would otherwise not notice that the record has changed.
+    /// </summary>
     private static BlockingResult Run(Func<CallerView, BlockingResult> query, CallerView state, ulong index)
     {
         var result = query(state);
 
-        // A cluster repeats no revision, so a client that names the key's own has its present version.
+        // For a single key, return its own ModifyIndex if the client sent that index or none. A cluster never reuses a
+        // revision, so a client that sent it already has the current version, even after a restore.
         if (result.ModifyIndex is { } own && (index == 0 || index == (ulong)own))
         {
             return result with { Index = own };

@@ -75,7 +75,8 @@ internal static class AccessRules
             .. Service("paxosstorepb.History", AccessRule.ByContent, "Changes", "Versions", "List", "Revert"),
             .. Service("paxosstorepb.History", AccessRule.Root, "Erase"),
             .. Service("paxosstorepb.Load", AccessRule.LocalRoot, "Top"),
-            // A request without names passes no rule; see CallPath.
+            // This rule applies only to a request with WithNames. CallPath lets anybody ask for the report without
+            // names.
             .. Service("paxosstorepb.Report", AccessRule.LocalRoot, "Health"),
             .. Service("v3lockpb.Lock", AccessRule.ByContent, "Lock", "Unlock"),
             .. Service(

@@ -105,7 +105,8 @@ internal sealed class CallPath(
     /// <summary>Checks that this member can serve the call, and that the caller passes the method's rule.</summary>
     private ValueTask AuthenticateAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
     {
-        // An operator needs this answer most from a member that can serve nothing else. /metrics tells as much.
+        // A health report without names skips all checks, because an operator needs it most when the member can serve
+        // nothing else. It reveals no more than /metrics does.
         if (request is Paxosstorepb.HealthRequest { WithNames: false })
         {
             return default;
@@ -119,7 +120,8 @@ internal sealed class CallPath(
             throw EtcdErrors.NotForLearner(call.IsClientAtLeast36() ?? options.Value.IsAtLeast36);
         }
 
-        // Go's client copies this flag from a watch to its sign-in, and does not survive an error there.
+        // Let a sign-in wait for a starting member even if it requires a leader. etcd's Go client copies that flag from
+        // a watch to the sign-in for the watch, and gives up the watch if the sign-in fails.
         var isEarlySignIn = request is AuthenticateRequest && !store.HasState;
         if (call.RequiresLeader() && (!store.HasState || store.Status.LeaderId == 0) && !isEarlySignIn)
         {

@@ -4,7 +4,7 @@ using PaxosStore.Api.Etcd.Metrics;
 
 namespace PaxosStore.Api.Etcd.Calls;
 
-/// <summary>What the <see cref="CallPath"/> knows about a gRPC method.</summary>
+/// <summary>The facts that the <see cref="CallPath"/> needs about a gRPC method.</summary>
 internal class EtcdMethod(IMethod contract, GrpcMetrics metrics)
 {
     public IMethod Contract => contract;

@@ -55,7 +55,7 @@ internal sealed class EtcdReply(IMessage head)
     {
         var tag = (byte)WireFormat.MakeTag(Field, WireFormat.WireType.LengthDelimited);
 
-        // The buffer grows at most once for a large message.
+        // Reserve the whole length first, so that the buffer grows once instead of repeatedly for a large message.
         output.GetMemory(_headLength);
         head.WriteTo(output);
         for (var i = 0; i < Records.Count; i++)

@@ -15,7 +15,7 @@ internal sealed class GrpcExchange(string name, HttpContext http, GrpcMessages m
     : HttpCallContext(name, http, cancellation),
         IUnaryExchange
 {
-    // A flag for compression, and the length.
+    // Each gRPC message starts with a compression flag of one byte and a length of four.
     private const int PrefixBytes = 5;
 
     public HttpCallContext Call => this;
@@ -51,7 +51,7 @@ internal sealed class GrpcExchange(string name, HttpContext http, GrpcMessages m
         }
         catch (Exception e) when (e is OperationCanceledException or IOException)
         {
-            // The client has left, or has got a part of a message, which no status can follow.
+            // The client has left, or has received part of a message. gRPC cannot send a status after that, so abort.
             http.Abort();
         }
     }
@@ -141,7 +141,7 @@ internal sealed class GrpcExchange(string name, HttpContext http, GrpcMessages m
                     throw EtcdErrors.ReceivedTooMuch;
                 }
 
-                // The next step may double the buffer.
+                // Charge three times the capacity: the next read may double the buffer, and both exist during the copy.
                 if (!Account.TryChargeInput(3L * plain.Capacity))
                 {
                     throw EtcdErrors.FromStore(KvErrorCode.Overloaded);

@@ -52,7 +52,7 @@ internal static class GrpcHeaders
             _ => 0,
         };
 
-        // A timer can't wait for longer. The client still ends the call itself.
+        // Set no deadline if the timeout is invalid or too long for a timer. The client still enforces it itself.
         if (Math.Ceiling(count * millisecondsPerUnit) is not (> 0 and <= int.MaxValue and var milliseconds))
         {
             return null;

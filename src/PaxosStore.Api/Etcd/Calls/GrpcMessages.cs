@@ -113,7 +113,8 @@ internal sealed class GrpcMessages(GrpcMetrics metrics, IOptions<EtcdApiOptions>
         {
             await inner.WriteAsync(message, cancellationToken);
 
-            // A writer that buffers releases its replies after its own flush.
+            // Release the reply's memory charge, unless the write was only buffered. The caller then releases it after
+            // its flush.
             if (WriteOptions?.Flags.HasFlag(WriteFlags.BufferHint) != true)
             {
                 account.EndReply();

@@ -19,7 +19,7 @@ internal sealed class GatewayExchange(
     int maxMessageBytes
 ) : IUnaryExchange
 {
-    // Eight hexadecimal digits and the end of the line.
+    // The size line of an HTTP chunk: eight hexadecimal digits and CRLF.
     private const int ChunkHeadBytes = 10;
 
     // A message near the size limit is less than twice as large in JSON as in protobuf.

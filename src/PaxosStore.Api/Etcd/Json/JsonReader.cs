@@ -195,7 +195,8 @@ internal static class JsonReader
 
     private static ByteString FromBase64(string text)
     {
-        // Text in the standard form is not copied.
+        // Convert URL-safe or unpadded base64 to the standard form. Replace and PadRight do not copy text that is
+        // already standard.
         var digits = text.Length - text.AsSpan().Count('\n') - text.AsSpan().Count('\r');
         var padding = text.Contains('=', StringComparison.Ordinal) ? 0 : (4 - (digits % 4)) % 4;
         var standard = text.Replace('-', '+').Replace('_', '/').PadRight(text.Length + padding, '=');

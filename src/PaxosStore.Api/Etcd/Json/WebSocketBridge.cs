@@ -145,7 +145,8 @@ internal static class WebSocketBridge
                     rest = rest.Slice(rest.GetPosition(1, end));
                 }
 
-                // The start of a long line leaves at once, so that a client that does not read delays the writer.
+                // Send an incomplete line at once, as a fragment. Waiting for its end would buffer a reply of any size,
+                // whereas this way a slow client slows the writer down.
                 isInLine |= !rest.IsEmpty;
                 if (!rest.IsEmpty || (isInLine && read.IsCompleted))
                 {

@@ -20,7 +20,8 @@ internal sealed class QueueCall(CallerStore caller, TimeProvider time, Cancellat
         QueueEntry? entry = null;
         try
         {
-            // Do not cancel this write, because that could leave an orphaned key.
+            // Do not cancel this write. It could still be applied, and without its result the code below could not
+            // remove the key, which would block the queue until its lease ends.
             entry = await queue.JoinAsync(name, session.Id, value, CancellationToken.None);
             return await serve(queue, entry);
         }

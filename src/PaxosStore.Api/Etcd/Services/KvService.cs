@@ -151,7 +151,8 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
             : await context.Store().ExecuteWithoutLoadingAsync(command, context.CancellationToken);
         var outcome = op.FinishValueSorts(((WriteResult)result).Op);
 
-        // A client that repeats the number of a request for another one gets the first result.
+        // A client that reuses a request number for a different request gets the cached result of the first one, which
+        // may be of another type.
         var fits = (op, outcome) is (PutOp, PutResult) or (DeleteRangeOp, DeleteRangeResult) or (TxnOp, TxnResult);
         return fits ? FromKv.ToReply(outcome, headers.At(result)) : throw EtcdErrors.BadRequestNumber;
     }

@@ -20,7 +20,8 @@ internal sealed class EventBudget(RequestAccount account, FrameSink sink, bool y
     /// <inheritdoc/>
     public void Charge(long allocatedBytes, long scannedBytes)
     {
-        // Only an event allocates, and it scans its own size.
+        // A charge that allocates is for an event, and scannedBytes is then the event's size. Other charges are for
+        // history that the read only skips, which adds nothing to the frame.
         var frameBytes = allocatedBytes > 0 ? sink.GetSendingBytes(scannedBytes) : 0;
         _bytes += allocatedBytes + frameBytes;
         var memory = account.Connection.Account;

@@ -27,12 +27,13 @@ internal sealed class WatchStream(
     WatcherCount watcherCount
 )
 {
-    // The account covers only a few decoded requests of a stream.
+    // Read only one request ahead. A stream is charged only for its largest message, so a longer queue would hold
+    // memory that no limit counts.
     private const int MaxPendingRequests = 1;
     private const int MaxProgressRounds = 8;
 
     // One large delete wakes many watchers, whose reads together can fill the memory. So a large read first waits for
-    // room. After this many attempts it displaces other clients instead, so that they can't hold it up for ever.
+    // free memory. After this many attempts it evicts other clients instead, so that they cannot block it forever.
     private const int YieldingAttempts = 40;
 
     // The memory of one watcher in the collections below. The collections never shrink, so the stream stays charged for

@@ -56,7 +56,8 @@ internal sealed class RequestFrames(int maxRequestBytes, Action<long> onDecode)
             return null;
         }
 
-        // A few bytes of a list can encode an object.
+        // Charge the memory of the decoded request in advance. Lists cost more, because each item of a few bytes
+        // becomes an object.
         var isList = setsWatches || (OpCode)type is OpCode.Multi or OpCode.MultiRead;
         onDecode((isList ? 12L : 3L) * length);
         var body = bytes.Slice(header.Position, length - HeaderBytes);

@@ -196,7 +196,8 @@ internal abstract record Request
     {
         body.Int();
 
-        // Java decodes a password this way before it hashes it.
+        // Replace invalid UTF-8 instead of refusing it. ZooKeeper does the same before it hashes a password, and the
+        // digests must match.
         return new Auth(
             body.OptionalText() ?? "",
             body.Buffer() is { } bytes ? Encoding.UTF8.GetString(bytes.Span) : null
