@@ -3,6 +3,8 @@
 - { name: Get started, href: start.md }
 - { name: Concepts, href: concepts.md }
 - { name: Guarantees, href: guarantees.md }
+- { name: Comparison, href: comparison.md }
+- { name: Glossary, href: glossary.md }
 - name: Use
   items:
     - { name: The shell, href: use/shell.md }
@@ -41,7 +43,7 @@
     - { name: Dashboard, href: operate/dashboard.md }
     - { name: Incidents, href: operate/incidents.md }
     - { name: Troubleshooting, href: operate/troubleshooting.md }
-    - { name: Disaster recovery, href: operate/recovery.md }
+    - { name: Recovery, href: operate/recovery.md }
 - name: Migrate
   items:
     - { name: Overview, href: migrate/README.md }
@@ -62,13 +64,17 @@
     - { name: Compatibility, href: reference/compatibility.md }
     - { name: Changelog, href: ../CHANGELOG.md }
     - { name: Security, href: ../SECURITY.md }
+- name: Design
+  items:
+    - { name: Consensus, href: design/consensus.md }
+    - { name: Storage, href: design/storage.md }
+    - { name: Bootstrap and fencing, href: design/bootstrap.md }
+    - { name: Admission control, href: design/admission.md }
 - name: Internals
   items:
     - { name: Architecture, href: internals/architecture.md }
-    - { name: The protocol, href: ../src/PaxosStore.Consensus/README.md }
+    - { name: The protocol core, href: ../src/PaxosStore.Consensus/README.md }
     - { name: The protocol's rules, href: internals/protocol.md }
-    - { name: Storage design, href: design/storage.md }
-    - { name: Admission control, href: design/admission.md }
     - { name: The state machine, href: ../src/PaxosStore.Kv/README.md }
     - { name: A running member, href: ../src/PaxosStore.Node/README.md }
     - { name: The APIs, href: ../src/PaxosStore.Api/README.md }
@@ -76,6 +82,7 @@
     - { name: Multi-node scenarios, href: internals/scenarios.md }
     - { name: Simulator, href: internals/simulator.md }
     - { name: Campaigns, href: internals/campaigns.md }
-    - { name: Bugs found, href: internals/bugs.md }
+    - { name: Kinds of bugs, href: internals/bugs.md }
     - { name: Benchmarks, href: internals/benchmarks.md }
+    - { name: Add a command, href: internals/add-a-command.md }
     - { name: Contributing, href: ../CONTRIBUTING.md }
