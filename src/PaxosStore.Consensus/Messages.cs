@@ -313,9 +313,21 @@ public enum Rejection
 /// <summary>Rejects a batch. This attempt will never add any of its commands to the log.</summary>
 public sealed record ProposeRejected(long Batch, Rejection Reason) : Message;
 
-/// <summary>Asks for a read barrier.</summary>
-/// <param name="Number">The sender's number, repeated in the answer.</param>
-public sealed record ReadBarrierRequest(long Number) : Message;
+/// <summary>From the facade to the local acceptor: reads have arrived, and need a read barrier.</summary>
+/// <param name="Number">The facade's number, repeated in the answer.</param>
+/// <param name="Leader">The member to ask.</param>
+public sealed record BeginRead(long Number, MemberId Leader) : Message;
+
+/// <summary>From the requester's acceptor to the leader's acceptor: asks for a read barrier.</summary>
+/// <param name="Number">The number of the <see cref="BeginRead"/>.</param>
+/// <param name="Promised">The promise of the requester's acceptor, read after the reads arrived.</param>
+public sealed record ReadBarrierRequest(long Number, Ballot Promised) : Message;
+
+/// <summary>From the leader's acceptor to the local proposer: a member asks for a read barrier.</summary>
+/// <param name="Requester">The member whose facade gets the answer.</param>
+/// <param name="Number">The number of the <see cref="BeginRead"/>.</param>
+/// <param name="Promised">The higher promise of the requester's and the local acceptor.</param>
+public sealed record ReadRequested(MemberId Requester, long Number, Ballot Promised) : Message;
 
 /// <summary>Every write acknowledged before the request is in the log at or before <paramref name="Slot"/>.</summary>
 public sealed record ReadBarrier(long Number, Slot Slot) : Message;

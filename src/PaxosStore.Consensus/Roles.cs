@@ -190,7 +190,7 @@ public sealed class Roles
             return output;
         }
 
-        if (message is not (JournalReport or JournalReceipt) && Introduce(from) is { } report)
+        if (message is not (JournalReport or JournalReceipt) && Introduce(GetPeer(from, message)) is { } report)
         {
             output.MessagesToSend = [report];
             return output;
@@ -299,6 +299,12 @@ public sealed class Roles
             _journal.Add(effects.Records, messages: []);
         }
     }
+
+    /// <summary>
+    /// Returns the member that will rely on this one's answer to a message. A read sends the promise to the leader, and
+    /// an outdated journal may have forgotten a higher promise.
+    /// </summary>
+    private static MemberId GetPeer(MemberId from, Message message) => message is BeginRead read ? read.Leader : from;
 
     private Ballot GetHighestUsedBallot(RolesStart start) =>
         start.UsedRound > Acceptor.Promised.Round ? new Ballot(start.UsedRound, _self) : Acceptor.Promised;

@@ -120,6 +120,31 @@ internal class SafetyRules
     /// <summary>A confirmation counts for its own ballot only.</summary>
     public virtual bool ConfirmationCounts(Ballot current, Ballot confirmed) => confirmed == current;
 
+    // Reads in one round trip. The proof is in docs/internals/protocol.md.
+
+    /// <summary>
+    /// A request for a read barrier collects the promises of both acceptors on its way. The leader's own acceptor
+    /// counts too: it may have elected a new leader together with the third voter, before its proposer hears of that.
+    /// </summary>
+    public virtual Ballot PromiseOfPair(Ballot requesters, Ballot leaders) =>
+        requesters > leaders ? requesters : leaders;
+
+    /// <summary>The two acceptors confirm the leader only if neither of them had promised a higher ballot.</summary>
+    public virtual bool PairConfirms(Ballot current, Ballot promised) => promised <= current;
+
+    /// <summary>
+    /// The leader and the requester replace a confirmation round only if they are a quorum, and no change of members is
+    /// under way. Suppose that three voters promote a fourth, and the leader counted the newcomer toward the old quorum
+    /// of two. The other two voters could then elect a leader and write, without either of the pair knowing.
+    /// </summary>
+    public virtual bool PairIsQuorum(
+        ImmutableArray<EffectiveConfiguration> configurations,
+        MemberId leader,
+        MemberId requester
+    ) =>
+        configurations is [{ Configuration: var only }]
+        && (only.SetOf(leader) | only.SetOf(requester)).Count >= only.QuorumSize;
+
     // Log time: the clock by which leases expire. It sums the readings of the leaders' stopwatches within each run, an
     // unbroken sequence of slots from one ballot. It may be slow, but never fast (tests/Models/time.pml).
 

@@ -64,7 +64,7 @@ internal sealed partial class Script
                 );
                 break;
             case "read":
-                Into(Of(words[3]), Of(words[1]).Id, Role.Proposer, new ReadBarrierRequest(++_number));
+                Into(Of(words[1]), Of(words[1]).Id, Role.Acceptor, new BeginRead(++_number, Of(words[3]).Id));
                 break;
             case "crash":
                 Of(words[1]).Crash();

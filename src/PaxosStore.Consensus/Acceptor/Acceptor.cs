@@ -125,6 +125,15 @@ public sealed partial class Acceptor
             case Confirm m:
                 OnConfirm(from, m, now);
                 break;
+            case BeginRead m when m.Leader != _self:
+                _effects.Send(m.Leader, Role.Acceptor, new ReadBarrierRequest(m.Number, _promisedBallot));
+                break;
+            case BeginRead m:
+                RelayRead(_self, m.Number, Ballot.None);
+                break;
+            case ReadBarrierRequest m:
+                RelayRead(from, m.Number, m.Promised);
+                break;
             case Ping m:
                 OnPing(from, m);
                 break;
@@ -461,6 +470,12 @@ public sealed partial class Acceptor
             _electionRunsUntil = now + _options.ElectionTimeout;
             RelayElection(from, ballot);
         }
+    }
+
+    private void RelayRead(MemberId requester, long number, Ballot requestersPromise)
+    {
+        var promised = _rules.PromiseOfPair(requestersPromise, _promisedBallot);
+        _effects.Send(_self, Role.Proposer, new ReadRequested(requester, number, promised));
     }
 
     private void RelayElection(MemberId from, Ballot ballot)

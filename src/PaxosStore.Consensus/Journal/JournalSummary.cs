@@ -215,6 +215,7 @@ public sealed class JournalSummary(int memoryBytes)
         {
             Release(vote);
             _votes.Remove(vote.Slot);
+            _changes.Remove(vote.Slot);
             Index.Remove(vote.Slot);
         }
 

@@ -7,16 +7,13 @@ namespace PaxosStore.Consensus;
 /// Runs phase 2 for one ballot: the slots in flight, the command queue and the read barriers. The proposer creates an
 /// instance when phase 1 succeeds and discards the instance on stepping down, so no state leaks between ballots.
 /// </summary>
-internal sealed class Leadership
+internal sealed partial class Leadership
 {
     private const int MaxVoteLag = 3;
 
     // A heartbeat is due after 90% of its interval. The host ticks only once per interval, so a tick that comes
     // slightly early would otherwise skip one.
     private const double EarlyHeartbeat = 0.9;
-
-    // A voter that is more confirmations behind gets only the heartbeats, so that reads can't fill a slow link.
-    private const int MaxConfirmLag = 256;
 
     private readonly MemberId _self;
     private readonly PaxosOptions _options;
@@ -190,18 +187,6 @@ internal sealed class Leadership
         Flush(now, effects);
     }
 
-    public void OnReadBarrierRequest(MemberId from, ReadBarrierRequest m, Effects effects)
-    {
-        if (!_reads.TryAdd(from, m.Number))
-        {
-            effects.Send(from, Role.Facade, new ReadBarrierRejected(m.Number, Rejection.Overloaded));
-        }
-        else
-        {
-            StartReadRound(effects);
-        }
-    }
-
     public void OnAccepted(MemberId from, Accepted m, Instant now, Effects effects)
     {
         if (!_rules.VoteCounts(Ballot, m.Ballot))
@@ -343,6 +328,7 @@ internal sealed class Leadership
             return;
         }
 
+        RecordFirstAnswer(from, m.Number);
         _followers.Acknowledge(from, m.Chosen, m.DurableChosen, m.Number);
         if (_doneVersion < LatestConfiguration.Version && IsLatestChangeDone())
         {
@@ -681,34 +667,6 @@ internal sealed class Leadership
 
     private Confirm CreateConfirm(long number) =>
         new(Ballot, number, _chosenSlot, Math.Max(_doneVersion, 0), _quorum.RoundTrip * _options.HeartbeatInterval);
-
-    private void StartReadRound(Effects effects)
-    {
-        if (!_rules.ReadsOpen(_chosenSlot, FirstOwnSlot) || !_reads.TryBegin(Barrier, out var number))
-        {
-            return;
-        }
-
-        var confirm = CreateConfirm(number);
-        foreach (var voter in _activeConfigurations.Voters())
-        {
-            if (number - _followers.GetNumber(voter) <= MaxConfirmLag)
-            {
-                effects.Send(voter, Role.Acceptor, confirm);
-            }
-        }
-
-        _reads.CompleteConfirmed(_activeConfigurations, effects);
-    }
-
-    /// <summary>
-    /// Gets the slot that a new read must wait for. It includes a slot whose votes go to the learners as soon as the
-    /// local acceptor has voted. This proposer receives that vote before any learner can count it.
-    /// </summary>
-    private Slot Barrier =>
-        _pace.HasVoted(_self, _lastSentToLearners)
-            ? _rules.ReadBarrierSlot(_chosenSlot, _lastSentToLearners)
-            : _chosenSlot;
 
     /// <summary>Sends a member the lost and new values that are not chosen, as far as its window allows.</summary>
     /// <param name="newest">The message for the last slot, which all members share that need only this slot.</param>

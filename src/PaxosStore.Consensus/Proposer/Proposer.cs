@@ -247,8 +247,8 @@ public sealed class Proposer
                 var isReceived = _leadership?.HasReceived(from, m.Batch) ?? false;
                 _effects.Send(from, Role.Facade, new ProposeStatus(m.Batch, isReceived));
                 break;
-            case ReadBarrierRequest m:
-                OnReadBarrierRequest(from, m);
+            case ReadRequested m:
+                OnReadRequested(m);
                 break;
             case Reconfigure m:
                 OnReconfigure(from, m, now);
@@ -726,15 +726,15 @@ public sealed class Proposer
         }
     }
 
-    private void OnReadBarrierRequest(MemberId from, ReadBarrierRequest m)
+    private void OnReadRequested(ReadRequested m)
     {
         if (_leadership is not { } leadership)
         {
-            _effects.Send(from, Role.Facade, new ReadBarrierRejected(m.Number, Rejection.NotLeader));
+            _effects.Send(m.Requester, Role.Facade, new ReadBarrierRejected(m.Number, Rejection.NotLeader));
         }
         else
         {
-            leadership.OnReadBarrierRequest(from, m, _effects);
+            leadership.OnReadRequested(m, _effects);
         }
     }
 

@@ -109,6 +109,7 @@ internal sealed class KvFacadeActor : UntypedActor
     private void UpdateLeader(TimeSpan now)
     {
         var leader = _mayServe ? _leader : null;
+        _requests.Self = _context.Self;
         _requests.OnLeaderChanged(leader, now);
         _changes.OnLeaderChanged(leader, now);
     }

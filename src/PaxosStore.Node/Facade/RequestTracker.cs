@@ -69,7 +69,10 @@ internal sealed class RequestTracker
         _clientId = newClientId();
     }
 
-    /// <summary>Messages to the leader's proposer. The caller sends them and clears the list.</summary>
+    /// <summary>This member. A member that joins learns its ID after its facade has started.</summary>
+    public MemberId Self { get; set; }
+
+    /// <summary>Messages to other roles. The caller sends them and clears the list.</summary>
     public List<Outgoing> Outbox { get; } = [];
 
     /// <summary>
@@ -124,7 +127,7 @@ internal sealed class RequestTracker
 
         _barriers.Add((++_lastBarrier, now, false, [.. _readsWaiting]));
         _readsWaiting.Clear();
-        Outbox.Add(new Outgoing(leader, Role.Proposer, new ReadBarrierRequest(_lastBarrier)));
+        RequestBarrier(_lastBarrier, leader);
     }
 
     public void OnLeaderChanged(MemberId? leader, TimeSpan now)
@@ -657,6 +660,10 @@ internal sealed class RequestTracker
         });
     }
 
+    /// <summary>Asks the leader through the local acceptor, whose promise can save the leader a round.</summary>
+    private void RequestBarrier(long number, MemberId leader) =>
+        Outbox.Add(new Outgoing(Self, Role.Acceptor, new BeginRead(number, leader)));
+
     private void RequeueReads(Predicate<long> which)
     {
         _barriers.RemoveAll(barrier =>
@@ -691,7 +698,7 @@ internal sealed class RequestTracker
             }
 
             _barriers[i] = _barriers[i] with { SentAt = now, Repeated = true };
-            Outbox.Add(new Outgoing(leader, Role.Proposer, new ReadBarrierRequest(_barriers[i].Number)));
+            RequestBarrier(_barriers[i].Number, leader);
         }
     }
 

@@ -193,8 +193,10 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         {
             return (null, true);
         }
-        catch (OperationCanceledException)
+        catch (Exception)
         {
+            // The time is up, or another program listens there. Its malformed certificate, for example, throws no I/O
+            // exception, and would end this process from the thread that reads a connection.
             return (null, false);
         }
     }

@@ -118,7 +118,11 @@ internal static class WireCodec
                 wire.ProposeRejected = new WireRequestRejected { Number = b.Batch, Reason = (int)b.Reason };
                 break;
             case ReadBarrierRequest b:
-                wire.ReadBarrierRequest = new WireReadBarrierRequest { Number = b.Number };
+                wire.ReadBarrierRequest = new WireReadBarrierRequest
+                {
+                    Number = b.Number,
+                    Promised = ToWire(b.Promised),
+                };
                 break;
             case ReadBarrier b:
                 wire.ReadBarrier = new WireReadBarrier { Number = b.Number, Slot = b.Slot.Number };
@@ -323,7 +327,10 @@ internal static class WireCodec
                 w.ProposeRejected.Number,
                 (Rejection)w.ProposeRejected.Reason
             ),
-            WirePeerMessage.BodyOneofCase.ReadBarrierRequest => new ReadBarrierRequest(w.ReadBarrierRequest.Number),
+            WirePeerMessage.BodyOneofCase.ReadBarrierRequest => new ReadBarrierRequest(
+                w.ReadBarrierRequest.Number,
+                FromWire(w.ReadBarrierRequest.Promised)
+            ),
             WirePeerMessage.BodyOneofCase.ReadBarrier => new ReadBarrier(
                 w.ReadBarrier.Number,
                 new Slot(w.ReadBarrier.Slot)

@@ -242,7 +242,7 @@ public class LeaderTests
     private Slot Read()
     {
         _toClients.Clear();
-        Step(N1, new ReadBarrierRequest(1));
+        Step(N1, new ReadRequested(N1, 1, _leader.Ballot));
         foreach (var voter in new[] { N1, N2 })
         {
             Step(voter, new Confirmed(_leader.Ballot, _confirmed, Slot.Zero));
@@ -570,7 +570,7 @@ public class LeaderTests
     public void A_leader_without_a_quorum_steps_down_and_rejects_pending_reads()
     {
         Lead(new PaxosOptions());
-        Step(N3, new ReadBarrierRequest(5));
+        Step(N1, new ReadRequested(N1, 5, _leader.Ballot));
         for (var ms = 100; ms <= 600; ms += 100)
         {
             TickAt(ms);

@@ -579,7 +579,7 @@ public class ProposerTests
     public void A_non_leader_rejects_requests()
     {
         Step(N2, new Propose(4, [new byte[1]]));
-        Step(N2, new ReadBarrierRequest(5));
+        Step(N1, new ReadRequested(N2, 5, Ballot.None));
         Step(N2, new Reconfigure(6, Three[0].Configuration));
         Assert.Equal(
             [

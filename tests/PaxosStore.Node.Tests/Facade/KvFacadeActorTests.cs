@@ -79,11 +79,13 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
         var view = await _store.ReadAsync(ReadConsistency.Serializable, CancellationToken.None);
         Assert.Equal("value", Text(view.Range(Range("key"))));
 
+        var acceptor = CreateTestProbe();
+        _member.Routes.Register(Role.Acceptor, acceptor);
         var read = _store.ReadAsync(ReadConsistency.Linearizable, CancellationToken.None).AsTask();
-        var asked = _proposer.FishForMessage<PeerMessage>(m => m.Message is ReadBarrierRequest);
+        var asked = acceptor.FishForMessage<PeerMessage>(m => m.Message is BeginRead);
         Assert.False(read.IsCompleted);
         _facade.Tell(
-            TestMember.MessageToSelf(_member, new ReadBarrier(((ReadBarrierRequest)asked.Message).Number, new Slot(1)))
+            TestMember.MessageToSelf(_member, new ReadBarrier(((BeginRead)asked.Message).Number, new Slot(1)))
         );
         Assert.Equal("value", Text((await read).Range(Range("key"))));
     }

@@ -28,7 +28,7 @@ public sealed class RequestTrackerTests
         var read = restored.Read();
         var sent = restored.TakeSent();
 
-        var barrier = new ReadBarrier(sent.OfType<ReadBarrierRequest>().Single().Number, Slot.Zero);
+        var barrier = new ReadBarrier(sent.OfType<BeginRead>().Single().Number, Slot.Zero);
         restored.Tracker.Step(barrier, restored.Now);
         Assert.False(read.Completion.Task.IsCompleted);
 
@@ -348,7 +348,7 @@ public sealed class RequestTrackerTests
     {
         _harness.OpenSession();
         var read = _harness.Read();
-        var request = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
+        var request = Assert.IsType<BeginRead>(Assert.Single(_harness.TakeSent()));
         _harness.Tracker.Step(new ReadBarrier(request.Number, new Slot(_harness.View.AppliedSlot + 1)), _harness.Now);
         Assert.False(read.Completion.Task.IsCompleted);
         _harness.AdvanceLogTime(OneMillisecond);
@@ -361,9 +361,9 @@ public sealed class RequestTrackerTests
     {
         _harness.OpenSession();
         PendingRead[] early = [_harness.Read(), _harness.Read()];
-        var first = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
+        var first = Assert.IsType<BeginRead>(Assert.Single(_harness.TakeSent()));
         var late = _harness.Read();
-        var second = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
+        var second = Assert.IsType<BeginRead>(Assert.Single(_harness.TakeSent()));
         _harness.Tracker.Step(new ReadBarrier(first.Number, new Slot(1)), _harness.Now);
         Assert.All(early, r => AssertCompleted(r.Completion.Task));
         Assert.False(late.Completion.Task.IsCompleted);
@@ -376,9 +376,9 @@ public sealed class RequestTrackerTests
     {
         _harness.OpenSession();
         var read = _harness.Read();
-        var request = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
+        var request = Assert.IsType<BeginRead>(Assert.Single(_harness.TakeSent()));
         _harness.Tick(TrackerHarness.ElectionTimeout / 2);
-        Assert.Equal(request.Number, Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent())).Number);
+        Assert.Equal(request.Number, Assert.IsType<BeginRead>(Assert.Single(_harness.TakeSent())).Number);
         _harness.Tracker.Step(new ReadBarrier(request.Number, new Slot(1)), _harness.Now);
         AssertCompleted(read.Completion.Task);
         _harness.Tracker.Step(new ReadBarrier(request.Number, new Slot(1)), _harness.Now);
@@ -390,7 +390,7 @@ public sealed class RequestTrackerTests
     {
         _harness.OpenSession();
         var read = _harness.Read();
-        var request = Assert.IsType<ReadBarrierRequest>(Assert.Single(_harness.TakeSent()));
+        var request = Assert.IsType<BeginRead>(Assert.Single(_harness.TakeSent()));
         _harness.Tracker.OnLeaderChanged(TrackerHarness.OtherLeader, _harness.Now);
         _harness.Tracker.Step(new ReadBarrier(request.Number, new Slot(1)), _harness.Now);
         Assert.False(read.Completion.Task.IsCompleted);
@@ -407,7 +407,7 @@ public sealed class RequestTrackerTests
         _harness.TakeSent();
 
         var refused = _harness.Read();
-        var request = _harness.TakeSent().OfType<ReadBarrierRequest>().Last();
+        var request = _harness.TakeSent().OfType<BeginRead>().Last();
         _harness.Tracker.Step(new ReadBarrierRejected(request.Number, Rejection.Overloaded), _harness.Now);
         AssertFailed(refused.Completion.Task, KvErrorCode.Overloaded, KvOutcome.DidNotHappen);
         Assert.Equal(0, _harness.Tracker.PendingReads);

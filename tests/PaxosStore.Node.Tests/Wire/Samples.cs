@@ -112,7 +112,7 @@ internal static class Samples
             new Entries(new Slot(9), [Value], new Slot(9)),
             new Propose(6, [new byte[] { 1, 2 }]),
             new ProposeRejected(6, Rejection.Overloaded),
-            new ReadBarrierRequest(7),
+            new ReadBarrierRequest(7, Ballot),
             new ReadBarrier(7, new Slot(8)),
             new ReadBarrierRejected(7, Rejection.Overloaded),
         ];

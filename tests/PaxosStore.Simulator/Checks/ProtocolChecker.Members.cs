@@ -66,6 +66,25 @@ internal sealed partial class ProtocolChecker
         && next.Members.All(m => m.Kind == MemberKind.Voter || !before.IsVoter(m.Id))
         && next.Members.All(m => (before.Find(m.Id)?.Directory ?? m.Directory) == m.Directory);
 
+    /// <summary>
+    /// Checks a read barrier that a leader gave without a round. The leader and the requester must be a quorum of every
+    /// configuration that the leader knows for its later slots.
+    /// </summary>
+    public void OnReadWithoutRound(Ballot ballot, Slot chosen, MemberId requester)
+    {
+        var pair = (1UL << ((int)ballot.Member.Value - 1)) | (1UL << ((int)requester.Value - 1));
+        var known = From(chosen.Next).Where(g => g.From <= chosen + _alpha).Select(g => g.Configuration);
+        var proposed = _slots.Skip((int)(chosen - _origin)).Select(slot => slot.Find(ballot)?.Value.Next);
+        foreach (var configuration in known.Concat(proposed.OfType<Configuration>()))
+        {
+            Check(
+                BitOperations.PopCount(pair & GetVoterMask(configuration)) >= configuration.QuorumSize,
+                "read without a quorum",
+                $"only {FormatNodes(pair)} of {configuration} have confirmed {ballot}"
+            );
+        }
+    }
+
     private void ValidateChange(Slot slot, Value value, Configuration next, Accept m)
     {
         var before = _governing.Find(g => g.Configuration.Version == next.Version - 1);

@@ -62,6 +62,14 @@ internal sealed partial class ProtocolChecker
                     GetHeartbeatWatermark(m.Ballot, m.Number) - m.Chosen
                 );
                 break;
+            case ReadRequested m when !_nodes[node].IsLost:
+                var promised = _nodes[node].HighestAcknowledged;
+                Check(
+                    m.Promised >= promised,
+                    "read hides a promise",
+                    $"n{node + 1} says {m.Promised} after {promised}"
+                );
+                break;
             case ChosenUpTo m:
                 OnAnnounced(node, m.Chosen);
                 break;

@@ -9,6 +9,7 @@ namespace PaxosStore.Simulator;
 internal sealed partial class Simulation
 {
     private readonly Dictionary<Ballot, long> _ballotSeenAt = [];
+    private readonly Dictionary<(MemberId From, MemberId To), Ballot> _earlierPromises = [];
 
     public void Perform(SimMember node, Role role, RoleOutput ready)
     {
@@ -273,6 +274,13 @@ internal sealed partial class Simulation
 
     public void Send(SimMember node, Role from, Outgoing outgoing)
     {
+        if (Defects.ReadsPromiseEarly && outgoing.Message is ReadBarrierRequest request)
+        {
+            var earlier = _earlierPromises.GetValueOrDefault((node.Id, outgoing.To), request.Promised);
+            _earlierPromises[(node.Id, outgoing.To)] = request.Promised;
+            outgoing = outgoing with { Message = request with { Promised = earlier } };
+        }
+
         var to = (int)outgoing.To.Value - 1;
         _checker.OnSent(node.Index, node.Incarnation, node.Tenure, to != node.Index, outgoing.Message, _now);
         if (to == node.Index)

@@ -64,7 +64,10 @@ internal sealed class Facade
             requestTimeout,
             TimeSpan.FromMicroseconds(Plan.ElectionTimeout),
             newClientId
-        );
+        )
+        {
+            Self = node.Id,
+        };
     }
 
     public SimMember Node { get; }

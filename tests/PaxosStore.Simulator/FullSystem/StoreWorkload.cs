@@ -507,7 +507,7 @@ internal sealed partial class StoreWorkload : IWorkload
 
         foreach (var message in facade.Flush(node.Elapsed(_simulation.Now)))
         {
-            _simulation.SendFromClient(node, message.To, message.Message);
+            _simulation.Send(node, Role.Facade, message);
             if (_facades[node.Index] != facade)
             {
                 return;

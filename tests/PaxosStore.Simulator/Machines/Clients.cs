@@ -178,7 +178,7 @@ internal sealed class Clients : IWorkload
 
         if (client.ClientActivity == ClientActivity.Read)
         {
-            _simulation.SendFromClient(node, leader, new ReadBarrierRequest(client.Number));
+            RequestBarrier(client, node, leader);
             return;
         }
 
@@ -206,6 +206,31 @@ internal sealed class Clients : IWorkload
         }
     }
 
+    /// <summary>
+    /// Sometimes also asks the former leader. A facade may hear of a new leader arbitrarily late, and then only the
+    /// promise in its request keeps the former leader from answering.
+    /// </summary>
+    private void RequestBarrier(Client client, SimMember node, MemberId leader)
+    {
+        if (leader != client.Leader)
+        {
+            (client.FormerLeader, client.Leader) = (client.Leader, leader);
+        }
+
+        Ask(leader);
+        if (client.FormerLeader is { } former && client.Number % 2 == 0)
+        {
+            Ask(former);
+        }
+
+        void Ask(MemberId member) =>
+            _simulation.Send(
+                node,
+                Role.Facade,
+                new Outgoing(node.Id, Role.Acceptor, new BeginRead(client.Number, member))
+            );
+    }
+
     private void ClaimDone(Client client) => _checker.OnClaimedDone(client.Index, client.Request);
 
     private void Schedule(Client client, long delay) =>
@@ -226,8 +251,8 @@ internal sealed class Clients : IWorkload
                 }
 
                 break;
-            case ReadBarrierRejected m:
-                OnRefused(FindRequester(node, m.Number));
+            case ReadBarrierRejected m when FindRequester(node, m.Number) is { } refused && refused.Leader == from:
+                OnRefused(refused);
                 break;
             case ProposeStatus { IsReceived: false } m:
                 OnRefused(FindRequester(node, m.Batch));
@@ -429,6 +454,10 @@ internal sealed class Clients : IWorkload
         /// <summary>Gets or sets the leader that has the current write, or null.</summary>
         public MemberId? SentTo { get; set; }
 
+        /// <summary>Gets or sets the leader that got the last read.</summary>
+        public MemberId? Leader { get; set; }
+
+        public MemberId? FormerLeader { get; set; }
         public long Floor { get; set; }
         public long Turn { get; set; }
         public int Attempts { get; set; }

@@ -41,6 +41,9 @@ internal sealed record Defects
     /// <summary>A node accepts any read barrier, even one for an earlier process or an abandoned read.</summary>
     public bool AcceptsAnyBarrier { get; init; }
 
+    /// <summary>A request for a read barrier carries the promise of the previous request to that leader.</summary>
+    public bool ReadsPromiseEarly { get; init; }
+
     /// <summary>A node acknowledges a write when it sends the proposal to the leader.</summary>
     public bool AckAtVote { get; init; }
 

@@ -253,6 +253,7 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
             "a value leaves memory before the journal holds it as chosen",
             new EvictsTooEarly()
         ),
+        .. OfReads,
         .. OfDriver,
         .. OfFlowControl,
         .. OfDisks,
