@@ -330,7 +330,13 @@ public sealed record ReadBarrierRequest(long Number, Ballot Promised) : Message;
 public sealed record ReadRequested(MemberId Requester, long Number, Ballot Promised) : Message;
 
 /// <summary>Every write acknowledged before the request is in the log at or before <paramref name="Slot"/>.</summary>
-public sealed record ReadBarrier(long Number, Slot Slot) : Message;
+/// <param name="Number">The number of the <see cref="BeginRead"/>.</param>
+/// <param name="Slot">The barrier. It may not be chosen yet.</param>
+/// <param name="Watermark">
+/// The leader's watermark, if no <see cref="Confirm"/> has brought it. Such an answer passes the requester's acceptor,
+/// which tells its learner. The read would otherwise wait for a watermark that travels behind the next large value.
+/// </param>
+public sealed record ReadBarrier(long Number, Slot Slot, ChosenUpTo? Watermark = null) : Message;
 
 /// <summary>Rejects a read barrier request.</summary>
 public sealed record ReadBarrierRejected(long Number, Rejection Reason) : Message;

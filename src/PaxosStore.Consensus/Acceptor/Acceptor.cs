@@ -134,6 +134,10 @@ public sealed partial class Acceptor
             case ReadBarrierRequest m:
                 RelayRead(from, m.Number, m.Promised);
                 break;
+            case ReadBarrier { Watermark: { } watermark } m:
+                RelayWatermark(watermark.Ballot, watermark.Chosen);
+                _effects.Send(_self, Role.Facade, m);
+                break;
             case Ping m:
                 OnPing(from, m);
                 break;
@@ -446,11 +450,7 @@ public sealed partial class Acceptor
         _leaderRoundTrip = m.RoundTrip;
         var durable = _rules.ReportedAsDurable(_chosenDurable, _log.Chosen);
         _effects.Send(from, Role.Proposer, new Confirmed(m.Ballot, m.Number, _log.Chosen, durable));
-        if (m.Chosen > _log.Chosen)
-        {
-            _effects.Send(_self, Role.Learner, new ChosenUpTo(m.Ballot, m.Chosen));
-        }
-
+        RelayWatermark(m.Ballot, m.Chosen);
         RelayLeader(m.Ballot, now);
     }
 
@@ -469,6 +469,14 @@ public sealed partial class Acceptor
         {
             _electionRunsUntil = now + _options.ElectionTimeout;
             RelayElection(from, ballot);
+        }
+    }
+
+    private void RelayWatermark(Ballot ballot, Slot chosen)
+    {
+        if (chosen > _log.Chosen)
+        {
+            _effects.Send(_self, Role.Learner, new ChosenUpTo(ballot, chosen));
         }
     }
 

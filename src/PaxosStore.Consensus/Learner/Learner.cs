@@ -99,6 +99,9 @@ public sealed class Learner
     /// <summary>Gets whether the learner is fetching a snapshot.</summary>
     public bool IsFetchingSnapshot => _snapshotFetch.IsInProgress;
 
+    /// <summary>Gets whether there is no other voter, and so no member whose state this one may copy.</summary>
+    public bool IsSoleVoter => _activeConfigurations.Voters() is [var only] && only == _self;
+
     /// <summary>Gets the slot beyond which a snapshot must reach, so that the learner installs it.</summary>
     public Slot SnapshotAbove => _needsSnapshot ? _lastDeliveredSlot + -1 : _lastDeliveredSlot;
 

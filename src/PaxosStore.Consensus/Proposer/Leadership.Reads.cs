@@ -20,19 +20,14 @@ internal sealed partial class Leadership
 
     public void OnReadRequested(ReadRequested m, Effects effects)
     {
-        // The requester must apply the barrier, so a busy leader may no longer hold the watermark back.
-        if (_announceAt is not null && m.Requester != _self)
-        {
-            Announce(mayDelay: false, effects);
-        }
-
         if (
             _rules.ReadsOpen(_chosenSlot, FirstOwnSlot)
             && _rules.PairIsQuorum(_activeConfigurations, _self, m.Requester)
             && _rules.PairConfirms(Ballot, m.Promised)
         )
         {
-            effects.Send(m.Requester, Role.Facade, new ReadBarrier(m.Number, Barrier));
+            var watermark = new ChosenUpTo(Ballot, _chosenSlot);
+            effects.Send(m.Requester, Role.Acceptor, new ReadBarrier(m.Number, Barrier, watermark));
         }
         else if (_reads.TryAdd(m.Requester, m.Number))
         {
@@ -41,6 +36,16 @@ internal sealed partial class Leadership
         else
         {
             effects.Send(m.Requester, Role.Facade, new ReadBarrierRejected(m.Number, Rejection.Overloaded));
+        }
+    }
+
+    /// <summary>Asks all voters, so that the restart of the fastest one does not delay reads by a heartbeat.</summary>
+    public void OnPeerDown(MemberId peer, Effects effects)
+    {
+        if (peer == _firstAnswer.Voter)
+        {
+            _firstAnswer.Voter = _self;
+            effects.SendTo(_activeConfigurations.Voters(), Role.Acceptor, CreateConfirm(_reads.NextNumber()));
         }
     }
 

@@ -298,7 +298,8 @@ internal sealed partial class Leadership
         _announceAt = null;
         foreach (var member in _recipients)
         {
-            var hasCounted = areVotesCounted && _pace.HasVoted(member, _chosenSlot);
+            var hasCounted =
+                areVotesCounted && LatestConfiguration.IsVoter(member) && _pace.HasVoted(member, _chosenSlot);
             if (member != _self && (hasCounted || _windows[member].Last < _chosenSlot))
             {
                 continue;

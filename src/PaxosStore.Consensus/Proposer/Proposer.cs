@@ -197,6 +197,7 @@ public sealed class Proposer
                 OnElectionSeen(m.Ballot, now.Elapsed);
                 break;
             case PeerDown m:
+                _leadership?.OnPeerDown(m.Peer, _effects);
                 OnPeerDown(m.Peer, now.Elapsed);
                 break;
             case Probe m:

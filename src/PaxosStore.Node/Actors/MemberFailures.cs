@@ -36,9 +36,9 @@ internal static class MemberFailures
 
     public static MemberFailure LostValue(MemberContext context) =>
         new(
-            $"slot {context.View.AppliedSlot + 1} needs a damaged value, and no peer has sent the value or a snapshot. "
-                + "Check the disk, start the members that are down, and start this member again. If no other member "
-                + "has the data, run 'paxosctl offline recover'"
+            $"slot {context.View.AppliedSlot + 1} needs a damaged value, and no other voter has sent a snapshot. "
+                + "Check the disk, start the members that are down, and start this member again. If there is no other "
+                + "voter, run 'paxosctl offline recover' on a standby or a replica, or as the last resort here"
         );
 
     public static MemberFailure TooLittleMemory(MemberContext context, long heapBytes) =>

@@ -15,8 +15,9 @@ internal sealed partial class SnapshotKeeper
     // Whether background work uses the receiver.
     private bool _isReceiving;
 
-    // While the state needs a snapshot: when that need arose, or when the last piece was stored.
+    // While the state needs a snapshot: when that need arose, or when a transfer last got further than all before it.
     private TimeSpan? _waitsForPeerSince;
+    private int _furthestPiece;
 
     /// <summary>
     /// Gets whether the state needs a snapshot that no peer sends. The member must then stop. Its next start tries the
@@ -25,7 +26,7 @@ internal sealed partial class SnapshotKeeper
     public bool IsStuck =>
         _waitsForPeerSince is { } since
         && !_isReceiving
-        && (_host.Now - since >= MaxWaitForPeer || _roles.Learner.ActiveConfigurations.MemberIds() is [_]);
+        && (_host.Now - since >= MaxWaitForPeer || _roles.Learner.IsSoleVoter);
 
     /// <summary>Answers a peer's request for a piece of the snapshot.</summary>
     public void Serve(MemberId to, SnapshotRequest request)
@@ -128,6 +129,7 @@ internal sealed partial class SnapshotKeeper
         if (_state.NeedsSnapshot && _waitsForPeerSince is null)
         {
             _waitsForPeerSince = _host.Now;
+            _furthestPiece = -1;
             _log.StateNeedsSnapshot(_state.View.AppliedSlot + 1);
             _roles.Learner.RequireSnapshot();
         }
@@ -135,7 +137,12 @@ internal sealed partial class SnapshotKeeper
 
     private void OnPieceStored(SnapshotReceiver receiver, SnapshotPiece piece)
     {
-        _waitsForPeerSince = _waitsForPeerSince is null ? null : _host.Now;
+        if (_waitsForPeerSince is not null && piece.Index > _furthestPiece)
+        {
+            _waitsForPeerSince = _host.Now;
+            _furthestPiece = piece.Index;
+        }
+
         if (piece.Index % Math.Max(1, piece.Count / 10) == 0)
         {
             _log.SnapshotPiece(receiver.Slot, piece.Index + 1, piece.Count);

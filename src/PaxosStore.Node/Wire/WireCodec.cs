@@ -78,7 +78,7 @@ internal static class WireCodec
                 wire.ConfirmRejected = Rejected(b.Ballot, b.Promised);
                 break;
             case ChosenUpTo b:
-                wire.ChosenUpTo = new WireChosenUpTo { Ballot = ToWire(b.Ballot), Chosen = b.Chosen.Number };
+                wire.ChosenUpTo = ToWire(b);
                 break;
             case Probe b:
                 wire.Probe = new WireProbe { Number = b.Number };
@@ -125,7 +125,12 @@ internal static class WireCodec
                 };
                 break;
             case ReadBarrier b:
-                wire.ReadBarrier = new WireReadBarrier { Number = b.Number, Slot = b.Slot.Number };
+                wire.ReadBarrier = new WireReadBarrier
+                {
+                    Number = b.Number,
+                    Slot = b.Slot.Number,
+                    Watermark = b.Watermark is { } watermark ? ToWire(watermark) : null,
+                };
                 break;
             case ReadBarrierRejected b:
                 wire.ReadBarrierRejected = new WireRequestRejected { Number = b.Number, Reason = (int)b.Reason };
@@ -288,10 +293,7 @@ internal static class WireCodec
                 FromWire(w.ConfirmRejected.Ballot),
                 FromWire(w.ConfirmRejected.Promised)
             ),
-            WirePeerMessage.BodyOneofCase.ChosenUpTo => new ChosenUpTo(
-                FromWire(w.ChosenUpTo.Ballot),
-                new Slot(w.ChosenUpTo.Chosen)
-            ),
+            WirePeerMessage.BodyOneofCase.ChosenUpTo => FromWire(w.ChosenUpTo),
             WirePeerMessage.BodyOneofCase.Probe => new Probe(w.Probe.Number),
             WirePeerMessage.BodyOneofCase.ProbeAnswer => new ProbeAnswer(
                 w.ProbeAnswer.Number,
@@ -333,7 +335,8 @@ internal static class WireCodec
             ),
             WirePeerMessage.BodyOneofCase.ReadBarrier => new ReadBarrier(
                 w.ReadBarrier.Number,
-                new Slot(w.ReadBarrier.Slot)
+                new Slot(w.ReadBarrier.Slot),
+                w.ReadBarrier.Watermark is { } watermark ? FromWire(watermark) : null
             ),
             WirePeerMessage.BodyOneofCase.ReadBarrierRejected => new ReadBarrierRejected(
                 w.ReadBarrierRejected.Number,
@@ -406,6 +409,10 @@ internal static class WireCodec
 
     public static Ballot FromWire(WireBallot? b) =>
         b is null ? Ballot.None : new Ballot(b.Round, new MemberId(b.Member));
+
+    private static WireChosenUpTo ToWire(ChosenUpTo m) => new() { Ballot = ToWire(m.Ballot), Chosen = m.Chosen.Number };
+
+    private static ChosenUpTo FromWire(WireChosenUpTo w) => new(FromWire(w.Ballot), new Slot(w.Chosen));
 
     public static WireVote ToWire(AcceptedEntry e) =>
         new()

@@ -144,6 +144,7 @@ internal static class Samples
             ("SnapshotRequest", new SnapshotRequest(new Slot(7), new Slot(8), 2)),
             ("SnapshotPiece", new SnapshotPiece(Base, 3, 2, new byte[] { 0xAA, 0xBB }, new byte[] { 1, 2, 3 })),
             ("SnapshotGone", new SnapshotGone(new Slot(8))),
+            ("ReadBarrier+Watermark", new ReadBarrier(7, new Slot(8), new ChosenUpTo(Ballot, new Slot(7)))),
             ("Confirm+Done", new Confirm(Ballot, 12, new Slot(8), DoneVersion: 4)),
             ("Confirm+RoundTrip", new Confirm(Ballot, 12, new Slot(8), RoundTrip: new TimeSpan(5))),
             ("Confirmed+Durable", new Confirmed(Ballot, 12, new Slot(8), new Slot(7))),
