@@ -41,7 +41,8 @@ public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Mem
     /// <summary>Removes the names of keys, users, clients and buckets.</summary>
     public Observation WithoutNames()
     {
-        // Without names, a reader could not tell that a client has shown a new certificate to another member.
+        // A client may have shown its old certificate to one member, and its renewed one to another. Without names, the
+        // two can't be matched, and the old one would cause a false warning. So report each client's latest expiry.
         var expiries = GetStatuses()
             .SelectMany(aged => aged.Status.Certificates)
             .ToLookup(certificate => certificate.Caller, certificate => certificate.Time);

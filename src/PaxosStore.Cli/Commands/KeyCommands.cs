@@ -17,7 +17,7 @@ internal static class KeyCommands
     // A script may delete this many keys without --yes.
     private const int MaxUnconfirmedKeys = 100;
 
-    // The cluster decides about smaller values.
+    // No cluster accepts more, so reading stdin stops at this size. The cluster enforces its own, usually lower limit.
     private const int MaxValueBytes = Kv.CommandCodec.MaxRequestBytes;
 
     private static readonly Option<long?> Revision = Symbols.Integer(
@@ -258,7 +258,7 @@ internal static class KeyCommands
 
     private static async Task ConfirmDeleteAsync(CommandContext context, KeyRange range)
     {
-        // A user who may only write cannot count the keys.
+        // Counting the keys needs read permission. A user who may only write can still delete, so ignore that refusal.
         var count = new RangeOperation(range) { CountOnly = true };
         var found = await context.Client.RangeAsync(count, context.Cancellation).TryAsync();
         if (found.Failure is { Error: not StoreError.PermissionDenied } failure)

@@ -7,7 +7,8 @@ namespace PaxosStore.Cli.Commands;
 /// <summary>Shows the status of each endpoint.</summary>
 internal static class StatusCommand
 {
-    // A link is tested again within a second of a start.
+    // How long to ask again before reporting a quorum problem. After a member starts, its links can seem down for a
+    // second, until they are tested again.
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(1.5);
 
     internal static CtlCommand Create() =>

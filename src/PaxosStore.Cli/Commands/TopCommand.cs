@@ -197,7 +197,8 @@ internal static class TopCommand
     {
         internal static Rates Of(TopRow row, double seconds)
         {
-            // A member that has just started would otherwise turn a few requests into a flood.
+            // Divide by at least a second, or a few requests to a member that has just started would show as a huge
+            // rate.
             var span = Math.Max(1, seconds);
             return new(
                 row.Requests / span,

@@ -10,7 +10,7 @@ namespace PaxosStore.Cli.Deploy;
 /// <param name="Cluster">What the members report, or null if none answers.</param>
 internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagnosis? Cluster)
 {
-    // A member would start with an empty directory, or as another member.
+    // A deploy must not change these options: the member would start as another member, or with an empty directory.
     private static readonly string[] FixedOptions = ["name", "data-dir"];
 
     internal BootstrapPhase Phase { get; init; }

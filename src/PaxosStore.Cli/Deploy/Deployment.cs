@@ -98,7 +98,9 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
         }
         else if (DeployPlanner.IsReady(cluster, host.Wanted))
         {
-            // The host only seems empty, for example because a variable names another data directory.
+            // The plan found no data on this host, yet its member is serving, for example because an environment
+            // variable names another data directory. StartAsync restarts that member, so first make sure that the
+            // others keep a quorum.
             await RequireSpareAsync(host.Wanted);
         }
 
@@ -198,7 +200,7 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
 
         if (!(await auth.ListUsersAsync(context.Cancellation)).Contains(Root))
         {
-            // A user without a password could never get one.
+            // A user that is created without a password can never get one, so root gets a random one if none is given.
             var password = context.GetVariable("PAXOSCTL_NEW_PASSWORD")
                 ?? context.Cluster.Credentials?.Password
                 ?? RandomNumberGenerator.GetHexString(32);

@@ -9,7 +9,8 @@ internal sealed record Examination(IReadOnlyList<HealthAnswer> Answers)
     /// <summary>The name of the check of the caller's own credentials.</summary>
     internal const string SignInCheck = "sign-in";
 
-    // Members give up on a peer after five seconds.
+    // How long to ask again while a finding may be temporary. This exceeds the five seconds after which members
+    // consider a silent peer unreachable.
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(7);
 
     private IReadOnlyList<Finding> SignInFindings { get; init; } = [];

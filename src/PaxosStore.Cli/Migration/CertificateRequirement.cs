@@ -70,7 +70,7 @@ internal static class CertificateRequirement
             ConnectCallback = Dialer.OpenStreamAsync,
         };
 
-        // The request holds no secret, and the caller judges the certificate.
+        // Accept any server certificate, because the caller wants to inspect it. The request holds no secret.
         handler.SslOptions.RemoteCertificateValidationCallback = (_, shown, _, _) =>
             (presented = Keep(shown)) is not null;
         handler.SslOptions.ClientCertificateContext = certificate;

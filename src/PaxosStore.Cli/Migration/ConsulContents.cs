@@ -167,7 +167,8 @@ internal sealed class ConsulContents(ConsulHttp server)
         {
             var name = Text(node, "Node");
 
-            // Nobody would notice here that the node is dead.
+            // Consul's gossip reports a dead node through the check serfHealth, which is not copied. The node's other
+            // checks keep their last status, so its services could look healthy in the new cluster.
             if (checks[name].Any(check => Text(check, "CheckID") == "serfHealth" && Text(check, "Status") != "passing"))
             {
                 Omissions.Add($"the node {name} and its services, because its agent has failed");
@@ -215,7 +216,8 @@ internal sealed class ConsulContents(ConsulHttp server)
                 "Address",
                 "TaggedAddresses",
                 "Meta",
-                // Only some of Consul's replies repeat the default of the list as Port, so it can't be compared.
+                // A service with several ports lists them in Ports. Only some of Consul's replies also repeat the
+                // default port in Port, so comparing that field could report a difference between equal services.
                 service["Ports"] is JsonArray { Count: > 0 }
                     ? "Ports"
                     : "Port",
@@ -381,7 +383,7 @@ internal sealed class ConsulContents(ConsulHttp server)
         }
         else if (accessor == AnonymousAccessor)
         {
-            // Every store has this token, so it differs only if it grants something.
+            // Both Consul and the cluster always have the anonymous token, so copy it only if it grants something.
             if (WithGrants(token, []) is { Count: > 0 } grants)
             {
                 var extra = Pick(token, "AccessorID", "SecretID", "Description");

@@ -16,7 +16,8 @@ namespace PaxosStore.Cli.Migration;
 /// </summary>
 internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul, ConsulHttp cluster)
 {
-    // Consul's index grows with each change of a check, until its agents have stopped.
+    // The cluster's index starts this far above Consul's, so that clients don't see it go backwards. Consul's index
+    // keeps growing after the copy, with each change of a check, until its agents have stopped.
     private const long IndexMargin = 1_000_000;
     private const int KeysPerRequest = 64;
     private const int MaxBatchedKeyBytes = 4 << 10;
@@ -373,7 +374,8 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
             );
         }
 
-        // A key that was there before keeps its own place in the order.
+        // Verify that the keys were created in the same order as in Consul. A key that the cluster had before the copy
+        // keeps its old CreateIndex, so it is left out.
         var ours = await ReadAsync(cluster, _withAcls);
         var created = theirs
             .Records.Where(record => record.Key.Kind == ConsulKind.Key && !before.Records.ContainsKey(record.Key))

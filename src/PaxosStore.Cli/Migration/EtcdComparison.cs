@@ -44,7 +44,8 @@ internal sealed class EtcdComparison(Kv.Machine.KvView copy, CancellationToken c
 
     private async Task CompareKeysAsync(PaxosStoreClient etcd, PaxosStoreClient cluster)
     {
-        // A standby serves no linearizable reads. Neither side may change, which the revisions confirm.
+        // Until the switch, the cluster serves only serializable reads of keys. Those could be stale, so each page must
+        // have the revision of the copy, on both sides.
         var page = new RangeOperation(KeyRange.All) { Limit = _pageKeys, Serializable = true };
         while (true)
         {

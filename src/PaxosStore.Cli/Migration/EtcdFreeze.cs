@@ -22,7 +22,8 @@ internal sealed record EtcdFreeze(EtcdMember Member, (bool IsEnabled, ulong Revi
     /// <exception cref="CtlException">etcd may hold changes that the copy lacks.</exception>
     internal async Task RequireIntactAsync(EtcdMember member, CancellationToken cancellation)
     {
-        // A member that lags may lack the alarm, so the list, which goes through the log, decides.
+        // The freeze is a CORRUPT alarm. The status of a lagging member may not show it yet. So before failing, also
+        // call ListAlarms, which goes through etcd's log and is never stale.
         var maintenance = member.Client.Maintenance;
         var status = await maintenance.GetStatusAsync(cancellation);
         if (

@@ -112,7 +112,8 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
             throw new UsageException(NamesEtcd);
         }
 
-        // The cluster has etcd's users from its first copy on.
+        // A copy by an earlier run has replaced the cluster's users with etcd's, so it takes etcd's credentials to sign
+        // in.
         var hasEtcdUsers = status is { Migration: Phase.Waiting or Phase.Copied, RestoreId: not 0 };
         var client = hasEtcdUsers ? context.Cluster.ConnectAs(etcd.Access.Credentials) : context.Client;
         _cluster = new RestoreCalls(context, client);
@@ -126,7 +127,8 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
         var status = await ConnectAsync(members[0].Status.ClusterId);
         var summary = await _cluster.GetSummaryAsync();
 
-        // The other cluster may be serving, and a failure here would thaw etcd.
+        // etcd is frozen, but not for this cluster, so another cluster may have taken over. If this migration went on
+        // and failed, it would thaw etcd, and both etcd and that cluster would accept writes.
         if (status.Migration == Phase.None && await etcd.IsFrozenAsync())
         {
             throw new CtlException(
@@ -195,7 +197,9 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
         await _cluster.GetSummaryAsync();
         await new EtcdComparison(image.View, context.Cancellation).RequireEqualAsync(member.Client, client);
 
-        // A thaw from now on withdraws the copy through the cluster's log. An earlier one found no copy to withdraw.
+        // Somebody may run 'migrate thaw' meanwhile. From now on, that withdraws the copy and so prevents the switch.
+        // An earlier thaw found no copy to withdraw, and the switch would lose etcd's new writes. So check the freeze
+        // again.
         await freeze.RequireIntactAsync(freeze.Member, context.Cancellation);
         Report("keys, leases, users and roles are equal");
         return image;
@@ -224,7 +228,8 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
         var warning = "";
         try
         {
-            // Without etcd's quorum the copy must stay, because the switch may be the only way out.
+            // This call throws if etcd has no quorum. etcd can't be thawed then, so the cluster must keep its copy:
+            // switching to the copy may be the only way to serve clients again.
             await etcd.IsFrozenAsync();
             try
             {

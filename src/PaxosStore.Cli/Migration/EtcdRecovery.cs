@@ -80,7 +80,7 @@ internal static class EtcdRecovery
                 );
             }
 
-            // The cluster has etcd's users from its first copy on.
+            // A copy (RestoreId is not 0) replaces the cluster's users with etcd's, so sign in with etcd's credentials.
             var client = status.RestoreId == 0 ? context.Client : context.Cluster.ConnectAs(etcd.Access.Credentials);
             await new RestoreCalls(context, client).StandbyAsync(context.Cancellation);
         }

@@ -148,7 +148,7 @@ internal static class EtcdSettings
         }
         catch (MemberStartupException)
         {
-            // No member can have this value, so the plan names it.
+            // Our option does not accept etcd's value. Return it unchanged, so that the plan reports a difference.
             return value;
         }
     }

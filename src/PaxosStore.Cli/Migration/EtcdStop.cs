@@ -106,7 +106,7 @@ internal sealed class EtcdStop(CommandContext context, IReadOnlyList<EtcdMember>
                     throw new CtlException("etcd took a write after the copy, because its alarm was disarmed");
                 }
 
-                // The others keep a quorum after the first member has stopped.
+                // etcd keeps its quorum after its first member has stopped, so its alarm or its users can still change.
                 await freeze.RequireIntactAsync(member, cancellation);
             }
             catch (PaxosStoreException)

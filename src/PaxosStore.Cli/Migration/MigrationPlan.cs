@@ -55,7 +55,8 @@ internal sealed class MigrationPlan
             var answer in (await HealthAnswer.AskAllMembersAsync(context)).Where(a => a.Seen?.Own.Backups is not null)
         )
         {
-            // --user may be an identity of ZooKeeper, so the certificate goes first.
+            // Try the client certificate alone first: --user may name a ZooKeeper identity, which can't sign in to this
+            // API.
             if (
                 await RequestAsync(context.Cluster.ConnectAnonymously([answer.Endpoint])) is not null
                 && await RequestAsync(context.Cluster.Connect(answer.Endpoint)) is { } failure

@@ -79,7 +79,8 @@ internal sealed class ZnodeKinds
         }
         catch (Exception e) when (e is FormatException or InvalidDataException)
         {
-            // A running server's newest files end early. The copy fails for each znode that no file has described.
+            // A running server's newest files are incomplete, so keep the part that was readable. This hides no loss,
+            // because the migration fails later for a znode that no file has described.
         }
     }
 

@@ -398,7 +398,8 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
                 return [new(OpCode.Restore, path, request => request.Stat(stat))];
             });
 
-            // The final ACLs may shut this client out. Their replies confirm them.
+            // Compare before setting the final ACLs, which may forbid this client to read. The replies to SetAcl
+            // confirm the ACLs themselves.
             await CompareAsync(client, _to);
             await WriteBatchesAsync(client, unfinished, report, "finished", (node, path) =>
                 HasFinalAcl(node, path)
@@ -486,7 +487,8 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             }
         }
 
-        // All znodes are created before any is restored. So one that is missing by then was deleted, or is new.
+        // A run creates all znodes before it restores the metadata of any. So if one has its metadata, a missing znode
+        // is not due to an interrupted run: it was deleted from the copy, or added to the source since.
         var belowRoot = _nodes.FindAll(node => _to.Path(node.RelativePath) != "/");
         if (
             belowRoot.Exists(node => node.Copy >= CopyState.Restored)

@@ -104,7 +104,8 @@ internal static class OnlineRestoreCommand
         );
         if (savedFile is not null)
         {
-            // The way back must hold every write, so a member that fails a linearizable read ends the command.
+            // This backup lets the operator undo the restore, so it must not come from a lagging member. GetStatusAsync
+            // is a linearizable read: the member catches up first, or the command fails.
             var saved = await SnapshotCommands.SaveAsync(context, savedFile, member =>
                 new RestoreCalls(context, member).GetStatusAsync(context.Cancellation)
             );

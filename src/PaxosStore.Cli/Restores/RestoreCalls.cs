@@ -86,7 +86,8 @@ internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient clie
         }
         catch (Exception e) when (e is PaxosStoreException or OperationCanceledException)
         {
-            // Once it is cancelled, a commit that is still on its way has no effect.
+            // The commit may still be in flight. Cancel the restore before reading the status, or the commit could take
+            // effect after we have reported that the data is unchanged.
             var isFinal = await TryAsync(
                 SendAsync(new Step { RestoreId = id, Cancel = new() }, CancellationToken.None)
             );

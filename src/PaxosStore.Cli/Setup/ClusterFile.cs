@@ -129,7 +129,8 @@ internal sealed record ClusterFile(string SshUser, List<HostSpec> Hosts)
         var listen = IPAddress.TryParse(address, out var ip) ? HostSpec.Bracket(address) : "0.0.0.0";
         if (key == "take-over-client-urls" && (ip is null || IPAddress.IsLoopback(ip)))
         {
-            // Such an address serves the member's own host already, and the port can't be bound twice.
+            // The member listens on 0.0.0.0 or on loopback, so local clients reach it already. Drop the extra URL for
+            // 127.0.0.1, which could fail to bind the same port again.
             value = string.Join(
                 ',',
                 value.Split(',').Where(url => !url.Contains("//127.0.0.1:", StringComparison.Ordinal))

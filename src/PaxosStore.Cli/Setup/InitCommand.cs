@@ -134,7 +134,7 @@ internal static class InitCommand
         directory.WriteClientFile(hosts);
         directory.Phase = BootstrapPhase.New;
 
-        // The operator's shell would create the file for all to read.
+        // Create the file now with a private mode, because it may get secrets. A shell would make it readable for all.
         Durable
             .OpenPrivate(directory.PathOf(Installation.EnvironmentName), FileMode.OpenOrCreate, FileShare.None)
             .Dispose();

@@ -120,7 +120,8 @@ internal static class BackupSource
         var before = ReadLimit(context);
         var isBucket = BucketAddress.HasScheme(source);
 
-        // Only the address decides. A forger could otherwise store an old backup under the name of the folder.
+        // In a bucket, the extension tells a backup from a folder. If we asked whether the object exists, an attacker
+        // could store an old backup under the folder's name, and it would be restored in place of the newest.
         var isFolder = isBucket
             ? Path.GetExtension(BackupListing.ParseAddress(source).Path) is not (".age" or ".snapshot" or ".db")
             : Directory.Exists(source);
@@ -139,7 +140,9 @@ internal static class BackupSource
                 : source;
         }
 
-        // The newest of all may belong to an empty cluster that was founded after the loss.
+        // After a loss of all data, the hosts may have bootstrapped an empty cluster that uploads to the same bucket.
+        // The newest backup is then empty. So find the newest of each series, and let the operator choose if a bucket
+        // has several.
         var newest = all.Where(backup => before is null || backup.Time < before).DistinctBy(backup => backup.Series);
         switch (newest.ToList())
         {
@@ -203,7 +206,8 @@ internal static class BackupSource
             )
         );
 
-        // An older backup of the cluster would decrypt too. A name of another form is the operator's own choice.
+        // An attacker could store an older backup under this name, and it would decrypt too. So check the content
+        // against the signature in the name. A name that the operator has chosen has no signature to check.
         if (identities.Count == 0 || BackupName.TryParse(address.Name) is not { } claimed)
         {
             return;

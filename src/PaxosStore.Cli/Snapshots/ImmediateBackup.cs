@@ -78,7 +78,8 @@ internal static class ImmediateBackup
         {
             var status = (await HealthAnswer.ReadAsync(client, withNames: true, context.Cancellation)).Own;
 
-            // Another process knows nothing of the request, which would look like success.
+            // After a restart, or behind a load balancer, another process answers. It has no pending request, which the
+            // check below would take for a finished backup.
             if (status.Incarnation != member.Seen!.Own.Incarnation)
             {
                 throw new CtlException(

@@ -78,7 +78,9 @@ internal readonly struct CaRotation(PemDirectory files)
     {
         if (Phase == RotationPhase.None)
         {
-            // A directory that was lost during a rotation has left a second CA. One added by hand stays.
+            // Record the CAs that this rotation retires: the current one, which is first in the file, and any other
+            // that paxosctl has created. Such a CA remains if the directory was lost during an earlier rotation, and
+            // would otherwise be trusted forever. A CA that the operator has added by hand stays trusted.
             var old = files
                 .ReadAll(PemDirectory.Authorities)
                 .Where(

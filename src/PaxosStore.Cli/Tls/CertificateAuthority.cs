@@ -173,7 +173,7 @@ internal sealed class CertificateAuthority(string directory)
     /// <exception cref="CtlException">A name is unknown, or its CA's key is missing. No file has changed.</exception>
     internal IssuedCertificate[] Revoke(IReadOnlyList<string> names, long days, bool keepsMembers)
     {
-        // This proves that the second step will be possible too.
+        // A dry run: if a CA's key is missing, fail before any file changes, and not later in RevokePending.
         SignRevocations(names, (_, _) => true);
         var isKept = names.ToLookup(name =>
             Files.Has($"{name}.crt") && (name == RootUser || (keepsMembers && Describe(name).IsMember))
@@ -290,7 +290,8 @@ internal sealed class CertificateAuthority(string directory)
 
     private IssuedCertificate Save(string name, X509Certificate2 certificate)
     {
-        // The history lacks a certificate that was fetched from a host.
+        // Record the old certificate before overwriting it, so that it can still be revoked. One that was fetched from
+        // a host is not in the history yet.
         if (Files.Has($"{name}.crt"))
         {
             using var old = Files.Load(name);
@@ -300,7 +301,8 @@ internal sealed class CertificateAuthority(string directory)
         Record(name, certificate);
         Files.WritePublic($"{name}.crt", certificate.ExportCertificatePem());
 
-        // A renewal does not need the key, which may have moved to its owner.
+        // A client's .p12 bundle needs the private key, which may have been handed to its owner before a renewal.
+        // Without the key, delete the bundle, because it holds the old certificate.
         if (Describe(name).Hosts.Count == 0 && Files.Has($"{name}.key"))
         {
             WriteBundle(name);

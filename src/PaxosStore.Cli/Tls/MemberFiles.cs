@@ -76,7 +76,8 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         var failures = (await Task.WhenAll(copies)).ToLookup(copy => copy.Name, copy => copy.Failure);
         for (var elapsed = Stopwatch.StartNew(); ; await Task.Delay(PollInterval, context.Cancellation))
         {
-            // A host that is down delays the end of a round, but not the answers of the others.
+            // Check the time before asking. A host that is down can delay a round beyond ReloadTime, although the
+            // others have answered at its start, before they reloaded their files.
             var isLastRound = elapsed.Elapsed > ReloadTime;
             members = await AskAsync();
             var problems = members
@@ -231,7 +232,8 @@ internal sealed class MemberFiles(CommandContext context, CertificateAuthority a
         var revoked = _files.ReadRevocations().Status;
         return GetPorts(member.Answer.Seen.Own).Select(Compare).FirstOrDefault(difference => difference is not null);
 
-        // After a move from etcd, the client port has a certificate of etcd's CA.
+        // Compare the serial only if one of our CAs issued the certificate: after a migration from etcd, the client
+        // port may still have a certificate of etcd's CA.
         string? Compare(TlsStatus port) =>
             port switch
             {

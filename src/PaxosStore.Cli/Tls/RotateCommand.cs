@@ -188,7 +188,7 @@ internal static class RotateCommand
             }
             catch (SocketException)
             {
-                // The command then names a former client on that host too.
+                // Without the host's addresses, a client on it is reported even though this command replaces its files.
                 return [];
             }
         }

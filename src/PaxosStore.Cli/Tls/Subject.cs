@@ -32,7 +32,7 @@ internal sealed partial record Subject(string Name, string[] Hosts)
     {
         var hosts = list.Split(',');
 
-        // This covers a wildcard too.
+        // Refuse the members' whole domain, because a wildcard in that domain would match their reserved name too.
         if (Array.Find(hosts, IsInMemberDomain) is { } reserved)
         {
             throw new UsageException($"'{reserved}' would pass for the name that only members have; choose another");

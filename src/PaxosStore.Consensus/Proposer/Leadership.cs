@@ -52,7 +52,9 @@ internal sealed partial class Leadership
     // The time at which all members get the watermark, unless a new slot carries it earlier.
     private TimeSpan? _announceAt;
 
-    // The last slot whose votes are also sent to the learners.
+    // The last slot whose Accept told the acceptors to send their votes directly to the learners too. A learner can
+    // count those votes and answer its client before this leader knows that the slot is chosen. A later read would miss
+    // that write, so Barrier includes this slot.
     private Slot _lastSentToLearners;
 
     private readonly Dictionary<MemberId, SendWindow> _windows = [];

@@ -128,7 +128,9 @@ public abstract class TreeSource
                 continue;
             }
 
-            // A change of a znode's ACL keeps the number, so the oldest event of each number has written the value.
+            // The events come newest first. A change of a znode's ACL is an event too, but keeps the value and the
+            // version number. Keep only the oldest event of each number, or the version would show the time of the ACL
+            // change.
             var isSameValue = versions is [.., var newer] && newer.Number == change.Kv.Version;
             var isOtherLife = versions is [var newest, ..] && newest.CreateRevision != change.Kv.CreateRevision;
             if (change.IsDelete || isOtherLife || (versions.Count == MaxVersions && !isSameValue))

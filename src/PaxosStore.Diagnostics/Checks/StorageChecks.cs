@@ -120,7 +120,7 @@ internal static class StorageChecks
             );
         }
 
-        // The finding about a short disk says the same.
+        // If the disk lacks free space (MissingBytes), another finding already reports that cause.
         if (storage is { ShortHistory: not null, MissingBytes: 0 })
         {
             yield return Problem(

@@ -33,7 +33,7 @@ public sealed class AgeReader : IDisposable
         read(headerBytes, salt);
         _payload = new AgePayload(fileKey, salt);
 
-        // The last chunk proves the length.
+        // Decrypt the last chunk now. Only the true last chunk has the final flag, so a truncated file fails at once.
         GetChunk(_chunks - 1);
     }
 

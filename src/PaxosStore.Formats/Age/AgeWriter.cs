@@ -25,7 +25,8 @@ public sealed class AgeWriter
         {
             for (var rest = piece; !rest.IsEmpty; )
             {
-                // A full chunk waits for more data, because the last one is marked.
+                // The last chunk is encrypted with a special flag, so a full chunk is sealed only once more data
+                // follows.
                 if (filled == AgePayload.ChunkBytes)
                 {
                     payload.Seal(chunk, index++, isLast: false);

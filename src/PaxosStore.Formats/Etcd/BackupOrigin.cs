@@ -9,7 +9,7 @@ namespace PaxosStore.Formats.Etcd;
 /// <param name="Members">Its members, and those of earlier generations that it had yet to fence.</param>
 public sealed record BackupOrigin(Generation Generation, ImmutableArray<FormerMember> Members)
 {
-    // The new cluster calls each member every second.
+    // A restored cluster calls each former member every second to fence it, so a backup must not list too many.
     private const int MaxMembers = 256;
 
     /// <exception cref="FormatException">The bytes are malformed.</exception>

@@ -14,9 +14,9 @@ public sealed record RoleGrantCommand(string Role, Permission Permission) : Auth
 
     internal override KvErrorCode Change(ref AuthState auth, TimeSpan now)
     {
-        // A backup writes an unbounded range with an end of one zero byte, so after a restore this empty range would
-        // grant all keys from its start on. A backup cannot hold a permission without access either, so such a grant
-        // only removes the old permission below.
+        // A range that ends at the key "\0" grants next to nothing. But backups use etcd's format, in which that end
+        // means "no upper bound", so after a restore the range would grant all keys from its start on. That format
+        // can't express Access.None either, so such a grant is not stored below, and only removes the old permission.
         if (Permission.Range.End is { Span: [0] })
         {
             return KvErrorCode.InvalidAuthManagement;

@@ -112,7 +112,8 @@ internal sealed partial class LearnerActor : UntypedActor, IDisposable
 
     protected override void OnReceive(object message)
     {
-        // A corrupt member keeps its data as it is, because no other member may have its writes.
+        // After a checksum mismatch, ignore all messages, so that no snapshot replaces this member's data. It may hold
+        // the only copy of some writes.
         if (_checksums.CorruptSlot is not null)
         {
             return;
@@ -164,8 +165,10 @@ internal sealed partial class LearnerActor : UntypedActor, IDisposable
         }
         else if (!_context.Newest.IsVoter(m.From) && _roles.Introduce(m.From) is { } report)
         {
-            // An image from before the cluster grew replaces itself, and a comparison would wait for an operator. A
-            // known voter gets its answer at once: it may need it to learn that the others have lost its writes.
+            // This member may run from an old disk image, taken before the sender joined. Comparing checksums could
+            // stop it as corrupt until an operator acts. So send the journal report first: a member whose journal
+            // proves outdated replaces itself. A known voter's checksum is compared at once, because that voter may
+            // need the answer to learn that the others have lost its writes.
             _context.Routes.Send(report);
         }
         else if (MayCompare)

@@ -123,8 +123,9 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         {
             _log?.Renew();
 
-            // An erasure of the history has begun, and an old file that could not be deleted may hold erased values.
-            // Report it as a failed deletion, so that the acceptor retries. An idle member might never truncate again.
+            // RenewJournal is part of erasing the history. If an earlier truncation could not delete a file, that file
+            // may still hold the erased values, and an idle member might never truncate again. So report a failed
+            // deletion, which makes the acceptor retry.
             if (_log is { HasTruncatedFiles: true })
             {
                 var error = new IOException("an old file of the journal can't be deleted");

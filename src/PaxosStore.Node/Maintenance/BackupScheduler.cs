@@ -132,7 +132,8 @@ internal sealed partial class BackupScheduler
             }
             else if (!await TryBackUpAsync(stopping))
             {
-                // A founder that has waited for its peers takes its first backup as soon as they are there.
+                // Retry early once the member has caught up, or on a new request. A new cluster whose members had to
+                // wait for each other would otherwise have no backup until RetryDelay ends.
                 await _context.Facts.WaitAsync(
                     now => now.HasCaughtUp != facts.HasCaughtUp || now.BackupRequestedAt != facts.BackupRequestedAt,
                     _settings.RetryDelay,

@@ -40,7 +40,8 @@ internal sealed partial class BackupUploader(
                 stopping
             );
 
-            // After a rolling restart every member has begun as a follower, and the new leader must not wait as one.
+            // Followers wait longer than the leader before they upload. So compute the wait again when the leader
+            // changes, or after a rolling restart the new leader would still wait as a follower.
             await scheduler.WaitAsync(
                 (incarnation, before.BackupRequestedAt),
                 end => context.Facts.WaitAsync(facts => facts.Leader != before.Leader, wait, end),
@@ -168,7 +169,8 @@ internal sealed partial class BackupUploader(
         CancellationToken stopping
     )
     {
-        // A voter that this process has never heard from may keep more.
+        // The longest retention of any voter applies. Delete nothing until each voter has reported its settings,
+        // because a silent one may be configured to keep more backups.
         var facts = context.Facts.Value;
         var peers = context.Newest.Voters.Where(id => id != context.Self).Select(id => facts.GetPeer(id).Last).ToList();
         if (peers.Contains(null))

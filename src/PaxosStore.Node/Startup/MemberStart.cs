@@ -186,8 +186,9 @@ internal sealed class MemberStart
         _pending = null;
         using var backupFile = survey.BackupFile;
 
-        // Only the member that leads a bootstrap uses this ID; the others get theirs from the cluster that they join.
-        // The generation here is a placeholder until the members of a replaced cluster have been asked, below.
+        // Only the member that leads a bootstrap uses this ID; the others get theirs from the cluster that they join. A
+        // restored cluster needs a later generation than the cluster that it replaces, in order to fence the old
+        // members. They are asked for theirs further down, so Generation.First is only a placeholder.
         var clusterId = MemberIdentity.CreateRandomId();
         var place = joined is JoinStep.Found founding
             ? StartDecision.Found(plan, founding, Generation.First(clusterId, unixMs: 0))

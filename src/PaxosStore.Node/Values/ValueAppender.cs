@@ -21,7 +21,7 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
     private readonly Stack<byte[]> _freeBuffers = [];
     private readonly List<ValueFile> _provisional = [];
 
-    // The write gate guards it.
+    // Guarded by _writeGate.
     private readonly List<ValueFile> _unflushed = [];
     private bool _hasNewNames;
     private ValueFile? _file;
@@ -216,7 +216,8 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
         var location = reuse.Find(bytes);
         if (location is null)
         {
-            // The rest of the replay needs their space.
+            // From now on the replay writes its values anew. Delete the old files that it has not reused, or the disk
+            // would need space for both copies.
             Reuse = null;
             files.Discard(reuse.Unused);
         }
@@ -321,7 +322,8 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
             throw new IOException(error);
         }
 
-        // This may fail for want of a file descriptor, which a later call can make up for.
+        // The fsync of the directory must open it, which fails if no file descriptor is free. A later call can safely
+        // retry, so this failure is not made permanent in FlushError.
         if (_hasNewNames)
         {
             files.FlushNames();

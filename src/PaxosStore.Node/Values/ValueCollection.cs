@@ -37,7 +37,8 @@ internal sealed class ValueCollection
         _view = pin.View;
         files.Appender.SetErasure(_view.Cluster.ErasedAtSlot);
 
-        // A later state must not refer to a closed file that this collection finds unused.
+        // Stop reusing the files of the previous process. A new value could otherwise get a location in a closed file
+        // that this collection finds unused and deletes.
         files.Appender.EndReuse();
         _candidates = [.. files.All.Where(file => file is { IsClosed: true, IsRetired: false })];
         _otherPins = [.. state.Pins.Where(other => other != pin)];
@@ -219,7 +220,7 @@ internal sealed class ValueCollection
             }
             catch (KvException e) when (e.Code == KvErrorCode.Compacted)
             {
-                // The pin has ended, and needs no file.
+                // The pin of these values was cancelled during the scan, so its reader needs their files no longer.
             }
         }
     }

@@ -133,7 +133,8 @@ internal sealed class ValueFiles : IValueSource, IDisposable
             IsClosed = true,
         });
 
-        // The repair of one value checks all others of its file.
+        // Report only the first missing value of a file (Grow makes the two sizes differ). Its repair checks all other
+        // values of that file.
         if (file.Bytes == file.WrittenBytes)
         {
             OnDamaged(value, location);
@@ -367,7 +368,7 @@ internal sealed class ValueFiles : IValueSource, IDisposable
         }
         catch (ObjectDisposedException) when (file.IsRetired)
         {
-            // Nothing refers to a deleted file.
+            // The file was deleted meanwhile. No state refers to its values, so they need no fsync.
         }
     }
 

@@ -209,7 +209,8 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
         }
         catch (KvException e) when (e.Code is KvErrorCode.Compacted or KvErrorCode.Stopped)
         {
-            // The member may have needed the memory of the pin. The next step takes a new one.
+            // The view can't be read any more: the member is stopping, or has cancelled the view's pin to free memory.
+            // The scan is incomplete, so the next step repeats it with a new pin.
             return;
         }
 

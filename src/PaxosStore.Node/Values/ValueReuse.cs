@@ -36,7 +36,8 @@ internal sealed class ValueReuse(IValueDisk disk, IEnumerable<(ValueFile File, l
         var location = FindInFile(value);
         while (location is null && _starts.TryDequeue(out var start))
         {
-            // A garbage collection may have written files between those of the log.
+            // The value is not next in the current file, so try the following files. A mismatch in one of them must not
+            // end the reuse: garbage collection also creates files, and their values are not those of the replay.
             Load(start.File, start.Offset);
             location = FindInFile(value);
             if (location is null && start.Offset == 0)

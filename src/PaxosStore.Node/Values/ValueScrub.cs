@@ -59,7 +59,8 @@ internal static class ValueScrub
         }
         catch (KvException e) when (e.Code == KvErrorCode.Compacted)
         {
-            // The member has needed the memory of the pin. The next pass covers these files.
+            // The pin kept the scanned view readable, but the member cancels it when memory is short. Skip these files,
+            // because the next pass checks them with a new pin.
             return [];
         }
     }

@@ -30,7 +30,8 @@ internal sealed partial class ValueWorker(MemberContext context, ValueFiles file
     {
         files.Appender.OnBufferFull = () =>
         {
-            // A member must start on a full disk, but not run out of memory.
+            // A member should start even on a full disk, so values that can't be written stay in memory. Give up only
+            // when that backlog grows so large that it could exhaust the memory.
             if (!TryWrite() && files.Appender.BacklogBytes > 4 * MaxBacklogBytes)
             {
                 throw new MemberStartupException(

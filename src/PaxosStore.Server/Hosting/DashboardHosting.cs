@@ -38,7 +38,7 @@ internal static class DashboardHosting
     internal static string? LocalAddress(ServerOptions options) =>
         options.DashboardUrl is { } url ? Address(url, OptionValue.IsWildcard(url) ? "127.0.0.1" : url.Host) : null;
 
-    // Other clients get etcd's answer.
+    // Only browsers are redirected from / to the dashboard. Other clients get the same reply as from etcd.
     private static bool IsBrowserAtRoot(HttpRequest request) =>
         request.Path == "/"
         && HttpMethods.IsGet(request.Method)

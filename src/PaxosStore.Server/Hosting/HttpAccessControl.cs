@@ -38,7 +38,7 @@ internal sealed class HttpAccessControl(ServerOptions options)
     internal static string[] KnownHosts(ServerOptions options) =>
         [.. options.Member.AdvertiseClientUrls.Select(url => url.IdnHost), .. options.Get<string[]>("host-whitelist")];
 
-    // A web page chooses its content type, so only the endpoint tells a gRPC call.
+    // Recognize gRPC by the endpoint, because a malicious web page could send gRPC's content type to any URL.
     private static bool IsGrpc(HttpContext http) =>
         http.GetEndpoint()?.Metadata.GetMetadata<GrpcMethodMetadata>() is not null;
 

@@ -102,7 +102,8 @@ internal sealed record ServerOptions
 
     private static Retention ReadRetention(OptionValues values)
     {
-        // The default yields to the setting of any other member.
+        // The retention applies to the whole cluster. Retention.Default stands for "not configured", so that a member
+        // without this option does not override one that has it.
         const string name = "auto-compaction-retention";
         var mode = values.Get<string>("auto-compaction-mode");
         return values.Has(name) ? values.Parse(name, text => AutoCompaction.Parse(mode, text)) : Retention.Default;

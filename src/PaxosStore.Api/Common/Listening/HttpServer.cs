@@ -89,7 +89,8 @@ internal static class HttpServer
         kestrel.Limits.MaxRequestHeadersTotalSize = MaxHeaderBytes;
         kestrel.Limits.Http2.MaxRequestHeaderFieldSize = MaxHeaderBytes;
 
-        // Each API enforces the request limit with its own error. Kestrel's default lies below the highest limit.
+        // Each API enforces max-request-bytes itself, with the error that its clients expect. That option can exceed
+        // Kestrel's default limit of 30 MB, so raise the limit, or Kestrel would refuse valid requests.
         kestrel.Limits.MaxRequestBodySize = Kv.CommandCodec.MaxCommandBytes;
     }
 
