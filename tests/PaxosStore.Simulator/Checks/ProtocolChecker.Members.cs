@@ -70,9 +70,10 @@ internal sealed partial class ProtocolChecker
     /// Checks a read barrier that a leader gave without a round. The leader and the requester must be a quorum of every
     /// configuration that the leader knows for its later slots.
     /// </summary>
-    public void OnReadWithoutRound(Ballot ballot, Slot chosen, MemberId requester)
+    public void OnReadWithoutRound(Ballot ballot, Slot chosen, ReadRequested read)
     {
-        var pair = (1UL << ((int)ballot.Member.Value - 1)) | (1UL << ((int)requester.Value - 1));
+        Check(read.Promised <= ballot, "read against a promise", $"{ballot} answers despite {read.Promised}");
+        var pair = (1UL << ((int)ballot.Member.Value - 1)) | (1UL << ((int)read.Requester.Value - 1));
         var known = From(chosen.Next).Where(g => g.From <= chosen + _alpha).Select(g => g.Configuration);
         var proposed = _slots.Skip((int)(chosen - _origin)).Select(slot => slot.Find(ballot)?.Value.Next);
         foreach (var configuration in known.Concat(proposed.OfType<Configuration>()))

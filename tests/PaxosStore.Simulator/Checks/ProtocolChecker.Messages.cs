@@ -49,6 +49,7 @@ internal sealed partial class ProtocolChecker
                 break;
             case Accept m:
                 OnAnnounced(node, m.Chosen);
+                CheckVotesOfBallot(m.Ballot, m.Chosen);
                 OnProposed(node, tenure, m, now);
                 break;
             case Confirm { Number: > 0 } m:
@@ -62,16 +63,15 @@ internal sealed partial class ProtocolChecker
                     GetHeartbeatWatermark(m.Ballot, m.Number) - m.Chosen
                 );
                 break;
-            case ReadRequested m when !_nodes[node].IsLost:
-                var promised = _nodes[node].HighestAcknowledged;
-                Check(
-                    m.Promised >= promised,
-                    "read hides a promise",
-                    $"n{node + 1} says {m.Promised} after {promised}"
-                );
+            case ReadBarrierRequest m:
+                CheckPromiseOfRead(node, m.Promised);
+                break;
+            case ReadRequested m:
+                CheckPromiseOfRead(node, m.Promised);
                 break;
             case ChosenUpTo m:
                 OnAnnounced(node, m.Chosen);
+                CheckVotesOfBallot(m.Ballot, m.Chosen);
                 break;
             case Accepted m:
                 CheckMayAcknowledge(node, m.Ballot);
@@ -122,6 +122,31 @@ internal sealed partial class ProtocolChecker
                 $"n{node + 1} says all up to {chosen}, but {_announcedSlot.Next} is not"
             );
         }
+    }
+
+    /// <summary>A leader that has proposed a slot may call it chosen only on the votes of its own ballot.</summary>
+    private void CheckVotesOfBallot(Ballot ballot, Slot chosen)
+    {
+        if (chosen > _origin && GetSlotFacts(chosen).Find(ballot) is { } proposal)
+        {
+            var configuration = From(chosen).First().Configuration;
+            Check(
+                BitOperations.PopCount(proposal.Answered & GetVoterMask(configuration)) >= configuration.QuorumSize,
+                "announced without own votes",
+                $"only {FormatNodes(proposal.Answered)} have accepted {chosen} under {ballot}"
+            );
+        }
+    }
+
+    /// <summary>A read must carry every ballot that the acceptor has promised or voted in so far.</summary>
+    private void CheckPromiseOfRead(int node, Ballot carried)
+    {
+        var facts = _nodes[node];
+        Check(
+            facts.IsLost || carried >= facts.HighestAcknowledged,
+            "read hides a promise",
+            $"n{node + 1} says {carried} after {facts.HighestAcknowledged}"
+        );
     }
 
     /// <summary>Checks that an acceptor may promise or accept a ballot.</summary>
@@ -220,12 +245,14 @@ internal sealed partial class ProtocolChecker
         var facts = _nodes[node];
         for (var slot = m.First; slot < m.First + m.Count; slot = slot.Next)
         {
+            var proposal = GetSlotFacts(slot).Find(m.Ballot);
+            proposal?.Answered |= 1UL << node;
             if (slot <= facts.Base || slot <= facts.Evicted)
             {
                 continue;
             }
 
-            var voted = GetSlotFacts(slot).Find(m.Ballot) is { } proposal && (proposal.Voters & (1UL << node)) != 0;
+            var voted = proposal is not null && (proposal.Voters & (1UL << node)) != 0;
             var kept =
                 voted
                 || (

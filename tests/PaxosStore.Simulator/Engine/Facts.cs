@@ -16,6 +16,9 @@ internal sealed class Proposal(Ballot ballot, Value value, long proposedAt)
 
     /// <summary>Nodes that have had this vote on disk.</summary>
     public ulong Voters { get; set; }
+
+    /// <summary>Gets or sets the nodes that have sent a vote, also for a slot that they knew to be chosen.</summary>
+    public ulong Answered { get; set; }
 }
 
 /// <summary>The checker's record of one slot.</summary>

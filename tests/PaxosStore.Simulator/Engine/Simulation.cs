@@ -369,7 +369,7 @@ internal sealed partial class Simulation : IRun
 
             if (message is ReadRequested read && output.MessagesToSend is [{ Message: ReadBarrier }])
             {
-                _checker.OnReadWithoutRound(node.Proposer.Ballot, node.Proposer.Chosen!.Value, read.Requester);
+                _checker.OnReadWithoutRound(node.Proposer.Ballot, node.Proposer.Chosen!.Value, read);
             }
 
             if (message is Reconfigure change && !output.MessagesToSend.Any(m => m.Message is ReconfigureRejected))
