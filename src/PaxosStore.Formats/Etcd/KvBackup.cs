@@ -280,7 +280,9 @@ public sealed class KvBackup : IStoreBackup
                 Protobuf.WriteBytesField(writer, 1, Name(role.Name));
                 foreach (var permission in role.Permissions)
                 {
-                    // etcd ignores fields that it does not know.
+                    // etcd reads field 2 as a permission on its own keys. Put permissions for ZooKeeper's nodes and
+                    // Consul's catalog in a field that etcd ignores, or restoring this backup into etcd would grant
+                    // access to ordinary keys in the same range. KvBackupReader reads both fields.
                     Protobuf.WriteMessageField(
                         writer,
                         permission.Range.Space == KeySpace.User ? 2 : OtherPermission,

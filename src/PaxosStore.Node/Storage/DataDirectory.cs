@@ -108,8 +108,9 @@ internal sealed class DataDirectory : IDisposable
         }
         catch (IOException)
         {
-            // The parent may be unreadable for this user. Its fsync matters only if a member has created the data
-            // directory itself, and that creation includes the same fsync, so it would have failed too.
+            // This user may not be allowed to read the parent, which must not prevent a start. The fsync above only
+            // covers a member that was killed between creating the data directory and flushing the parent. Under an
+            // unreadable parent, that creation reports an error, so assume that the operator made the directory.
         }
     }
 

@@ -22,7 +22,9 @@ internal static class AgentProgram
 
         """;
 
-    // Blocking queries never drain, and a restart must fit into the lease.
+    // How long a shutdown waits for open requests. Keep it short: Consul's blocking queries (long polls) stay open for
+    // minutes, and a restarted agent must renew its lease on the servers within AgentLease.Ttl. Otherwise its node
+    // counts as failed, and the node's sessions lose their locks.
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(1);
 
     internal static async Task<int> MainAsync(IReadOnlyList<string> arguments, TextWriter output, TextWriter errors)
