@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 
 namespace PaxosStore.Kv.Mvcc;
@@ -22,6 +23,11 @@ internal abstract class KeyEntry(byte[] key)
 /// it is compacted. Nodes are copy-on-write: only the batch (edit) that created a node modifies it in place, so a
 /// published tree never changes. A node is never empty.
 /// </summary>
+/// <remarks>
+/// To read the key of an entry, a search must follow two pointers, and in a large tree both miss the processor's cache.
+/// So the node keeps a <em>hint</em> for each entry: the four bytes after the prefix that all its entries share. For
+/// <c>/pods/api-1</c> and <c>/pods/web-1</c>, they are <c>api-</c> and <c>web-</c>. Only an equal hint needs the key.
+/// </remarks>
 internal sealed class KeyNode : KeyEntry
 {
     /// <summary>A node splits when it reaches this number of entries.</summary>
@@ -32,6 +38,8 @@ internal sealed class KeyNode : KeyEntry
 
     private readonly long _edit;
     private EntryArray _entries;
+    private HintArray _hints;
+    private int _prefixLength;
     private int _count;
     private long _live;
     private long _maxModRevision;
@@ -48,6 +56,8 @@ internal sealed class KeyNode : KeyEntry
     {
         _edit = edit;
         _entries = other._entries;
+        _hints = other._hints;
+        _prefixLength = other._prefixLength;
         _count = other._count;
         _live = other._live;
         _maxModRevision = other._maxModRevision;
@@ -62,18 +72,27 @@ internal sealed class KeyNode : KeyEntry
 
     private Span<KeyEntry> Slots => _entries;
 
+    private Span<uint> Hints => _hints;
+
+    private ReadOnlySpan<byte> Prefix => Key.AsSpan(0, _prefixLength);
+
     public KeyNode OwnedBy(long edit) => _edit == edit ? this : new KeyNode(this, edit);
 
     /// <summary>Returns the index of the last entry that starts at or before a key, or -1 if there is none.</summary>
     public int IndexOf(ReadOnlySpan<byte> key)
     {
-        var entries = Entries;
+        if (!key.StartsWith(Prefix))
+        {
+            return key.SequenceCompareTo(Prefix) < 0 ? -1 : _count - 1;
+        }
+
+        var hint = GetHint(key);
         var low = 0;
-        var high = entries.Length;
+        var high = _count;
         while (low < high)
         {
             var middle = (low + high) >> 1;
-            if (key.SequenceCompareTo(entries[middle].Key) >= 0)
+            if (hint == _hints[middle] ? key.SequenceCompareTo(_entries[middle].Key) >= 0 : hint > _hints[middle])
             {
                 low = middle + 1;
             }
@@ -94,7 +113,9 @@ internal sealed class KeyNode : KeyEntry
         if (Slots[0] is KeyNode)
         {
             index = Math.Max(index, 0);
-            if (OwnChild(index).Put(version) is { } upperHalf)
+            var upperHalf = OwnChild(index).Put(version);
+            UpdateHint(index);
+            if (upperHalf is not null)
             {
                 Insert(index + 1, upperHalf);
             }
@@ -123,6 +144,7 @@ internal sealed class KeyNode : KeyEntry
         var index = IndexOf(head.Key);
         if (Slots[index] is KeyNode && OwnChild(index).Remove(head))
         {
+            UpdateHint(index);
             MergeIfSmall(index);
         }
         else
@@ -173,13 +195,16 @@ internal sealed class KeyNode : KeyEntry
     private void Insert(int index, KeyEntry entry)
     {
         Slots[index.._count].CopyTo(Slots[(index + 1)..]);
+        Hints[index.._count].CopyTo(Hints[(index + 1)..]);
         Slots[index] = entry;
         _count++;
+        UpdateHint(index);
     }
 
     private void RemoveAt(int index)
     {
         Slots[(index + 1).._count].CopyTo(Slots[index..]);
+        Hints[(index + 1).._count].CopyTo(Hints[index..]);
         Truncate(_count - 1);
     }
 
@@ -187,6 +212,7 @@ internal sealed class KeyNode : KeyEntry
     {
         entries.CopyTo(Slots[_count..]);
         _count += entries.Length;
+        RebuildHints();
         Summarize();
     }
 
@@ -200,6 +226,7 @@ internal sealed class KeyNode : KeyEntry
     {
         var upperHalf = new KeyNode(Entries[(Capacity / 2)..], _edit);
         Truncate(Capacity / 2);
+        RebuildHints();
         Summarize();
         return upperHalf;
     }
@@ -233,6 +260,51 @@ internal sealed class KeyNode : KeyEntry
             _live += entry.Live;
             _maxModRevision = Math.Max(_maxModRevision, entry.MaxModRevision);
         }
+    }
+
+    /// <summary>Pads a short key with zeros, so that a lower hint always means a lower key.</summary>
+    private uint GetHint(ReadOnlySpan<byte> key)
+    {
+        var rest = key[_prefixLength..];
+        if (!BinaryPrimitives.TryReadUInt32BigEndian(rest, out var hint))
+        {
+            for (var i = 0; i < rest.Length; i++)
+            {
+                hint |= (uint)rest[i] << (24 - (8 * i));
+            }
+        }
+
+        return hint;
+    }
+
+    /// <summary>Call it for a new or changed entry while <see cref="KeyEntry.Key"/> still has the old prefix.</summary>
+    private void UpdateHint(int index)
+    {
+        var key = Slots[index].Key;
+        if (key.AsSpan().StartsWith(Prefix))
+        {
+            _hints[index] = GetHint(key);
+        }
+        else
+        {
+            RebuildHints();
+        }
+    }
+
+    private void RebuildHints()
+    {
+        Key = Slots[0].Key;
+        _prefixLength = Key.AsSpan().CommonPrefixLength(Entries[^1].Key);
+        for (var i = 0; i < _count; i++)
+        {
+            _hints[i] = GetHint(Slots[i].Key);
+        }
+    }
+
+    [InlineArray(Capacity)]
+    private struct HintArray
+    {
+        private uint _first;
     }
 
     [InlineArray(Capacity)]

@@ -72,6 +72,52 @@ public class KeyTreeTests
         }
     }
 
+    /// <summary>The keys share long prefixes, are prefixes of each other, and end in zeros, as hints do.</summary>
+    [Theory]
+    [InlineData(3)]
+    [InlineData(5)]
+    [InlineData(9)]
+    public void Keys_with_equal_hints_have_the_order_of_a_sorted_set(int maxParts)
+    {
+        byte[][] parts =
+        [
+            [0],
+            [1],
+            [255],
+            [0, 0, 0, 0],
+            [.. "/registry/"u8],
+        ];
+        var random = new Random(maxParts);
+        var model = new SortedSet<byte[]>(ByteOrder.Instance);
+        KeyNode? root = null;
+        for (var step = 1; step <= 6_000; step++)
+        {
+            var key = Draw();
+            if (random.Next(6_000) > step)
+            {
+                root = KeyTree.Put(root, new KeyVersion(key, default, step, isTombstone: false), step / 7);
+                model.Add(key);
+            }
+            else
+            {
+                key = model.Contains(key) ? key : model.Min ?? key;
+                root = KeyTree.Remove(root, key, step / 7);
+                model.Remove(key);
+            }
+
+            var probe = Draw();
+            var below = model.GetViewBetween([], probe).Count - (model.Contains(probe) ? 1 : 0);
+            Assert.Equal(model.Contains(probe), KeyTree.Find(root, probe) is not null);
+            Assert.Equal(below, KeyTree.Count(root, new KeyRange(Array.Empty<byte>(), probe), step));
+            if (step % 200 == 0)
+            {
+                TreeChecks.AssertValid(root);
+            }
+        }
+
+        byte[] Draw() => [.. random.GetItems(parts, random.Next(1, maxParts + 1)).SelectMany(part => part)];
+    }
+
     [Fact]
     public void A_tree_of_ascending_keys_is_shallow_and_shrinks_with_them()
     {

@@ -21,6 +21,7 @@ internal static class TreeChecks
 
         var entries = node.Entries.ToArray();
         Assert.InRange(entries.Length, 1, KeyNode.Capacity - 1);
+        Assert.Equal(Enumerable.Range(0, entries.Length), entries.Select(child => node.IndexOf(child.Key)));
         Assert.Same(entries[0].Key, node.Key);
         Assert.Equal(entries.Sum(child => child.Live), node.Live);
         Assert.Equal(entries.Max(child => child.MaxModRevision), node.MaxModRevision);
