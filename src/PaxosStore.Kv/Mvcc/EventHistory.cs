@@ -148,10 +148,22 @@ internal readonly struct HistoryView(KeyVersion?[][] chunks, long firstChunk, lo
     {
         var low = firstChunk << ChunkBits;
         var high = end;
+
+        // Most revisions have one event, and each step of the search below misses the processor's cache. A resumed
+        // watcher seeks once for each event, so first try the position that the newest revision suggests.
+        if (low < high && this[high - 1] is { } newest)
+        {
+            var guess = high - 1 - (newest.ModRevision - revision);
+            if (guess > low && guess < high && IsAtOrAfter(guess, revision) && !IsAtOrAfter(guess - 1, revision))
+            {
+                return guess;
+            }
+        }
+
         while (low < high)
         {
             var middle = low + ((high - low) >> 1);
-            if (this[middle] is { } version && version.ModRevision >= revision)
+            if (IsAtOrAfter(middle, revision))
             {
                 high = middle;
             }
@@ -163,4 +175,6 @@ internal readonly struct HistoryView(KeyVersion?[][] chunks, long firstChunk, lo
 
         return low;
     }
+
+    private bool IsAtOrAfter(long position, long revision) => this[position]?.ModRevision >= revision;
 }
