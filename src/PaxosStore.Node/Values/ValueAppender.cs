@@ -26,6 +26,10 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
     private bool _hasNewNames;
     private ValueFile? _file;
     private Chunk? _open;
+
+    // Watchers ask for a value a moment after it was added. If its buffer has filled up in that moment, each of them
+    // would read the value back from the file. So the buffer is reused only after the next write.
+    private Chunk? _lastWritten;
     private long _erasedAtSlot;
     private long _backlogBytes;
 
@@ -130,21 +134,20 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
         Reuse = null;
     }
 
-    /// <summary>Copies a value from the buffers. Returns false if it has been written meanwhile.</summary>
+    /// <summary>Copies bytes from the buffers. Returns false if no buffer holds all of them.</summary>
     public bool TryRead(ValueFile file, long offset, Span<byte> into)
     {
         lock (_gate)
         {
             foreach (var chunk in _chunks)
             {
-                if (chunk.File == file && offset >= chunk.Offset && offset < chunk.Offset + chunk.Length)
+                if (chunk.TryRead(file, offset, into))
                 {
-                    chunk.Buffer.AsSpan((int)(offset - chunk.Offset), into.Length).CopyTo(into);
                     return true;
                 }
             }
 
-            return false;
+            return _lastWritten?.TryRead(file, offset, into) == true;
         }
     }
 
@@ -173,6 +176,11 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
             Write(last);
         }
 
+        lock (_gate)
+        {
+            ReplaceLastWritten(null);
+        }
+
         ValueFile[] unflushed;
         lock (_writeGate)
         {
@@ -192,6 +200,7 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
             _provisional.ForEach(file => file.IsClosed = true);
             _provisional.Clear();
             _freeBuffers.Clear();
+            _lastWritten = null;
         }
     }
 
@@ -297,11 +306,21 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
             chunk.IsWritten = true;
             _chunks.Remove(chunk);
             Volatile.Write(ref _backlogBytes, _backlogBytes - chunk.Length);
-            if (chunk.Buffer.Length == files.BufferBytes && _freeBuffers.Count < MaxFreeBuffers)
+            if (chunk.Buffer.Length == files.BufferBytes)
             {
-                _freeBuffers.Push(chunk.Buffer);
+                ReplaceLastWritten(chunk);
             }
         }
+    }
+
+    private void ReplaceLastWritten(Chunk? chunk)
+    {
+        if (_lastWritten is not null && _freeBuffers.Count < MaxFreeBuffers)
+        {
+            _freeBuffers.Push(_lastWritten.Buffer);
+        }
+
+        _lastWritten = chunk;
     }
 
     private void FlushFiles(ValueFile[] unflushed)
@@ -341,5 +360,11 @@ internal sealed class ValueAppender(ValueFiles files, bool isProvisional) : IVal
         public int Length { get; set; }
 
         public bool IsWritten { get; set; }
+
+        public bool TryRead(ValueFile from, long start, Span<byte> into) =>
+            from == file
+            && start >= offset
+            && start + into.Length <= offset + Length
+            && buffer.AsSpan((int)(start - offset), into.Length).TryCopyTo(into);
     }
 }

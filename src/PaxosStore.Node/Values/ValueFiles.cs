@@ -159,7 +159,11 @@ internal sealed class ValueFiles : IValueSource, IDisposable
     {
         location = Redirect(location);
         var (file, offset) = (Find(location), ValueFile.OffsetOf(location));
-        return TryReadUnwritten(file, offset, into) || file?.Handle?.TryReadCached(offset, into) == true;
+
+        // A list of old values must not compete with the learner for the lock of the appender.
+        var isRecent = offset >= file?.WrittenBytes - BufferBytes;
+        return (isRecent && file?.Appender?.TryRead(file, offset, into) == true)
+            || file?.Handle?.TryReadCached(offset, into) == true;
     }
 
     /// <inheritdoc/>
