@@ -16,7 +16,9 @@ public interface IValueSource
     /// <exception cref="KvException"><see cref="KvErrorCode.ValueDamaged"/>: the bytes can't be read.</exception>
     bool TryRead(long location, Span<byte> into);
 
-    /// <summary>Reads the bytes at a location if that surely needs no disk. Returns false otherwise.</summary>
+    /// <summary>
+    /// Reads the bytes at a location if that surely needs no disk. Returns false otherwise. They may span many values.
+    /// </summary>
     bool TryReadCached(long location, Span<byte> into) => false;
 
     /// <summary>Asks the disk for some bytes in one request, because values in them will be read next.</summary>
@@ -67,6 +69,8 @@ public sealed class LargeValue(int length, ulong hash)
 
     /// <summary>Gets the position of the bytes, in the terms of their source.</summary>
     public long Location => Volatile.Read(ref _location);
+
+    internal IValueSource? Source => _source;
 
     /// <summary>Hashes a value with XXH3. Snapshots store the result, so it must never change.</summary>
 #pragma warning disable RS0030 // The namespace is banned for its I/O, but this function is pure.

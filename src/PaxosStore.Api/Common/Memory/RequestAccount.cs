@@ -1,4 +1,5 @@
 using System.IO.Pipelines;
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -51,9 +52,12 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
     private bool _isReading;
     private CancellationToken _disconnected;
 
-    // Whether a read runs whose caller will fetch its cold values, and those values.
-    private bool _defersValues;
+    // How the running read uses its values, or null outside a read; and the cold values that its caller will fetch.
+    private ValueUse? _use;
     private ColdValues? _cold;
+
+    // The values that the running read only passes on. They are copied at its end, so that neighbors share a read.
+    private List<ValueCopy>? _unfilled;
 
     public ConnectionAccount Connection => connection;
 
@@ -179,7 +183,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
 
     /// <summary>
     /// Runs a read that is part of a handler, and completes when its large values are in memory. A value in the page
-    /// cache is copied at once. The others are fetched side by side when the read has returned.
+    /// cache needs no wait. The others are fetched side by side when the read has returned.
     /// </summary>
     /// <exception cref="KvException">The read has failed, or a value can't be read.</exception>
     public ValueTask<T> FetchAsync<TState, T>(
@@ -190,7 +194,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
     )
     {
         var bytesBefore = _read.Bytes;
-        var (result, cold) = RunWithoutDisk(state, read, fetched: null);
+        var (result, cold) = RunWithoutDisk(state, read, use, fetched: null);
         return cold is null ? new(result) : FetchColdAsync(state, read, use, result, cold, bytesBefore, disconnected);
     }
 
@@ -224,13 +228,21 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
             return known;
         }
 
-        if (!_defersValues)
+        if (_use is null)
         {
             throw new InvalidOperationException($"A request loads large values only within {nameof(FetchAsync)}.");
         }
 
         var buffer = GC.AllocateUninitializedArray<byte>(value.Length);
-        ColdValues.CopyOrAdd(ref _cold, value, buffer);
+        if (_use == ValueUse.PassesOn)
+        {
+            (_unfilled ??= []).Add(new ValueCopy(value, buffer));
+        }
+        else
+        {
+            ColdValues.CopyOrAdd(ref _cold, new ValueCopy(value, buffer));
+        }
+
         return buffer;
     }
 
@@ -342,18 +354,22 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
     private (T Result, ColdValues? Cold) RunWithoutDisk<TState, T>(
         TState state,
         Func<TState, IReadBudget, T> read,
+        ValueUse use,
         ColdValues? fetched
     )
     {
-        _defersValues = true;
+        _use = use;
         _cold = fetched;
         try
         {
-            return (read(state, this), _cold);
+            var result = read(state, this);
+            ColdValues.CopyOrAdd(ref _cold, CollectionsMarshal.AsSpan(_unfilled));
+            return (result, _cold);
         }
         finally
         {
-            _defersValues = false;
+            _use = null;
+            _unfilled = null;
             _cold = null;
         }
     }
@@ -375,7 +391,7 @@ internal sealed class RequestAccount(ConnectionAccount connection, ClientAccount
             {
                 // The new run charges the same buffers again.
                 _read.Bytes = bytesBefore;
-                (result, _) = RunWithoutDisk(state, read, cold);
+                (result, _) = RunWithoutDisk(state, read, use, cold);
             }
         }
 

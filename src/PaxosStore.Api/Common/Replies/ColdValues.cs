@@ -26,24 +26,21 @@ internal sealed class ColdValues
     public Memory<byte>? Find(LargeValue value) =>
         _buffers.TryGetValue(value, out var buffer) ? buffer : default(Memory<byte>?);
 
-    /// <summary>Fills a buffer from the page cache, or else adds it to the cold values.</summary>
-    public static void CopyOrAdd(ref ColdValues? cold, LargeValue value, Memory<byte> buffer)
+    /// <summary>Fills buffers from the page cache, and adds the others to the cold values.</summary>
+    public static void CopyOrAdd(ref ColdValues? cold, params Span<ValueCopy> copies)
     {
-        // After one miss, the cache is not asked again. Linux begins to read at each miss, so a list would fill the
-        // queue of the disk with its values, ahead of every other request.
-        if (cold is not { HasMissing: true } && value.TryCopyCached(buffer.Span))
+        // After one miss, the cache is not asked again, for the same reason for which FillFromCache stops there.
+        foreach (var (value, buffer) in cold is { HasMissing: true } ? copies : ValueCopy.FillFromCache(copies))
         {
-            return;
-        }
-
-        cold ??= new ColdValues();
-        if (cold._buffers.TryAdd(value, buffer))
-        {
-            cold._missing.Add(value);
-        }
-        else
-        {
-            cold._repeated.Add((value, buffer));
+            cold ??= new ColdValues();
+            if (cold._buffers.TryAdd(value, buffer))
+            {
+                cold._missing.Add(value);
+            }
+            else
+            {
+                cold._repeated.Add((value, buffer));
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Text;
 using System.IO.Pipelines;
+using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -182,11 +183,8 @@ internal sealed class ReplyStream(
     private async ValueTask FillAsync(List<Gap> gaps)
     {
         ColdValues? cold = null;
-        foreach (var gap in gaps)
-        {
-            ColdValues.CopyOrAdd(ref cold, gap.Value, _buffer.AsMemory(gap.Offset, gap.Value.Length));
-        }
-
+        var copies = gaps.ConvertAll(gap => new ValueCopy(gap.Value, _buffer.AsMemory(gap.Offset, gap.Value.Length)));
+        ColdValues.CopyOrAdd(ref cold, CollectionsMarshal.AsSpan(copies));
         if (cold is not null)
         {
             await account.FetchAsync(cold, cancellation);
