@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.InteropServices;
 using System.Text;
 using PaxosStore.Kv.Primitives;
 
@@ -105,7 +106,7 @@ internal sealed class BoltImage
     }
 
     /// <summary>
-    /// Packs entries into consecutive pages. An entry that is larger than a page uses overflow pages.
+    /// Packs entries into consecutive pages. A page grows by overflow pages until it is dense.
     /// </summary>
     private static Level Pack(IEnumerable<(ReadOnlyMemory<byte> Key, int Bytes)> entries, int minEntries, ref long next)
     {
@@ -113,7 +114,7 @@ internal sealed class BoltImage
         var page = new Page([], 0, Bolt.HeaderBytes);
         foreach (var (key, bytes) in entries)
         {
-            if (page.Entries >= minEntries && page.Bytes + bytes > Bolt.PageBytes)
+            if (page.Entries >= minEntries && bytes > page.FreeBytes && page.IsDense)
             {
                 level.Pages.Add(page);
                 page = new Page([], 0, Bolt.HeaderBytes);
@@ -217,6 +218,14 @@ internal sealed class BoltImage
     {
         /// <summary>Gets the number of file pages, including overflow pages.</summary>
         public int Span => (Bytes + Bolt.PageBytes - 1) / Bolt.PageBytes;
+
+        public int FreeBytes => (Span * Bolt.PageBytes) - Bytes;
+
+        /// <summary>
+        /// Gets whether at most an eighth is padding. A value of 4 KiB needs a little more than one file page. If its
+        /// page ended there, half of the backup would be zeros, which must be hashed, sent and stored too.
+        /// </summary>
+        public bool IsDense => FreeBytes <= Span * (Bolt.PageBytes / 8);
     }
 }
 
@@ -225,6 +234,7 @@ internal sealed class BoltPages
 {
     private const int FullAt = 32 * Bolt.PageBytes;
 
+    private readonly List<ValueCopy> _unfilled = [];
     private byte[] _buffer = new byte[FullAt];
     private int _filled;
 
@@ -243,6 +253,7 @@ internal sealed class BoltPages
         _filled += span * Bolt.PageBytes;
         if (_buffer.Length < _filled)
         {
+            FillValues();
             Array.Resize(ref _buffer, Math.Max(_filled, _buffer.Length * 2));
         }
 
@@ -263,8 +274,16 @@ internal sealed class BoltPages
         BinaryPrimitives.WriteUInt32LittleEndian(element[12..], (uint)(entry.Head.Length + entry.Tail.Length));
         Append(entry.Key.Span);
         Append(entry.Head.Span);
-        entry.Tail.CopyTo(_buffer.AsSpan(_data, entry.Tail.Length));
-        _data += entry.Tail.Length;
+        if (entry.Tail.Large is { } large)
+        {
+            _unfilled.Add(new ValueCopy(large, _buffer.AsMemory(_data, large.Length)));
+            _data += large.Length;
+        }
+        else
+        {
+            Append(entry.Tail.Read().Span);
+        }
+
         _element += Bolt.ElementBytes;
     }
 
@@ -281,9 +300,21 @@ internal sealed class BoltPages
     /// <summary>Returns the pages built so far. The next pages overwrite them.</summary>
     public ReadOnlyMemory<byte> Take()
     {
+        FillValues();
         var pages = _buffer.AsMemory(0, _filled);
         _filled = 0;
         return pages;
+    }
+
+    /// <summary>A backup has the order of revisions, as the value files do, so most values share a read.</summary>
+    private void FillValues()
+    {
+        foreach (var (value, buffer) in ValueCopy.FillFromCache(CollectionsMarshal.AsSpan(_unfilled)))
+        {
+            value.CopyTo(buffer.Span);
+        }
+
+        _unfilled.Clear();
     }
 
     private void Append(ReadOnlySpan<byte> bytes)

@@ -15,6 +15,24 @@ namespace PaxosStore.Kv.Tests;
 /// </summary>
 public class BackupTests
 {
+    [Theory]
+    [InlineData(2_100)]
+    [InlineData(4_096)]
+    [InlineData(9_000)]
+    public void Values_that_fit_no_page_well_leave_little_padding(int length)
+    {
+        var machine = new StateMachineHarness();
+        for (var i = 0; i < 250; i++)
+        {
+            machine.Run(new WriteCommand(new PutOp(new[] { (byte)i }, Enumerable.Repeat((byte)i, length).ToArray())));
+        }
+
+        var backup = Write(machine.State);
+
+        Assert.InRange(backup.Length, 250 * length, 250 * length * 4 / 3);
+        Assert.Equal(EventsFrom(machine.State, 1), EventsFrom(Read(backup), 1));
+    }
+
     [Fact]
     public void The_members_in_a_backup_stay_former_members_until_they_are_replaced_or_forgotten()
     {
