@@ -42,6 +42,9 @@ internal sealed class FrameCursor
     /// <summary>Gets whether the next byte belongs to the payload of the current frame.</summary>
     public bool IsInPayload => _remainingBytes > 0;
 
+    /// <summary>Gets the bytes of the payload that are still to come.</summary>
+    public int RemainingBytes => _remainingBytes;
+
     /// <summary>Takes bytes of a frame's header from the input. Returns true if the header is now complete.</summary>
     public bool ReadHeader(ref ReadOnlySpan<byte> input)
     {

@@ -16,7 +16,12 @@ internal sealed class StreamEndWriter(PipeWriter inner, StreamLedger ledger) : P
 
     public override long UnflushedBytes => inner.UnflushedBytes;
 
-    public override Memory<byte> GetMemory(int sizeHint = 0) => _buffer = inner.GetMemory(sizeHint);
+    public override Memory<byte> GetMemory(int sizeHint = 0)
+    {
+        // The web server gives no hint when it fills a block in the middle of a frame, but the frame's header does.
+        var needsLargeBlock = sizeHint == 0 && _buffer.IsEmpty && _frame.RemainingBytes > BlockPool.SmallBlockBytes;
+        return _buffer = inner.GetMemory(needsLargeBlock ? BlockPool.LargeBlockBytes : sizeHint);
+    }
 
     public override Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 

@@ -213,7 +213,7 @@ internal sealed class ReplyStream(
         account.BeginSending();
         for (var offset = 0; offset < _used; offset += WriteBytes)
         {
-            output.Write(_buffer.AsSpan(offset, Math.Min(WriteBytes, _used - offset)));
+            BlockPool.Write(output, _buffer.AsSpan(offset, Math.Min(WriteBytes, _used - offset)));
 
             // A reply that is too small to be charged leaves in one packet with its headers and trailers.
             if (account.IsSending)

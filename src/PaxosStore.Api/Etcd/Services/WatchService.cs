@@ -68,15 +68,16 @@ internal sealed class WatchService(
         var size = WatchFrameWriter.GetSize(frame);
         messages.ChargeReply(size);
         context.SetPayloadLength(size);
-        WatchFrameWriter.Write(frame, context.GetBufferWriter());
+        WatchFrameWriter.Write(frame, size, context.GetBufferWriter());
         context.Complete();
     }
 
     // The JSON writer needs a generated message, so parse one from the frame's bytes.
     private static void WriteJson(IBufferWriter<byte> to, WatchFrame frame)
     {
-        var bytes = new ArrayBufferWriter<byte>(WatchFrameWriter.GetSize(frame));
-        WatchFrameWriter.Write(frame, bytes);
+        var size = WatchFrameWriter.GetSize(frame);
+        var bytes = new ArrayBufferWriter<byte>(size);
+        WatchFrameWriter.Write(frame, size, bytes);
         JsonWriter.Write(to, WatchResponse.Parser.ParseFrom(bytes.WrittenSpan));
     }
 }

@@ -8,8 +8,11 @@ namespace PaxosStore.Api.Etcd.Translation;
 /// Writes protobuf fields whose tags take one byte, and leaves out default values. It asks only for small buffers,
 /// because the shared array pool would keep large ones after the reply.
 /// </summary>
-internal ref struct ProtobufWriter(IBufferWriter<byte> target)
+/// <param name="target">The output.</param>
+/// <param name="length">The size of all fields, if it is known. A long message then gets large blocks.</param>
+internal ref struct ProtobufWriter(IBufferWriter<byte> target, int length = 0)
 {
+    private int _remaining = length;
     private Span<byte> _span;
     private int _position;
 
@@ -23,6 +26,7 @@ internal ref struct ProtobufWriter(IBufferWriter<byte> target)
         if (_position > 0)
         {
             target.Advance(_position);
+            _remaining -= _position;
         }
 
         _span = default;
@@ -33,8 +37,7 @@ internal ref struct ProtobufWriter(IBufferWriter<byte> target)
     {
         if (_position == _span.Length)
         {
-            Commit();
-            _span = target.GetSpan();
+            NextBlock();
         }
 
         _span[_position++] = value;
@@ -70,14 +73,16 @@ internal ref struct ProtobufWriter(IBufferWriter<byte> target)
 
         Byte(tag);
         Varint((ulong)value.Length);
-        if (value.TryCopyTo(_span[_position..]))
+        while (!value.TryCopyTo(_span[_position..]))
         {
-            _position += value.Length;
-            return;
+            var free = _span[_position..];
+            value[..free.Length].CopyTo(free);
+            value = value[free.Length..];
+            _position = _span.Length;
+            NextBlock();
         }
 
-        Commit();
-        target.Write(value);
+        _position += value.Length;
     }
 
     /// <summary>Writes a value. A <see cref="ReplyStream"/> reads a large one later, into its buffer.</summary>
@@ -93,5 +98,11 @@ internal ref struct ProtobufWriter(IBufferWriter<byte> target)
         Varint((ulong)value.Length);
         Commit();
         stream.WriteValue(value);
+    }
+
+    private void NextBlock()
+    {
+        Commit();
+        _span = target.GetSpan(_remaining >= BlockPool.LargeBlockBytes ? BlockPool.LargeBlockBytes : 0);
     }
 }

@@ -59,10 +59,10 @@ internal static class WatchFrameWriter
     internal static int GetEventFieldSize(KvEvent item, bool previous) =>
         GetBytesFieldSize(GetEventSize(item, previous));
 
-    /// <summary>Writes the frame.</summary>
-    internal static void Write(WatchFrame frame, IBufferWriter<byte> target)
+    /// <summary>Writes the frame, whose size comes from <see cref="GetSize"/>.</summary>
+    internal static void Write(WatchFrame frame, int size, IBufferWriter<byte> target)
     {
-        var cursor = new ProtobufWriter(target);
+        var cursor = new ProtobufWriter(target, size);
         WriteHead(ref cursor, frame);
         foreach (var item in frame.Events.Span)
         {
