@@ -54,14 +54,21 @@ public sealed class PaxosMember : IAsyncDisposable
     private volatile bool _isTerminating;
     private int _disposed;
 
-    private PaxosMember(MemberStart start, ILogger log, DataDirectory directory, bool throttler, IMeterFactory? meters)
+    private PaxosMember(
+        MemberStart start,
+        ILogger log,
+        DataDirectory directory,
+        bool throttler,
+        IMeterFactory? meters,
+        TimeProvider time
+    )
     {
         _settings = start.Settings;
         _log = log;
         _directory = directory;
         _hasThrottler = throttler;
 
-        _context = new MemberContext(_settings, TimeProvider.System, meters);
+        _context = new MemberContext(_settings, time, meters);
         _context.SetIdentity(start.Identity);
         _store = new PaxosKvStore(_context, _state, () => directory.Bytes + directory.Values.Bytes);
         _admin = new StoreAdmin(_context, _store);
@@ -149,7 +156,8 @@ public sealed class PaxosMember : IAsyncDisposable
         MemberSettings settings,
         ILogger log,
         bool throttler,
-        IMeterFactory? meters = null
+        IMeterFactory? meters = null,
+        SharedTick? tick = null
     )
     {
         ArgumentNullException.ThrowIfNull(settings);
@@ -159,7 +167,7 @@ public sealed class PaxosMember : IAsyncDisposable
             var start = new MemberStart(settings, directory, log);
             directory.Claim();
             start.AdoptDirectory();
-            return new PaxosMember(start, log, directory, throttler, meters);
+            return new PaxosMember(start, log, directory, throttler, meters, tick ?? TimeProvider.System);
         }
         catch
         {

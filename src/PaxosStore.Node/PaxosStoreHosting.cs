@@ -19,7 +19,9 @@ public static class PaxosStoreHosting
             PaxosMember.Start(
                 settings,
                 provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Node"),
-                provider.GetService<IMeterFactory>()
+                throttler: false,
+                provider.GetService<IMeterFactory>(),
+                provider.GetService<SharedTick>()
             )
         );
         services.AddSingleton(provider => provider.GetRequiredService<PaxosMember>().Store);

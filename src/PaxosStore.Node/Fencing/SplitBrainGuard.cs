@@ -104,7 +104,7 @@ internal sealed class SplitBrainGuard(
 
     private async Task RunAsync()
     {
-        using var timer = new PeriodicTimer(CallInterval);
+        using var timer = context.CreatePeriodicTimer(CallInterval);
         IReadOnlyList<string> logged = [];
         while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
         {

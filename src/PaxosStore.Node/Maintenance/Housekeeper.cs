@@ -64,7 +64,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
     /// <summary>Runs until the member stops.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(context.Settings.ElectionTimeout);
+        using var timer = context.CreatePeriodicTimer(context.Settings.ElectionTimeout);
         while (await timer.WaitForNextTickAsync(stopping))
         {
             var view = context.View;

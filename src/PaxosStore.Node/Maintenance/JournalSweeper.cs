@@ -31,7 +31,7 @@ internal sealed class JournalSweeper(
     /// <summary>Runs from the member's first linearizable read until it stops.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
-        using var timer = new PeriodicTimer(context.Settings.ElectionTimeout);
+        using var timer = context.CreatePeriodicTimer(context.Settings.ElectionTimeout);
         Causes? swept = null;
         string? lastError = null;
         while (await timer.WaitForNextTickAsync(stopping))

@@ -117,6 +117,9 @@ internal sealed class MemberContext
         return _time.CreateTimer(_ => Routes.TickRoles(), null, interval, interval);
     }
 
+    /// <summary>Creates a timer for a periodic check. In a server, it runs on the <see cref="SharedTick"/>.</summary>
+    public PeriodicTimer CreatePeriodicTimer(TimeSpan period) => new(period, _time);
+
     /// <summary>Creates a stopped timer that sends a <see cref="Tick"/> to an actor.</summary>
     public ITimer CreateTickTimer(IActorRef actor)
     {

@@ -27,7 +27,8 @@ internal static class ServerApp
         var builder = WebApplication.CreateEmptyBuilder(
             new WebApplicationOptions { ApplicationName = "PaxosStore.Server" }
         );
-        builder.Services.AddSingleton(TimeProvider.System);
+        builder.Services.AddSingleton(_ => new SharedTick(TimeProvider.System, options.Member.HeartbeatInterval));
+        builder.Services.AddSingleton<TimeProvider>(provider => provider.GetRequiredService<SharedTick>());
         AddLogging(builder.Logging, options.Values);
         builder.AddOtlpExport(options.Member.Name);
         builder.Services.Configure<ConsoleLifetimeOptions>(lifetime => lifetime.SuppressStatusMessages = true);
