@@ -5,6 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using PaxosStore.Dashboard.Cluster;
 using PaxosStore.Dashboard.Hosting;
+using PaxosStore.Kv;
 
 namespace PaxosStore.Dashboard;
 
@@ -21,6 +22,7 @@ public static class DashboardEndpoints
         ArgumentNullException.ThrowIfNull(options);
         var server = endpoints.ServiceProvider;
         var recorder = new ClusterRecorder(
+            server.GetRequiredService<IKvStore>(),
             server.GetRequiredService<IStatusSource>(),
             server.GetRequiredService<TimeProvider>()
         );

@@ -1,3 +1,5 @@
+using PaxosStore.Kv;
+
 namespace PaxosStore.Dashboard.Cluster;
 
 /// <summary>The load of one member at one time, with the 99th percentiles. NaN stands for no value.</summary>
@@ -23,6 +25,7 @@ internal sealed class ClusterRecorder : IDisposable
 
     private static readonly TimeSpan Tick = TimeSpan.FromSeconds(1);
 
+    private readonly IKvStore _store;
     private readonly IStatusSource _source;
     private readonly TimeProvider _time;
     private readonly ITimer _timer;
@@ -30,9 +33,11 @@ internal sealed class ClusterRecorder : IDisposable
     private readonly Queue<LoadSample[]> _samples = new();
     private readonly ClusterTimeline _timeline = new();
     private long _ticks;
+    private StoreStatus? _observed;
 
-    public ClusterRecorder(IStatusSource source, TimeProvider time)
+    public ClusterRecorder(IKvStore store, IStatusSource source, TimeProvider time)
     {
+        _store = store;
         _source = source;
         _time = time;
         _timer = time.CreateTimer(_ => Record(), null, Tick, Tick);
@@ -49,8 +54,23 @@ internal sealed class ClusterRecorder : IDisposable
 
     public void Dispose() => _timer.Dispose();
 
+    private static bool HasSameRoster(StoreStatus before, StoreStatus now)
+    {
+        return before.LeaderId == now.LeaderId && before.Members.Select(Pick).SequenceEqual(now.Members.Select(Pick));
+
+        static (ulong, bool, bool) Pick(MemberInfo member) => (member.Id, member.IsUnreachable, member.IsDiskFull);
+    }
+
     private void Record()
     {
+        // An observation computes all rates and percentiles. Between two samples, only a timeline event needs one.
+        var status = _store.Status;
+        var isSampleDue = Interlocked.Increment(ref _ticks) % TicksPerSample == 0;
+        if (!isSampleDue && _observed is { } before && HasSameRoster(before, status))
+        {
+            return;
+        }
+
         var seen = _source.Observe();
         if (seen.Own.State is null)
         {
@@ -60,7 +80,8 @@ internal sealed class ClusterRecorder : IDisposable
         lock (_lock)
         {
             _timeline.Observe(_time.GetUtcNow(), seen);
-            if (++_ticks % TicksPerSample != 0)
+            _observed = status;
+            if (!isSampleDue)
             {
                 return;
             }

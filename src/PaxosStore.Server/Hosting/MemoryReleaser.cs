@@ -12,12 +12,16 @@ internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
     private const long MinBusyBytes = 64 << 20;
     private const long MinReleasedBytes = 8 << 20;
 
+    // A collection costs about the same however little it frees, so an idle member waits for this much garbage.
+    private const long MinYoungBytes = 3 << 20;
+
     // Only a compaction returns memory, and it stops all threads. Its pause must stay far below the election timeout.
     private const long MaxCompactedBytes = 96 << 20;
 
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(3);
 
     private long _allocated;
+    private long _allocatedAtYoung;
     private long _busyBytes = MinBusyBytes;
     private Collection _last;
 
@@ -57,7 +61,18 @@ internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
         }
 
         var isWorthCompacting = used <= MaxCompactedBytes && committed - used >= MinReleasedBytes;
-        return _last = _last == Collection.Background && isWorthCompacting ? Collection.Compacting : Collection.Young;
+        if (_last == Collection.Background && isWorthCompacting)
+        {
+            return _last = Collection.Compacting;
+        }
+
+        if (allocated - _allocatedAtYoung < MinYoungBytes)
+        {
+            return _last = Collection.None;
+        }
+
+        _allocatedAtYoung = allocated;
+        return _last = Collection.Young;
     }
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)

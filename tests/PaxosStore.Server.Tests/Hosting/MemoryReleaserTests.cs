@@ -33,6 +33,14 @@ public sealed class MemoryReleaserTests : IDisposable
         Assert.All(steps[2..], step => Assert.Equal(Collection.Young, step));
     }
 
+    [Fact]
+    public void An_idle_member_collects_only_when_some_garbage_has_gathered()
+    {
+        var steps = Enumerable.Range(0, 6).Select(_ => Sample(allocates: 1, used: 40)).ToArray();
+
+        Assert.Equal([Collection.Young, Collection.None, Collection.None, Collection.Young], steps[2..]);
+    }
+
     [Theory]
     [InlineData(50, 40)]
     [InlineData(1, 150)]
