@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Text;
 using System.IO.Pipelines;
+using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -183,11 +184,8 @@ internal sealed class ReplyStream(
     private async ValueTask FillAsync(List<Gap> gaps)
     {
         ColdValues? cold = null;
-        foreach (var gap in gaps)
-        {
-            ColdValues.CopyOrAdd(ref cold, gap.Value, _buffer.AsMemory(gap.Offset, gap.Value.Length));
-        }
-
+        var copies = gaps.ConvertAll(gap => new ValueCopy(gap.Value, _buffer.AsMemory(gap.Offset, gap.Value.Length)));
+        ColdValues.CopyOrAdd(ref cold, CollectionsMarshal.AsSpan(copies));
         if (cold is not null)
         {
             await account.FetchAsync(cold, cancellation);
@@ -216,7 +214,7 @@ internal sealed class ReplyStream(
         account.BeginSending();
         for (var offset = 0; offset < _used; offset += WriteBytes)
         {
-            output.Write(_buffer.AsSpan(offset, Math.Min(WriteBytes, _used - offset)));
+            BlockPool.Write(output, _buffer.AsSpan(offset, Math.Min(WriteBytes, _used - offset)));
 
             // Flush only a reply that is large enough to be charged. A small one stays in the buffer, so that it leaves
             // in one packet with its headers and trailers.
