@@ -15,7 +15,7 @@ if [ $$ != 1 ]; then
   [ -f "$release/SHA256SUMS" ] || die "there is no release; run 'dotnet cake --target=Release' first"
   programs=(dotnet ip unshare setpriv openssl curl)
   [[ " $* " != *" hosts "* ]] || programs+=(systemctl ssh /usr/sbin/sshd)
-  [[ " $* " != *" package "* ]] || programs+=(systemctl ssh /usr/sbin/sshd lintian)
+  [[ " $* " != *" package "* ]] || programs+=(systemctl ssh /usr/sbin/sshd sudo lintian)
   [[ " $* " != *" compose "* ]] || programs+=(docker-compose jq)
   for program in "${programs[@]}"; do
     command -v "$program" >/dev/null || die "$program is not on the PATH; install it"
@@ -144,11 +144,17 @@ use_package() {
   cp "$release"/paxosstore_*.deb .
   export PATH=$work/install:$PATH PAXOSCTL_CONFIG_FILE=$PWD/paxosctl.conf
   paxosctl init n1=10.0.0.1 n2=10.0.0.2 n3=10.0.0.3 >/dev/null
+  for host in 10.0.0.{1,2,3}; do
+    on "$host" sh -ec 'useradd --create-home --password "*" deployer
+      echo "deployer ALL = NOPASSWD: ALL" >/etc/sudoers.d/deployer
+      echo "127.0.1.1 $(hostname)" >>/etc/hosts'
+  done
+  echo 'ssh-user = deployer' >>cluster.conf
   paxosctl deploy --yes
   [ "$(paxosctl deploy)" = "nothing differs" ]
   paxosctl put kept 1
   scp paxosstore_*.deb root@10.0.0.1:
-  echo "ok: three hosts run from the package"
+  echo "ok: three hosts run from the package, which a user with sudo has deployed"
 
   # shellcheck disable=SC2016
   on 10.0.0.1 bash -euo pipefail -c '

@@ -269,7 +269,13 @@ scenario_lost_password() {
 
 scenario_rotated_password() {
   install members=1
-  eventually test -e "$(volume_of data-paxosstore-0)/root-password"
+  volume=$(volume_of data-paxosstore-0)
+  eventually test -e "$volume/root-password.encrypted"
+  page rotate-password s/second-secret/interim-secret/
+  kubectl delete pod paxosstore-0
+  eventually ctl 0 --user root:interim-secret user list
+  ok "a rotated Secret is applied although the only pod restarts at once"
+
   page credentials
   first=$(pod_ids 0)
   page rotate-password
@@ -278,6 +284,7 @@ scenario_rotated_password() {
   ctl 0 --user root:second-secret user list
   refused "can't sign in" ctl 0 --user "root:$(<password)" doctor
   expect "the first pod" "$(pod_ids 0)" "$first"
+  expect "the files with a password" "$(grep -rlE '(interim|second)-secret' "$volume" || true)" ''
   ok "a rotated Secret is applied without a restart, and new pods join meanwhile"
 }
 
@@ -333,7 +340,15 @@ scenario_bucket() {
   page bucket "s|s3://backups/production|'$bucket'|"
   eventually paxosctl snapshot status "$bucket" --identity backup.key
   eventually page doctor
-  ok "the pods upload an encrypted backup"
+  recipient=$(grep -o 'age1.*' backup.key)
+  {
+    helm get all paxosstore
+    kubectl get pods,configmaps --output yaml
+    kubectl logs paxosstore-0
+    kubectl exec paxosstore-0 -- sh -c 'paxosctl doctor --bundle /tmp/bundle; cat /tmp/bundle /proc/1/cmdline'
+  } >visible
+  ! grep -aF "$recipient" visible || fail "the recipient is visible outside its Secret"
+  ok "the pods upload an encrypted backup, and only a Secret has the recipient"
 
   helm uninstall paxosstore
   enter bucket-new

@@ -102,7 +102,7 @@ public static class Ctl
 }
 
 /// <summary>The command failed. The message gives the reason and the next step.</summary>
-internal sealed class CtlException(string message) : Exception(message);
+internal class CtlException(string message) : Exception(message);
 
 /// <summary>Thrown for an invalid argument. The message names the argument and the expected value.</summary>
 internal sealed class UsageException(string message) : Exception(message);

@@ -6,6 +6,9 @@ namespace PaxosStore.Diagnostics;
 /// <param name="Location">Where it is, with a preposition: <c>on n1</c> or <c>in s3://backups/production</c>.</param>
 public sealed record NewestBackup(TimeSpan Age, long Revision, string Location)
 {
+    // The last status of a member that is down may name a backup that has been deleted since.
+    private static readonly TimeSpan MaxStatusAge = TimeSpan.FromMinutes(1);
+
     /// <summary>Returns the newest backup in a member's directory, or null.</summary>
     public static NewestBackup? FindLocal(Diagnosis cluster) =>
         cluster
@@ -19,11 +22,11 @@ public sealed record NewestBackup(TimeSpan Age, long Revision, string Location)
     /// <summary>Returns the newest backup in the bucket, or null.</summary>
     public static NewestBackup? FindUploaded(Diagnosis cluster)
     {
-        // Each member looks at the bucket only when its turn comes, and only some observations have names.
+        // Each member looks at the bucket only once a minute, and only some observations have names.
         var looks = (
             from seen in cluster.Observations
             from aged in seen.GetStatuses()
-            where aged.Status.ClusterId == cluster.Reference.Own.ClusterId
+            where aged.Status.ClusterId == cluster.Reference.Own.ClusterId && aged.Age < MaxStatusAge
             let bucket = aged.Status.Bucket.GetValueOrDefault()
             where bucket.Age is not null
             orderby bucket.Age + aged.Age

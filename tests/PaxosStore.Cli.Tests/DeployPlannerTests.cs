@@ -103,6 +103,33 @@ public sealed class DeployPlannerTests
     }
 
     [Fact]
+    public void A_copy_that_has_missed_a_deploy_rolls_back_only_on_request()
+    {
+        _hosts[2] = _hosts[2] with { LastDeploy = "Tuesday" };
+        Assert.Empty(Planner.Plan());
+
+        _release = new Release("older.tar.gz", "0");
+        AssertRefused("another copy was deployed at Tuesday", Planner with { History = ["Monday", "Friday"] });
+
+        _release = Installed;
+        _files["paxosstore.conf"] = "ui = 0";
+        AssertRefused("n2 at host2: paxosstore.conf (ui)", Planner);
+        Assert.Equal("Restart n2, Restart n3, Restart n1", Show(Planner with { Overwrites = true }));
+        Assert.Equal("Restart n2, Restart n3, Restart n1", Show(Planner with { History = ["Tuesday", "Friday"] }));
+    }
+
+    [Fact]
+    public void Members_restart_together_only_without_a_quorum_and_on_request()
+    {
+        _files["paxosstore.conf"] = "ui = 0";
+        Assert.Equal("Restart n2, Restart n3, Restart n1", Show(Planner with { AllowsDowntime = true }));
+
+        _hosts[2] = _hosts[3] = _hosts[3] with { IsRunning = false };
+        Assert.Equal("Start n2 n3, Restart n1", Show(Planner));
+        Assert.Equal("Repair n1 n2 n3", Show(Planner with { AllowsDowntime = true }));
+    }
+
+    [Fact]
     public void Data_and_certificates_that_may_be_newer_or_foreign_are_left_alone()
     {
         _files["tls/a"] = "outdated";

@@ -59,6 +59,20 @@ public sealed class InitTests : IDisposable
     }
 
     [Fact]
+    public async Task The_backup_key_in_the_directory_must_belong_to_a_recipient()
+    {
+        (await InitAsync("n1=10.0.0.1", "--backup-bucket=s3://backups/prod")).AssertSuccess();
+        File.Delete(_folder.At("backup.key"));
+        (await InitAsync("n2=10.0.0.2", "--add=voter")).AssertSuccess();
+
+        var other = (await Run.Async("snapshot", "keygen", _folder.At("backup.key"))).AssertSuccess().Output.Trim();
+        (await Run.Async("deploy", "--dir", _folder.Path)).AssertFailure(Ctl.Failure, "can't decrypt the backups");
+
+        await EditAsync(text => text.Replace("\"age1", $"\"{other}, age1", StringComparison.Ordinal));
+        (await InitAsync("n3=10.0.0.3", "--add=voter")).AssertSuccess();
+    }
+
+    [Fact]
     public async Task A_certificate_without_its_key_reaches_no_host()
     {
         (await InitAsync("n1=10.0.0.1")).AssertSuccess();

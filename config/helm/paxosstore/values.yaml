@@ -30,10 +30,10 @@ backups:
   interval: 1h
   # The backups on each pod's volume. A bucket keeps older ones.
   keep: 6
-  # Public keys (age1...) from "paxosctl snapshot keygen", to which the backups are encrypted.
-  # They also prove who made a backup, so keep them from everybody who can write to the bucket.
-  recipients: []
-  # Such as s3://backups/production?endpoint=https://s3.example.com. It needs recipients.
+  # A Secret whose key "recipients" has what "paxosctl snapshot keygen" prints (age1...); separate several with commas.
+  # The backups are encrypted to these keys. They are secret, because they also prove who made a backup.
+  recipientsSecret: ""
+  # Such as s3://backups/production?endpoint=https://s3.example.com. It needs recipientsSecret.
   bucket: ""
   # A Secret whose keys become variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
   credentialsSecret: ""

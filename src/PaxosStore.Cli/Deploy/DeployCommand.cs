@@ -22,11 +22,12 @@ internal static class DeployCommand
     };
     private static readonly Option<bool> Overwrite = Symbols.Switch(
         "--overwrite",
-        "Replace files that were changed on a host."
+        "Replace files that were changed on a host, or from another copy of the directory."
     );
     private static readonly Option<bool> AllowDowntime = Symbols.Switch(
         "--allow-downtime",
-        "Restart a member that the quorum needs, as in a cluster of one or two."
+        "Restart a member that the quorum needs, as in a cluster of one or two. Without a quorum, restart all "
+            + "changed members together."
     );
     private static readonly Option<bool> NoBackup = Symbols.Switch("--no-backup", "Take no backup before an upgrade.");
     private static readonly Option<string> Restore = Symbols.Text(
@@ -103,6 +104,7 @@ internal static class DeployCommand
 
         context.Output.Warn($"{plan}\n");
         await Confirmation.RequireAsync(context, "This changes the hosts as listed.");
+        directory.AddToHistory(deployment.Id);
         foreach (var (i, step) in steps.Index())
         {
             var names = step.Hosts.Length > 0 ? $": {string.Join(", ", step.Hosts.Select(host => host.Name))}" : "";
@@ -180,6 +182,8 @@ internal static class DeployCommand
         var steps = new DeployPlanner(differences, cluster)
         {
             Phase = directory.Phase,
+            History = directory.ReadHistory(),
+            AllowsDowntime = deployment.AllowsDowntime,
             IsPartial = chosen.Count < hosts.Count,
             Restores = deployment.Backup is not null,
             Overwrites = context.Get(Overwrite),

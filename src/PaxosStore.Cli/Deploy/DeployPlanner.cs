@@ -18,6 +18,11 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
     /// <summary>Gets whether the operator has left out some hosts.</summary>
     internal bool IsPartial { get; init; }
 
+    /// <summary>Gets the IDs of the deploys that the directory knows of.</summary>
+    internal IReadOnlyList<string> History { get; init; } = [];
+
+    internal bool AllowsDowntime { get; init; }
+
     internal bool Restores { get; init; }
 
     internal bool Overwrites { get; init; }
@@ -140,6 +145,8 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
     private bool IsOutsider(HostDifference host) =>
         host.Found.Data == DataState.Fenced || (HasData(host) && HasQuorum && FindMember(Cluster, host.Wanted) is null);
 
+    private bool HasUnknownDeploy(HostDifference host) => host.Found.LastDeploy is { } id && !History.Contains(id);
+
     private string? FindFileConflict()
     {
         var installed = Members.Where(host => HasData(host) && host.Found.Options.Length > 0).ToList();
@@ -159,6 +166,16 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
         if (Overwrites)
         {
             return null;
+        }
+
+        // A spare copy of the directory would undo every option and upgrade that was deployed since it was made.
+        var ahead = Hosts.Where(host => HasUnknownDeploy(host) && (host.NeedsRelease || host.Files.Any())).ToList();
+        if (ahead.Count > 0)
+        {
+            return $"this directory is outdated: another copy was deployed at {ahead[0].Found.LastDeploy}. This one "
+                + $"would replace{string.Concat(ahead.Select(host => $"\n  {host.Describe()}"))}\nUse the newest copy. "
+                + $"If that is lost, fetch what must stay from {Installation.ConfigDirectory} on a host, and add "
+                + "--overwrite";
         }
 
         var edits = string.Concat(
@@ -196,6 +213,9 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
     /// <summary>Repairs come before restarts: each member that returns lets the cluster spare another.</summary>
     private List<DeployStep> PlanChanges()
     {
+        // If wrong options have cost the quorum, no member serves until several have the right ones, so they can't take
+        // turns. Only the operator can allow that: the quorum may still exist where this machine does not reach it.
+        var repairs = AllowsDowntime && !HasQuorum;
         var starting = Members.Where(MustStart).ToList();
         var running = Members.Where(host => !IsEmpty(host)).Except(starting).ToLookup(host => host.NeedsRestart);
         var upgrades = HasQuorum && Members.Any(host => HasData(host) && host.NeedsRelease);
@@ -203,15 +223,15 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
         [
             .. Together(StepKind.Copy, running[false].Where(host => host.Files.Any())),
             .. If(upgrades && TakesBackups, StepKind.Backup),
-            .. Together(StepKind.Start, starting),
+            .. Together(repairs ? StepKind.Repair : StepKind.Start, starting),
             .. Together(StepKind.Await, running[false].Where(host => !IsReady(Cluster, host.Wanted))),
             .. InTurn(StepKind.Join, Members.Where(IsEmpty)),
             .. InTurn(StepKind.Restart, running[true].OrderBy(GetRestartOrder)),
             .. If(Secures, StepKind.Secure),
         ];
 
-        static bool MustStart(HostDifference host) =>
-            !IsEmpty(host) && (!host.Found.IsRunning || (!HasData(host) && host.NeedsRestart));
+        bool MustStart(HostDifference host) =>
+            !IsEmpty(host) && (!host.Found.IsRunning || (host.NeedsRestart && (repairs || !HasData(host))));
     }
 
     /// <summary>

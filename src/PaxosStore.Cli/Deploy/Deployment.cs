@@ -15,9 +15,19 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
     private const int SpareTimeouts = 2;
     private const int StartTimeouts = 12;
 
+    private const string NoQuorumAdvice = """
+        No quorum answers.
+          If a host or a link is down, repair it, and run this command again.
+          If options or the release are the cause, correct the directory, and run this command with --allow-downtime.
+          If a majority is lost for good, see 'Lost majority' in docs/operate/recovery.md
+        """;
+
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.25);
 
     private readonly string _sshUser = directory.ReadSshUser();
+
+    /// <summary>Gets this deploy's line in the directory's history.</summary>
+    internal string Id { get; } = $"{DateTime.UtcNow:O}";
 
     /// <summary>Gets the backup for <see cref="StepKind.Restore"/>.</summary>
     internal SnapshotFile? Backup { get; init; }
@@ -27,7 +37,8 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
 
     internal bool AllowsDowntime { get; init; }
 
-    internal RemoteHost Connect(HostSpec host) => new(_sshUser, host.Address, host.Service, context.Cancellation);
+    internal RemoteHost Connect(HostSpec host) =>
+        new(_sshUser, host.Address, host.Service, context.Cancellation) { DeployId = Id };
 
     /// <summary>Asks all members. Returns null if none answers that has a cluster.</summary>
     internal async Task<Diagnosis?> DiagnoseAsync()
@@ -44,7 +55,7 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
             StepKind.Bootstrap => BootstrapAsync(step.Hosts),
             StepKind.Restore => RestoreAsync(step.Hosts),
             StepKind.Copy => UpdateAsync(step.Hosts),
-            StepKind.Start => UpdateAndStartAsync(step.Hosts),
+            StepKind.Start or StepKind.Repair => UpdateAndStartAsync(step.Hosts),
             StepKind.Await => AwaitAsync(step.Hosts),
             StepKind.Join => JoinAsync(step.Hosts[0]),
             StepKind.Secure => SecureAsync(),
@@ -145,7 +156,7 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
 
         // Two members that have come up since the plan could each be spared, but not both.
         Task GuardAsync(HostDifference host) =>
-            hosts.Length == 1
+            hosts.Length == 1 || AllowsDowntime
                 ? RequireSpareAsync(host.Wanted)
                 : throw new CtlException($"{host.Name} has started since the plan was made");
     }
@@ -182,7 +193,8 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
             {
                 var problems = cluster?.Problems.Where(found => !found.IsSetup).Select(found => found.Message)
                     ?? ["no member of a cluster answers on its client port"];
-                throw new CtlException(string.Join("\n  ", problems.Prepend(failure)));
+                var advice = cluster is { HasQuorum: true } ? "" : $"\n{NoQuorumAdvice}";
+                throw new CtlException(string.Join("\n  ", problems.Prepend(failure)) + advice);
             }
         }
     }

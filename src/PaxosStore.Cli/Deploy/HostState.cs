@@ -29,6 +29,9 @@ internal sealed record HostState
     /// <summary>Gets whether an earlier run has changed files, and has not restarted the service.</summary>
     internal bool AwaitsRestart { get; init; }
 
+    /// <summary>Gets the ID of the last deploy that has changed the host, or null.</summary>
+    internal string? LastDeploy { get; init; }
+
     /// <summary>Gets the installed release, or null.</summary>
     internal Release? Release { get; init; }
 
@@ -56,6 +59,7 @@ internal sealed record HostState
             ["data", var data] => state with { Data = Enum.Parse<DataState>(data, ignoreCase: true) },
             ["running"] => state with { IsRunning = true },
             ["restart"] => state with { AwaitsRestart = true },
+            ["deploy", var id] => state with { LastDeploy = id },
             ["release", var digest, var name] => state with { Release = new Release(name, digest) },
             ["options", var text] => state with { Options = Decode(text) },
             ["authorities", var text] => state with { Authorities = Decode(text) },

@@ -19,10 +19,14 @@ internal sealed class RemoteHost(string user, string address, string service, Ca
 
     private static readonly string Script = Installation.ReadResource("host.sh");
 
+    /// <summary>Gets the deploy that the host records with a change. It is empty for the tls commands.</summary>
+    internal string DeployId { get; init; } = "";
+
     internal async Task<HostState> InspectAsync(HostSpec wanted) =>
         HostState.Parse(await RunAsync(["inspect", wanted.DataDirectory, .. wanted.Files.Keys]));
 
-    internal Task InstallAsync(Release release) => RunAsync(["release", release.Digest, release.Name], async input =>
+    internal Task InstallAsync(Release release) =>
+        RunAsync(["release", release.Digest, release.Name, DeployId], async input =>
         {
             await using var file = File.OpenRead(release.Path);
             await file.CopyToAsync(input, cancellation);
@@ -33,7 +37,7 @@ internal sealed class RemoteHost(string user, string address, string service, Ca
     {
         var lines = files.Select(file => $"{file.Key} {Convert.ToBase64String(file.Value)}\n");
         var bytes = Encoding.UTF8.GetBytes($"{string.Concat(lines)}.\n");
-        return RunAsync(["files", needsRestart ? "restart" : "reload"], input =>
+        return RunAsync(["files", needsRestart ? "restart" : "reload", DeployId], input =>
             input.WriteAsync(bytes, cancellation).AsTask()
         );
     }

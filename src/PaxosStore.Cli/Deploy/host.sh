@@ -9,6 +9,7 @@ config=/etc/$service
 packaged=/lib/systemd/system/$service.service
 
 # Has the release, the digest of each file as it was written, and the mark "restart" until the service uses them.
+# The file "deploy" identifies the last deploy that has changed this host.
 record=$config/.deployed
 
 fail() {
@@ -49,6 +50,7 @@ inspect() {
   shift
   ! is_running || echo running
   [ ! -e "$record/restart" ] || echo restart
+  [ ! -s "$record/deploy" ] || echo "deploy $(cat "$record/deploy")"
   [ ! -s "$record/release" ] || ! command -v paxosstore >/dev/null || echo "release $(cat "$record/release")"
   [ ! -e "$config/paxosstore.conf" ] || echo "options $(base64 -w 0 "$config/paxosstore.conf")"
   [ ! -s "$config/tls/ca.crt" ] || echo "authorities $(base64 -w 0 "$config/tls/ca.crt")"
@@ -67,7 +69,12 @@ mark_for_restart() {
   sync "$record"
 }
 
-# release DIGEST NAME, with the file on standard input
+record_deploy() {
+  echo "$1" >"$record/deploy"
+  sync "$record/deploy"
+}
+
+# release DIGEST NAME DEPLOY, with the file on standard input
 release() {
   mkdir -p /opt
   stage=$(mktemp -d /opt/paxosstore.XXXXXX)
@@ -80,6 +87,7 @@ release() {
       ;;
     *) unpack "$stage/$2" ;;
   esac
+  record_deploy "$3"
   echo "$1 $2" >"$record/release"
 }
 
@@ -101,7 +109,7 @@ unpack() {
   sync --file-system /opt/paxosstore
 }
 
-# files restart|reload, with lines "NAME BASE64" and a last line "." on standard input
+# files restart|reload DEPLOY, with lines "NAME BASE64" and a last line "." on standard input
 files() {
   id "$service" >/dev/null 2>&1 ||
     useradd --system --user-group --home-dir "/var/lib/$service" --shell /usr/sbin/nologin "$service"
@@ -129,6 +137,7 @@ files() {
   # A certificate without its key would keep the member from starting.
   [ "$name" = . ] || fail "the files have not arrived completely"
   [ "$1" = reload ] || mark_for_restart
+  [ -z "$2" ] || record_deploy "$2"
   for name in $names; do mv "$stage/$name" "$(path_of "$name")"; done
   for name in $names; do sed -i '$!d' "$record/files/$name"; done
 }

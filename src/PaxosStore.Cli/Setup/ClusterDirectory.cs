@@ -24,6 +24,7 @@ internal sealed class ClusterDirectory(string path)
     internal const string FileName = "cluster.conf";
     internal const string BootstrapName = "bootstrap";
     internal const string BackupKeyName = "backup.key";
+    internal const string HistoryName = "deploy.history";
 
     internal static readonly Option<string> Option = Symbols.Text(
         "--dir",
@@ -103,6 +104,12 @@ internal sealed class ClusterDirectory(string path)
         Durable.WriteFile(file, new HostFiles(this, hosts).FormatClientFile(isForHost: false));
         return file;
     }
+
+    /// <summary>Returns the start times of the deploys from this directory. A time identifies its deploy.</summary>
+    internal string[] ReadHistory() => File.Exists(PathOf(HistoryName)) ? File.ReadAllLines(PathOf(HistoryName)) : [];
+
+    internal void AddToHistory(string deploy) =>
+        Durable.WriteFile(PathOf(HistoryName), $"{string.Join('\n', ReadHistory().Append(deploy))}\n");
 
     /// <summary>Excludes a second deploy, which could restart another member at the same time.</summary>
     internal FileStream Lock()

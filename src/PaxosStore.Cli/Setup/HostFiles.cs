@@ -2,7 +2,9 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using PaxosStore.Cli.Snapshots;
 using PaxosStore.Cli.Tls;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Cli.Setup;
 
@@ -78,6 +80,7 @@ internal sealed partial class HostFiles(ClusterDirectory directory, List<HostSpe
 
     private (Dictionary<string, string> Texts, string[] Copies) DescribeMember(HostSpec member)
     {
+        RequireMatchingBackupKey(member);
         var texts = new Dictionary<string, string>
         {
             [Installation.ServerFileName] = FormatSection("paxosstore", member.Options),
@@ -116,6 +119,25 @@ internal sealed partial class HostFiles(ClusterDirectory directory, List<HostSpe
             ["default.token"] = ReadOptional($"{agent.Name}.default.token"),
         };
         return (texts, tls);
+    }
+
+    /// <summary>Otherwise the operator learns only at a restore that the key in the safe decrypts nothing.</summary>
+    private void RequireMatchingBackupKey(HostSpec member)
+    {
+        var file = directory.PathOf(ClusterDirectory.BackupKeyName);
+        var recipients = OptionValue.Split(member.Options.GetValueOrDefault("backup-recipients", ""));
+        if (recipients.Length == 0 || !File.Exists(file))
+        {
+            return;
+        }
+
+        if (!BackupKey.Read(file).Any(key => recipients.Contains($"{key.Recipient}")))
+        {
+            throw new CtlException(
+                $"{file} can't decrypt the backups of {member.Name}: add the file's public key to backup-recipients in "
+                    + $"{ClusterDirectory.FileName}, or rename the file if it is only for earlier backups"
+            );
+        }
     }
 
     private string ReadOptional(string name) =>

@@ -22,11 +22,15 @@ internal sealed record ListedBackup(DateTime Time, long Size, string Address, st
 /// <summary>Finds the backups in a directory or a bucket.</summary>
 internal static partial class BackupListing
 {
-    /// <summary>Returns the backups, newest first. With keys, it omits a bucket's objects that lack a MAC.</summary>
+    /// <summary>
+    /// Returns the backups, newest first. With keys, it omits a bucket's objects that lack a MAC. It also omits the
+    /// addresses in <paramref name="forged"/>.
+    /// </summary>
     internal static async Task<List<ListedBackup>> ListAsync(
         CommandContext context,
         string place,
-        IReadOnlyList<AgeIdentity> identities
+        IReadOnlyList<AgeIdentity> identities,
+        params IReadOnlyCollection<string> forged
     )
     {
         if (!BucketAddress.HasScheme(place))
@@ -40,6 +44,7 @@ internal static partial class BackupListing
 
         // The chosen address is parsed again. A key with "?endpoint=" would send the download to another server.
         found.RemoveAll(one => BucketAddress.TryParse($"{one.Address}")?.Path != one.Address.Path);
+        found.RemoveAll(one => forged.Contains($"{one.Address}"));
         var recipients = identities.Select(identity => identity.Recipient);
         if (identities.Count == 0)
         {

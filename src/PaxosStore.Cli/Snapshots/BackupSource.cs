@@ -54,7 +54,7 @@ internal static class BackupSource
     internal static async Task<SnapshotFile> OpenAsync(CommandContext context, string source)
     {
         var identities = ReadIdentities(context);
-        var file = await OpenAsync(context, await ChooseAsync(context, source, identities), identities);
+        var file = await OpenGenuineAsync(context, source, identities);
         var expectsEncryption = identities.Count > 0 || BucketAddress.HasScheme(source);
         if (expectsEncryption && !file.IsEncrypted && !context.Get(AllowPlaintext))
         {
@@ -66,6 +66,33 @@ internal static class BackupSource
         }
 
         return file;
+    }
+
+    /// <summary>
+    /// The name of an expired backup keeps its valid MAC, so anybody can store junk under it, and only a download shows
+    /// that. A search in the past skips such objects. The newest backup never expires: wrong content there means that
+    /// data is lost, and the operator must choose what to restore.
+    /// </summary>
+    private static async Task<SnapshotFile> OpenGenuineAsync(
+        CommandContext context,
+        string source,
+        IReadOnlyList<AgeIdentity> identities
+    )
+    {
+        var forged = new List<string>();
+        while (true)
+        {
+            var chosen = await ChooseAsync(context, source, identities, forged);
+            try
+            {
+                return await OpenAsync(context, chosen, identities);
+            }
+            catch (ForgedBackupException) when (context.Get(TakenBefore) is not null)
+            {
+                context.Output.Warn("warning: skipping that object, because the cluster has not stored its content");
+                forged.Add(chosen);
+            }
+        }
     }
 
     private static async Task<SnapshotFile> OpenAsync(
@@ -114,7 +141,8 @@ internal static class BackupSource
     private static async Task<string> ChooseAsync(
         CommandContext context,
         string source,
-        IReadOnlyList<AgeIdentity> identities
+        IReadOnlyList<AgeIdentity> identities,
+        List<string> forged
     )
     {
         var before = ReadLimit(context);
@@ -129,7 +157,7 @@ internal static class BackupSource
             return before is null ? source : throw new UsageException($"{TakenBefore.Name} needs a folder of backups");
         }
 
-        var all = await BackupListing.ListAsync(context, source, identities);
+        var all = await BackupListing.ListAsync(context, source, identities, forged);
         if (!isBucket && before is null)
         {
             return all is [var latest, ..]
@@ -212,7 +240,7 @@ internal static class BackupSource
         var actual = claimed with { Digest = await BackupName.ComputeDigestAsync(copy, context.Cancellation) };
         if (!actual.IsSigned(address.GetFolder(), copy.Length, identities.Select(identity => identity.Recipient)))
         {
-            throw new CtlException(
+            throw new ForgedBackupException(
                 $"no cluster with this key has stored that content as {source}: check the key, and who may write to "
                     + "the bucket. 'paxosctl snapshot list --identity' shows the other backups"
             );
@@ -242,4 +270,6 @@ internal static class BackupSource
             throw;
         }
     }
+
+    private sealed class ForgedBackupException(string message) : CtlException(message);
 }

@@ -51,7 +51,7 @@ internal static class BackupChecks
         var limit = MissedBackups * uploaders.Min(found => found.Status.Bucket.GetValueOrDefault().Interval);
         var message = newest is not null
             ? $"the newest backup in the bucket {Describe(cluster, newest)}"
-            : "the bucket has no backup of this cluster yet";
+            : "the bucket has no backup of this cluster";
         if ((age ?? uploaders.Max(found => found.Status.Process.Uptime)) <= limit)
         {
             return failures.DefaultIfEmpty(age is null ? Unknown(message, mayPass: true) : Ok(message));

@@ -24,6 +24,9 @@ internal sealed partial class BackupUploader(
 
     private (ulong Incarnation, TimeSpan At) _firstSeen;
     private TakenBackup? _uploaded;
+
+    // The address of _uploaded, or null once that object has left the bucket.
+    private BucketAddress? _uploadedTo;
     private bool _mayDelete = true;
 
     /// <summary>Runs until the member stops, and then throws <see cref="OperationCanceledException"/>.</summary>
@@ -85,15 +88,25 @@ internal sealed partial class BackupUploader(
             .FirstOrDefault();
 
         // If the bucket's clock is behind, only the member's own one shows that its upload is recent.
+        BucketAddress? deleted = null;
         if (_uploaded is { } own && own.Incarnation == incarnation && !(newest.At > own.StartedAt))
         {
-            newest = (own.StartedAt, own.File.Revision);
+            if (backups.Exists(backup => backup.Address == _uploadedTo))
+            {
+                newest = (own.StartedAt, own.File.Revision);
+            }
+            else
+            {
+                (deleted, _uploadedTo) = (_uploadedTo, null);
+            }
         }
 
-        if (newest.At is { } at)
-        {
-            context.Facts.Update(facts => facts with { LastUpload = (at, newest.Revision, $"{folder}") });
-        }
+        context.Facts.Update(facts =>
+            facts with
+            {
+                LastUpload = newest.At is { } at ? (at, newest.Revision, $"{folder}") : null,
+            }
+        );
 
         var members = context.Newest.Members.Select(member => member.Id.Value);
         var delay = BucketSchedule.GetDelay(context.Self.Value, context.Facts.Value.Leader, members, settings.Interval);
@@ -101,10 +114,20 @@ internal sealed partial class BackupUploader(
         // Only its own upload answers a request: a peer's backup that began earlier may seem later by its clock.
         var requestedAt = context.Facts.Value.BackupRequestedAt;
         var isRequested = context.Facts.Value.IsBackupRequestedAfter(_uploaded?.StartedAt);
+
+        // The pause after a failure keeps a bucket that loses every object from getting one upload after the other.
+        if (deleted is { } address && !isRequested)
+        {
+            throw new IOException(
+                $"the newest one has left the bucket; check its lifecycle rules, and who may delete: {address}"
+            );
+        }
+
         var dueAt = (newest.At + settings.Interval) ?? _firstSeen.At;
         if (!isRequested && dueAt + delay - context.Elapsed is { Ticks: > 0 } remaining)
         {
-            return remaining;
+            // Without a look in between, doctor would report a deleted backup for the rest of the interval.
+            return remaining < settings.RetryDelay ? remaining : settings.RetryDelay;
         }
 
         // Retries must not displace the local backups, which are the only ones while uploads fail.
@@ -112,7 +135,7 @@ internal sealed partial class BackupUploader(
         var taken = await scheduler.GetAsync(
             known =>
                 known.Incarnation == incarnation
-                && known != _uploaded
+                && (known != _uploaded || _uploadedTo is null)
                 && !(requestedAt > known.StartedAt)
                 && (now - known.File.Time).Duration() < maxAge,
             stopping
@@ -148,7 +171,7 @@ internal sealed partial class BackupUploader(
         var name = new BackupName(time, revision, await BackupName.ComputeDigestAsync(file, stopping));
         var address = name.Sign(folder, file.Length, settings.Recipients);
         await bucket.UploadAsync(address, file, stopping);
-        _uploaded = taken;
+        (_uploaded, _uploadedTo) = (taken, address);
         context.Facts.Update(facts =>
             facts with
             {

@@ -76,12 +76,33 @@ public sealed class BucketTests : IDisposable
         await cluster.RunAsync(async () =>
         {
             await WaitForUploadsAsync(cluster, 1);
-            foreach (var key in await _s3.ListAsync("prod"))
-            {
-                (await _s3.CallAsync($"/{key}", "-X", "DELETE")).EnsureSuccess();
-            }
+            await EmptyBucketAsync();
 
             cluster.Members[await cluster.LeaderAsync(Timeout)].Kill();
+
+            await Poll.UntilAsync("a new upload", async () => (await _s3.ListAsync("prod")).Length > 0, Timeout);
+        });
+    }
+
+    [SkippableFact]
+    public async Task A_deleted_upload_is_reported_and_replaced()
+    {
+        RequirePrograms();
+        await _s3.StartAsync();
+        await using var cluster = await StartAsync(1, _s3.Url, "--backup-interval=3s");
+        await cluster.RunAsync(async () =>
+        {
+            await Poll.UntilAsync(
+                "doctor misses the backup",
+                async () =>
+                {
+                    await EmptyBucketAsync();
+                    var doctor = await CtlAsync("admin", "doctor", "--endpoints", cluster.Members[0].ClientUrl);
+                    return doctor.Output.Contains("the newest one has left the bucket", StringComparison.Ordinal)
+                        && doctor.Output.Contains("the bucket has no backup", StringComparison.Ordinal);
+                },
+                Timeout
+            );
 
             await Poll.UntilAsync("a new upload", async () => (await _s3.ListAsync("prod")).Length > 0, Timeout);
         });
@@ -131,6 +152,18 @@ public sealed class BucketTests : IDisposable
 
             (await _s3.CallAsync($"/{second}", "-T", replayed)).EnsureSuccess();
             await AssertRefusedAsync("has stored that content", "admin", $"s3://backups/{second}?endpoint={_s3.Url}");
+
+            // A search in the past goes on behind an object that has only the name and the size of a backup.
+            var newest = (await _s3.ListAsync("prod")).Except(forged).Max(StringComparer.Ordinal);
+            var junk = Path.Combine(_folder, "junk");
+            (await _s3.CallAsync($"/{newest}", "-o", junk)).EnsureSuccess();
+            await File.WriteAllBytesAsync(junk, new byte[new FileInfo(junk).Length]);
+            (await _s3.CallAsync($"/{newest}", "-T", junk)).EnsureSuccess();
+            await AssertRefusedAsync("has stored that content", "admin", Bucket);
+            var limit = $"--taken-before={DateTime.UtcNow.AddMinutes(1):s}Z";
+            status = await CtlAsync("admin", "snapshot", "status", Bucket, "--identity", Key, limit, "-w", "json");
+            Assert.Equal(1, JsonElement.Parse(status.EnsureSuccess()).GetProperty("users").GetInt32());
+            Assert.Contains("skipping that object", status.Error, StringComparison.Ordinal);
 
             // An object with the name of a folder does not stand in for that folder's backups.
             (await _s3.CallAsync("/other", "-T", replayed)).EnsureSuccess();
@@ -275,6 +308,14 @@ public sealed class BucketTests : IDisposable
             async () => (await _s3.ListAsync("prod")).DistinctBy(Path.GetDirectoryName).Count() == 2,
             Timeout
         );
+    }
+
+    private async Task EmptyBucketAsync()
+    {
+        foreach (var key in await _s3.ListAsync("prod"))
+        {
+            (await _s3.CallAsync($"/{key}", "-X", "DELETE")).EnsureSuccess();
+        }
     }
 
     private async Task DenyDeletesAsync()

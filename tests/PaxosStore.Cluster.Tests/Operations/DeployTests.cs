@@ -79,6 +79,7 @@ public sealed class DeployTests
             Assert.Equal(started, await patroni.ReadStartTimeAsync());
 
             await LoseAllHostsAsync(runner);
+            await LoseQuorumAsync(runner);
         });
 
         Assert.Empty(unused.Intersect(Procedures));
@@ -146,6 +147,7 @@ public sealed class DeployTests
     {
         await RecordRestartsAsync(runner);
         await OnAllAsync(runner, "touch /opt/paxosstore/old-release");
+        await runner.ShellAsync("mkdir spare; cp -r cluster.conf deploy.history paxosstore.env tls *.tar.gz spare");
         await runner.ShellAsync("mv paxosstore-{test,next}.tar.gz; gzip </dev/null >>paxosstore-next.tar.gz");
 
         var output = await runner.FollowAsync("upgrade", prelude: Killer);
@@ -153,6 +155,7 @@ public sealed class DeployTests
         Assert.Contains("is in s3://backups/production/", output, StringComparison.Ordinal);
         await OnAllAsync(runner, "[ ! -e /opt/paxosstore/old-release ]");
         Assert.Equal("down up down up down up", await TakeRestartsAsync(runner, Hosts));
+        await runner.AssertFailsAsync("paxosctl deploy --yes --dir spare", "this directory is outdated");
     }
 
     private static async Task LoseOneHostAsync(DocumentRunner runner)
@@ -160,23 +163,26 @@ public sealed class DeployTests
         await runner.ShellAsync("echo A=1 >>/etc/paxosstore/paxosstore.env", N2);
         await runner.AssertFailsAsync("paxosctl deploy --yes", "changed on their hosts:\n  n2: paxosstore.env");
 
-        await runner.ShellAsync($"destroy {N2}; echo 'paxosstore.backup-keep = 47' >>cluster.conf");
-        await runner.AssertFailsAsync("paxosctl deploy n1 n3 --yes --timeout 1", "the cluster can't spare");
+        await runner.ShellAsync($"destroy {N2}; echo 'paxosstore.backup-keep = 48' >>cluster.conf");
+        await AssertFailsAfterKillsAsync(runner, "paxosctl deploy n1 n3 --yes --timeout 1", "the cluster can't spare");
 
         // The new certificate of n3 can't reach it, and the quorum needs n3.
         await runner.ShellAsync("systemctl stop ssh", N3);
         await runner.ShellAsync("cp -r tls before-revocation");
         await runner.AssertFailsAsync("paxosctl tls revoke n3", "n3: its old certificate is not revoked yet");
         await runner.ShellAsync($"paxosctl put kept 1; boot {N2}");
-        await runner.AssertFailsAsync("paxosctl deploy --yes", "run 'paxosctl deploy n1 n2'");
+        await AssertFailsAfterKillsAsync(runner, "paxosctl deploy --yes", "run 'paxosctl deploy n1 n2'");
         Assert.Empty(await TakeRestartsAsync(runner, N1, N3));
 
-        await runner.ShellAsync("systemctl start ssh", N3);
+        // n2 returns first. It may start twice, if a run is killed before it has its place.
         await RecordRestartsAsync(runner);
+        await runner.ShellAsync($"{Killer}\npaxosctl deploy n1 n2 --yes");
+        Assert.Matches("^up( down up)+$", await TakeRestartsAsync(runner, Hosts));
+
+        await runner.ShellAsync("systemctl start ssh", N3);
         await runner.FollowAsync("change-option", prelude: Killer);
 
-        // n2 returns first. It may start twice, if a run is killed before it has its place.
-        Assert.Matches("^up( down up){2,}$", await TakeRestartsAsync(runner, Hosts));
+        Assert.Equal("down up", await TakeRestartsAsync(runner, Hosts));
         await OnAllAsync(runner, "grep 'backup-keep = \"48\"' /etc/paxosstore/paxosstore.conf");
         await AssertLockedOutAsync(runner, "before-revocation/n3");
         await runner.ShellAsync("until paxosctl deploy --dry-run | grep -x 'nothing differs'; do :; done");
@@ -190,11 +196,41 @@ public sealed class DeployTests
         await runner.AssertFailsAsync("paxosctl deploy --yes", "a cluster is bootstrapped only once");
 
         // Only the key and the release outlive the site.
-        await runner.ShellAsync("rm -r tls cluster.conf paxosctl.conf paxosstore.env");
+        await runner.ShellAsync("rm -r tls cluster.conf deploy.history paxosctl.conf paxosstore.env");
         await runner.ShellAsync(runner.TextOf("install").Split("paxosctl deploy")[0]);
         await runner.FollowAsync("bucket-restore");
 
         Assert.Equal("1", await runner.ShellAsync("paxosctl get kept"));
+    }
+
+    /// <summary>All members listen on a wrong port, so the repair of a single one brings no quorum.</summary>
+    private static async Task LoseQuorumAsync(DocumentRunner runner)
+    {
+        await OnAllAsync(
+            runner,
+            """
+            sed -i '/listen-peer-urls/s/:2380/:2390/' /etc/paxosstore/paxosstore.conf
+            systemctl restart paxosstore
+            """
+        );
+        await runner.AssertFailsAsync("paxosctl deploy --yes --overwrite --timeout 1", "No quorum answers");
+
+        await runner.ShellAsync("paxosctl deploy --yes --overwrite --allow-downtime");
+
+        Assert.Equal("1", await runner.ShellAsync("paxosctl get kept"));
+    }
+
+    /// <summary>Such a run mostly waits for its timeouts, so <see cref="Killer"/> would repeat it for long.</summary>
+    private static async Task AssertFailsAfterKillsAsync(DocumentRunner runner, string command, string message)
+    {
+        await runner.ShellAsync(
+            $"""
+            for ms in $((20 + RANDOM % 300)) $((300 + RANDOM % 3000)); do
+              if timeout --foreground --signal KILL "$ms"e-3 {command}; then false; fi
+            done
+            """
+        );
+        await runner.AssertFailsAsync(command, message);
     }
 
     /// <summary>Lets systemd note when a member begins to stop, and when it is ready again.</summary>

@@ -9,7 +9,7 @@ pod=${CHART_POD:-}
 ordinal=${pod##*-}
 record=$CHART_NAME-founded
 secret=${PAXOSCTL_PASSWORD_FILE:-}
-applied=$volume/root-password
+applied=$volume/root-password.encrypted
 
 peer_url() { echo "https://$CHART_NAME-$1.$CHART_DOMAIN:2380"; }
 
@@ -69,16 +69,23 @@ enable_auth() {
   { paxosctl user add root || paxosctl user passwd root; } && paxosctl user grant-role root root && paxosctl auth enable
 }
 
+# crypt -e|-d
+# A snapshot of the volume must not reveal root's password, so the key comes from the Secret of the peer port.
+crypt() { openssl enc "$1" -aes-256-cbc -iter 1 -pass file:<(sha256sum </run/paxosstore/peer-tls/tls.key); }
+
 # Only the old password can set a new one, and a rotation removes it from the Secret. So the volume keeps the last one
 # that has worked. A pod that still sees the old Secret finds no difference, and so never changes the password back.
 apply_secret() {
-  local wanted
+  local wanted last
   wanted=$(<"$secret") || return
-  [[ ! -e $applied || $(<$applied) != "$wanted" ]] || return 0
+
+  # The file is missing on a new volume, and unreadable after a renewal of the peers' key. It is then written anew.
+  { last=$(crypt -d <$applied); } 2>/dev/null || last=
+  [ "$last" != "$wanted" ] || return 0
   if ! PAXOSCTL_PASSWORD=$wanted paxosctl user list >/dev/null; then
-    [ -e $applied ] && PAXOSCTL_PASSWORD_FILE=$applied PAXOSCTL_NEW_PASSWORD=$wanted paxosctl user passwd root || return
+    [ -n "$last" ] && PAXOSCTL_PASSWORD=$last PAXOSCTL_NEW_PASSWORD=$wanted paxosctl user passwd root || return
   fi
-  (umask 077 && printf %s "$wanted" >$applied.part) && sync $applied.part && mv $applied.part $applied
+  (umask 077 && printf %s "$wanted" | crypt -e >$applied.part) && sync $applied.part && mv $applied.part $applied
 }
 
 follow_secret() {

@@ -8,8 +8,8 @@
 {{- if and .Values.tls.clientCertAuth (not (and .Values.tls.enabled .Values.tls.secretName)) }}
 {{- fail "tls.clientCertAuth needs a CA that can issue certificates: set tls.enabled and tls.secretName." }}
 {{- end }}
-{{- if and .Values.backups.bucket (not (and .Values.backups.enabled .Values.backups.recipients)) }}
-{{- fail "backups.bucket needs backups.enabled, and a key from 'paxosctl snapshot keygen' in backups.recipients." }}
+{{- if and .Values.backups.bucket (not (and .Values.backups.enabled .Values.backups.recipientsSecret)) }}
+{{- fail "backups.bucket needs backups.enabled, and backups.recipientsSecret: see docs/operate/containers.md." }}
 {{- end }}
 {{- $selector := include "paxosstore.selector" . | fromYaml }}
 apiVersion: apps/v1
@@ -58,6 +58,12 @@ spec:
                 configMapKeyRef: { name: {{ $name }}, key: waitForBackup }
             - name: PAXOSCTL_ENDPOINTS
               value: {{ $client }}://$(CHART_POD).$(CHART_DOMAIN):2379
+            {{- if and .Values.backups.enabled .Values.backups.recipientsSecret }}
+            # Whoever knows a recipient can forge a backup, and everybody who may list pods sees their arguments.
+            - name: PAXOSSTORE_BACKUP_RECIPIENTS
+              valueFrom:
+                secretKeyRef: { name: {{ .Values.backups.recipientsSecret | quote }}, key: recipients }
+            {{- end }}
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
@@ -95,9 +101,6 @@ spec:
             - --backup-dir=/var/backups/paxosstore
             - --backup-interval={{ .Values.backups.interval }}
             - --backup-keep={{ int .Values.backups.keep }}
-            {{- with .Values.backups.recipients }}
-            - --backup-recipients={{ join "," . }}
-            {{- end }}
             {{- with .Values.backups.bucket }}
             - {{ print "--backup-bucket=" . | quote }}
             {{- end }}
