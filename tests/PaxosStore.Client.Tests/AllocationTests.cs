@@ -16,9 +16,9 @@ namespace PaxosStore.Client.Tests;
 [Collection(nameof(ExclusiveCollection))]
 public sealed class AllocationTests(ITestOutputHelper output)
 {
-    // Each budget lies a fifth above its measurement.
+    // Each budget lies about a fifth above its measurement.
     private const int PutBudget = 67_000;
-    private const int LinearizableReadBudget = 40_000;
+    private const int LinearizableReadBudget = 29_000;
     private const int SerializableReadBudget = 14_900;
     private const int WatchEventBudget = 1_630;
 

@@ -65,7 +65,8 @@ public sealed class PeerHandshakeTests : IDisposable
 
         await using var stream = new SslStream(caller.GetStream());
         using var certificate = _other.Issue("peer").Load();
-        await Assert.ThrowsAnyAsync<Exception>(async () =>
+        var preface = new byte["PaxosStore/G".Length];
+        var hangUp = await Record.ExceptionAsync(async () =>
         {
             await stream.AuthenticateAsServerAsync(
                 new SslServerAuthenticationOptions
@@ -75,11 +76,11 @@ public sealed class PeerHandshakeTests : IDisposable
                 },
                 timeout
             );
-            if (await stream.ReadAsync(new byte[1], timeout) == 0)
-            {
-                throw new IOException("hung up");
-            }
+            await stream.ReadExactlyAsync(preface, timeout);
         });
+
+        // Only a greeting, which fencing needs, may go to a peer whose certificate is not trusted.
+        Assert.True(hangUp is not null || "PaxosStore/G"u8.SequenceEqual(preface));
     }
 
     private MemberSettings Settings()
