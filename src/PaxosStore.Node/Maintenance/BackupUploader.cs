@@ -98,7 +98,8 @@ internal sealed partial class BackupUploader(
             }
             else
             {
-                (deleted, _uploadedTo) = (_uploadedTo, null);
+                deleted = _uploadedTo;
+                _uploadedTo = null;
             }
         }
 
@@ -172,7 +173,8 @@ internal sealed partial class BackupUploader(
         var name = new BackupName(time, revision, await BackupName.ComputeDigestAsync(file, stopping));
         var address = name.Sign(folder, file.Length, settings.Recipients);
         await bucket.UploadAsync(address, file, stopping);
-        (_uploaded, _uploadedTo) = (taken, address);
+        _uploaded = taken;
+        _uploadedTo = address;
         context.Facts.Update(facts =>
             facts with
             {
