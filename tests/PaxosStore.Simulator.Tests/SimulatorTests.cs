@@ -53,6 +53,9 @@ public class SimulatorTests
     }
 
     [Fact]
+    public void An_old_image_that_rereads_its_own_votes_casts_none() => Assert.False(Runner.Run(881_142_027).Failed);
+
+    [Fact]
     public void Clusters_serve_and_elect_while_disks_and_links_stay_slow()
     {
         var batch = new Batch(SlowPlans.First, 60, 2);

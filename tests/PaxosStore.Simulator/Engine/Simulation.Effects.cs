@@ -11,9 +11,10 @@ internal sealed partial class Simulation
     private readonly Dictionary<Ballot, long> _ballotSeenAt = [];
     private readonly Dictionary<(MemberId From, MemberId To), Ballot> _earlierPromises = [];
 
-    public void Perform(SimMember node, Role role, RoleOutput ready)
+    public void Perform(SimMember node, Role role, RoleOutput ready, bool answersFetch = false)
     {
-        if (node.HasOldImage)
+        // A fetch casts no vote. It only repeats the votes that the image already holds to the node's own learner.
+        if (node.HasOldImage && !answersFetch)
         {
             Directories.CheckOldImage(node, ready);
         }

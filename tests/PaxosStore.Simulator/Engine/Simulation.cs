@@ -377,7 +377,7 @@ internal sealed partial class Simulation : IRun
                 _checker.OnChangeTaken(node.Index, change.Next);
             }
 
-            Perform(node, role, output);
+            Perform(node, role, output, answersFetch: message is Fetch);
         }
     }
 
