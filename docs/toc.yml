@@ -62,6 +62,7 @@
     - { name: Consul API, href: reference/consul.md }
     - { name: ZooKeeper API, href: reference/zookeeper.md }
     - { name: Compatibility, href: reference/compatibility.md }
+    - { name: What stays compatible, href: reference/stability.md }
     - { name: Changelog, href: ../CHANGELOG.md }
     - { name: Security, href: ../SECURITY.md }
 - name: Design

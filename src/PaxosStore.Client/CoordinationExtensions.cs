@@ -50,6 +50,10 @@ public static class CoordinationExtensions
     /// short the timeout is, and returns null only if the store confirms another holder. That last try may take the
     /// client's <c>AttemptTimeout</c>, to fail over from a member that hangs, plus two seconds.
     /// </summary>
+    /// <remarks>
+    /// The call leaves the queue before its last try. If the store needs more than two seconds for that, the try takes
+    /// the call's own key for a holder, and may return null although the lock is free.
+    /// </remarks>
     /// <exception cref="PaxosStoreException"><see cref="StoreError.Unavailable"/> in an outage.</exception>
     public static async Task<StoreLock?> TryLockAsync(
         this IPaxosStoreClient store,

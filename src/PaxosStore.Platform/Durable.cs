@@ -11,8 +11,11 @@ namespace PaxosStore.Platform;
 public static partial class Durable
 {
     private const int ReadOnly = 0;
+    private const int NotPermitted = 1;
+    private const int AccessDenied = 13;
+    private const int InvalidArgument = 22;
+    private const int ReadOnlyFileSystem = 30;
     private const int MacFullSync = 51;
-    private const int MacInvalidArgument = 22;
     private const int MacWrongDevice = 25;
     private const int MacNotSupported = 45;
     private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -141,6 +144,13 @@ public static partial class Durable
         }
     }
 
+    /// <summary>
+    /// Returns whether <see cref="FlushDirectory"/> has failed only because this user or this file system is not able
+    /// to flush that directory. Any other error is a failure of the disk.
+    /// </summary>
+    public static bool IsRefusal(IOException error) =>
+        error.HResult is NotPermitted or AccessDenied or InvalidArgument or ReadOnlyFileSystem;
+
     private static void Sync(SafeFileHandle handle, string path)
     {
         // On macOS, only F_FULLFSYNC flushes the drive's cache. Some file systems do not offer it.
@@ -151,7 +161,7 @@ public static partial class Durable
                 return;
             }
 
-            if (Marshal.GetLastPInvokeError() is not (MacNotSupported or MacInvalidArgument or MacWrongDevice))
+            if (Marshal.GetLastPInvokeError() is not (MacNotSupported or InvalidArgument or MacWrongDevice))
             {
                 throw CreateError("flush", path);
             }
@@ -164,7 +174,10 @@ public static partial class Durable
     }
 
     private static IOException CreateError(string what, string path) =>
-        new($"can't {what} {path} ({Marshal.GetLastPInvokeErrorMessage()}): nothing written there can be relied on");
+        new(
+            $"can't {what} {path} ({Marshal.GetLastPInvokeErrorMessage()}): nothing written there can be relied on",
+            Marshal.GetLastPInvokeError()
+        );
 
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
     private static partial int FSync(SafeFileHandle descriptor);

@@ -102,4 +102,13 @@ public sealed class DataDirectoryTests : IDisposable
         );
         Assert.Contains(file, refused.Message, StringComparison.Ordinal);
     }
+
+    [SkippableFact]
+    public void A_file_system_without_fsync_is_told_from_a_failure()
+    {
+        Skip.IfNot(OperatingSystem.IsLinux(), "The test needs /proc.");
+
+        Assert.True(Durable.IsRefusal(Assert.Throws<IOException>(() => Durable.FlushDirectory("/proc"))));
+        Assert.False(Durable.IsRefusal(Assert.Throws<IOException>(() => Durable.FlushDirectory("/proc/missing"))));
+    }
 }

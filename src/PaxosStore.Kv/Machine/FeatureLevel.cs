@@ -1,8 +1,8 @@
 namespace PaxosStore.Kv.Machine;
 
 /// <summary>
-/// The feature levels of the replicated state. After a release, a new command, a new stored format or a changed effect
-/// of a command gets a new level, and a cluster uses it only after all voters understand it.
+/// The feature levels of the replicated state. Level 1 is frozen. A new command, a new stored format or a changed
+/// effect of a command gets a new level, and a cluster uses it only after all voters understand it.
 /// </summary>
 public static class FeatureLevel
 {

@@ -106,7 +106,7 @@ internal sealed class DataDirectory : IDisposable
         {
             Durable.FlushDirectory(System.IO.Path.GetFullPath(PathOf("..")));
         }
-        catch (IOException)
+        catch (IOException e) when (Durable.IsRefusal(e))
         {
             // This user may not be allowed to read the parent, which must not prevent a start. The fsync above only
             // covers a member that was killed between creating the data directory and flushing the parent. Under an

@@ -1,4 +1,6 @@
 using System.IO.Compression;
+using PaxosStore.Formats.Age;
+using PaxosStore.Formats.S3;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
@@ -7,7 +9,7 @@ namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>
 /// Every version reads its own backups, and the data directories and backups in <c>Fixtures/</c>. Never replace the
-/// fixture of a released level.
+/// fixture of a frozen level.
 /// </summary>
 [Trait("Suite", "Long")]
 public sealed class StoredFormatTests
@@ -15,10 +17,11 @@ public sealed class StoredFormatTests
     // Large enough for the value files.
     private static readonly string Value = new('v', 1_000);
     private static readonly string[] Places = ["snapshot", "journal"];
+    private static readonly BucketAddress BucketFolder = new("backups", "cluster", Endpoint: null, Region: null);
     private static readonly string Fixtures = Path.Combine(Repository.Root, "tests/PaxosStore.Cluster.Tests/Fixtures");
 
     [Fact]
-    public async Task The_directory_and_the_backup_of_every_level_hold_the_data_of_all_apis()
+    public async Task The_directory_and_the_backups_of_every_level_hold_the_data_of_all_apis()
     {
         var latest = Path.Combine(Fixtures, $"level-{FeatureLevel.Latest}.zip");
         if (!File.Exists(latest))
@@ -29,7 +32,8 @@ public sealed class StoredFormatTests
 
         foreach (var archive in Directory.GetFiles(Fixtures))
         {
-            await AllApisCluster.RunAsync(1, [], async member =>
+            // The fixture grows older than the default retention.
+            await AllApisCluster.RunAsync(1, ["--history-retention=876000h"], async member =>
             {
                 var fixture = Path.Combine(member.Cluster.Directory, "fixture");
                 await ZipFile.ExtractToDirectoryAsync(archive, fixture);
@@ -37,19 +41,15 @@ public sealed class StoredFormatTests
                 Directory.Move(Path.Combine(fixture, "data"), member.Process.DataDirectory);
                 await AssertDataAsync(member, hasLeases: true);
                 Assert.Contains("snapshot loaded", member.Process.LogSinceStart, StringComparison.Ordinal);
+                var history = await PaxosctlAsync("--endpoints", member.Process.ClientUrl, "history", "changed");
+                Assert.Contains("compacted value", history, StringComparison.Ordinal);
 
-                Wipe(member);
-                var backup = Path.Combine(fixture, "backup.snapshot");
-                await PaxosctlAsync(
-                    "offline",
-                    "restore",
-                    "--replace",
-                    "--allow-open-access",
-                    backup,
-                    "--data-dir",
-                    member.Process.DataDirectory
-                );
-                await AssertDataAsync(member, hasLeases: false);
+                await AssertRestoresAsync(member, Path.Combine(fixture, "backup.snapshot"));
+
+                var encrypted = Assert.Single(Directory.GetFiles(fixture, "*.age"));
+                var keyFile = Path.Combine(fixture, "backup.key");
+                await AssertSignedAsync(encrypted, keyFile);
+                await AssertRestoresAsync(member, encrypted, "--identity", keyFile);
             });
         }
     }
@@ -67,19 +67,10 @@ public sealed class StoredFormatTests
             int Written() => member.Process.LogSinceStart.AsSpan().Count("backup written");
             var before = Written();
             await Poll.UntilAsync("new backups exist", () => Written() >= before + 2);
-            Wipe(member);
+            member.Process.Kill();
 
             var newest = backups.GetFiles("*.snapshot").Max(file => file.FullName)!;
-            await PaxosctlAsync(
-                "offline",
-                "restore",
-                "--replace",
-                "--allow-open-access",
-                newest,
-                "--data-dir",
-                member.Process.DataDirectory
-            );
-            await AssertDataAsync(member, hasLeases: false);
+            await AssertRestoresAsync(member, newest);
 
             // The restored member rotates its own backups, and leaves those of its predecessor.
             await Poll.UntilAsync("backups rotate", () => Written() >= 3);
@@ -90,14 +81,52 @@ public sealed class StoredFormatTests
 
     private static async Task RecordAsync(AllApisCluster member, string archive)
     {
+        // A compaction moves the first value to a history file.
+        string[] endpoint = ["--endpoints", member.Process.ClientUrl];
+        await PaxosctlAsync([.. endpoint, "put", "changed", "compacted value"]);
+        await PaxosctlAsync([.. endpoint, "put", "changed", "current value"]);
+        var revision = (await member.Grpc.Maintenance.StatusAsync(new())).Header.Revision;
+        await member.Grpc.Kv.CompactAsync(new() { Revision = revision });
+
         await WriteDataAsync(member);
         var fixture = Directory.CreateDirectory(Path.Combine(member.Cluster.Directory, "fixture")).FullName;
         var backup = Path.Combine(fixture, "backup.snapshot");
-        await PaxosctlAsync("--endpoints", member.Process.ClientUrl, "snapshot", "save", backup);
+        await PaxosctlAsync([.. endpoint, "snapshot", "save", backup]);
+        await WriteEncryptedAsync(backup, revision, fixture);
         await member.Process.StopAsync(AllApisCluster.Timeout);
         Directory.Move(member.Process.DataDirectory, Path.Combine(fixture, "data"));
         Directory.CreateDirectory(Fixtures);
         await ZipFile.CreateFromDirectoryAsync(fixture, archive);
+    }
+
+    /// <summary>Writes a new key, and the backup with the content and the name that it would have in a bucket.</summary>
+    private static async Task WriteEncryptedAsync(string backup, long revision, string directory)
+    {
+        var key = AgeIdentity.Generate();
+        await File.WriteAllTextAsync(Path.Combine(directory, "backup.key"), key.FormatFile());
+        var pieces = new AgeWriter([key.Recipient]).Encrypt([await File.ReadAllBytesAsync(backup)]);
+        byte[] encrypted = [.. pieces.SelectMany(piece => piece.ToArray())];
+        var digest = await BackupName.ComputeDigestAsync(new MemoryStream(encrypted), default);
+        var name = new BackupName(DateTimeOffset.UtcNow, revision, digest);
+        var address = name.Sign(BucketFolder, encrypted.Length, [key.Recipient]);
+        await File.WriteAllBytesAsync(Path.Combine(directory, address.Name), encrypted);
+    }
+
+    private static async Task AssertSignedAsync(string encrypted, string keyFile)
+    {
+        var key = Assert.Single(AgeIdentity.ParseFile(await File.ReadAllTextAsync(keyFile)));
+        var name = Assert.NotNull(BackupName.TryParse(Path.GetFileName(encrypted)));
+        await using var content = File.OpenRead(encrypted);
+        Assert.Equal(name.Digest, await BackupName.ComputeDigestAsync(content, default));
+        Assert.True(name.IsSigned(BucketFolder, content.Length, [key.Recipient]));
+    }
+
+    private static async Task AssertRestoresAsync(AllApisCluster member, params string[] source)
+    {
+        Wipe(member);
+        string[] options = ["--replace", "--allow-open-access", "--data-dir", member.Process.DataDirectory];
+        await PaxosctlAsync(["offline", "restore", .. source, .. options]);
+        await AssertDataAsync(member, hasLeases: false);
     }
 
     private static void Wipe(AllApisCluster member)
@@ -162,9 +191,6 @@ public sealed class StoredFormatTests
         }
     }
 
-    private static async Task PaxosctlAsync(params string[] arguments)
-    {
-        var result = await Programs.RunAsync(Target.ControlProgram(), arguments);
-        Assert.True(result.ExitCode == 0, result.ToString());
-    }
+    private static async Task<string> PaxosctlAsync(params string[] arguments) =>
+        (await Programs.RunAsync(Target.ControlProgram(), arguments)).EnsureSuccess();
 }

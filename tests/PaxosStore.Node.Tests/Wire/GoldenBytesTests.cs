@@ -190,6 +190,14 @@ public sealed class GoldenBytesTests : TestKit
     }
 
     [Fact]
+    public void Every_type_of_peer_message_has_a_sample()
+    {
+        var sampled = Samples.All.Select(s => s.Message).OfType<PeerMessage>().Select(m => WireCodec.ToWire(m).BodyCase);
+
+        Assert.Equal([WirePeerMessage.BodyOneofCase.None], Enum.GetValues<WirePeerMessage.BodyOneofCase>().Except(sampled));
+    }
+
+    [Fact]
     public void A_greeting_matches_its_golden_bytes()
     {
         const string Bytes =
