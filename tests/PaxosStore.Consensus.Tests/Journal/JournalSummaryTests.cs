@@ -86,6 +86,30 @@ public class JournalSummaryTests
         Assert.Equal(gap - 1, summary.ReadValues(Slot.Zero, Slot.End, Source(writes)).Count());
     }
 
+    /// <summary>Otherwise a rescue would take a member list for chosen that a new leader may have replaced.</summary>
+    [Theory]
+    [InlineData(1, new long[] { 1, 2 })]
+    [InlineData(2, new long[] { 1 })]
+    public void A_membership_change_is_dropped_with_its_unproven_vote(int laterRound, long[] changedSlots)
+    {
+        var writes = Number([
+            [VoteForChange(1), Chosen(1), VoteForChange(2)],
+            [new PromiseRecord(new Ballot(laterRound, Self))],
+            [Vote(3, laterRound), Chosen(3)],
+        ]);
+        writes.RemoveAt(1);
+
+        var summary = JournalSummary.From(writes);
+
+        Assert.Equal(changedSlots, summary.Changes.Select(change => change.Slot.Number));
+
+        static AcceptRecord VoteForChange(long slot)
+        {
+            var vote = Vote(slot, round: 1);
+            return vote with { Value = vote.Value with { Next = new Configuration(slot, Three.Alpha, Three.Members) } };
+        }
+    }
+
     [Fact]
     public void A_watermark_after_a_missing_write_proves_only_learned_values()
     {
