@@ -55,7 +55,7 @@ public static class ApiHosting
         Func<IServiceProvider, IAuditSink> createSink
     ) => services.AddSingleton(createSink).AddHostedService<AuditWriter>();
 
-    /// <summary>Maps the HTTP endpoints of the enabled APIs. This creates the store.</summary>
+    /// <summary>Maps the HTTP endpoints of the enabled APIs. They need the store, so start it first.</summary>
     public static void MapApis(this WebApplication app)
     {
         var options = app.Services.GetRequiredService<ApiOptions>();

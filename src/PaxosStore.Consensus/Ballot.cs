@@ -67,6 +67,9 @@ public readonly record struct Slot(long Number) : IComparable<Slot>
     /// <summary>The slot after this one.</summary>
     public Slot Next => new(Number + 1);
 
+    /// <summary>The slot before this one.</summary>
+    public Slot Previous => new(Number - 1);
+
     /// <inheritdoc/>
     public int CompareTo(Slot other) => Number.CompareTo(other.Number);
 
@@ -90,6 +93,9 @@ public readonly record struct Slot(long Number) : IComparable<Slot>
 
     /// <summary>Returns the slot <paramref name="n"/> positions later.</summary>
     public static Slot operator +(Slot a, long n) => new(a.Number + n);
+
+    /// <summary>Returns the slot <paramref name="n"/> positions earlier.</summary>
+    public static Slot operator -(Slot a, long n) => new(a.Number - n);
 
     /// <summary>The distance between two slots.</summary>
     public static long operator -(Slot a, Slot b) => a.Number - b.Number;

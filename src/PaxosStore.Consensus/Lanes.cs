@@ -8,18 +8,21 @@ namespace PaxosStore.Consensus;
 public static class Lanes
 {
     /// <summary>Returns whether a message travels in the ordered lane.</summary>
-    public static bool IsOrdered(Message message) =>
-        message
-            is Accept
-                or ChosenUpTo
-                or Promise
-                or Entries
-                or SnapshotPiece
-                or DataMessage
-                or Propose
-                or ProposeQuery
-                or Ping { IsOrdered: true }
-                or Pong { IsOrdered: true };
+    public static bool IsOrdered(Message message) => GetOrderedReceiver(message) is not null;
+
+    /// <summary>
+    /// Returns the role that receives an ordered message from a peer, or null for any other message. A link's data
+    /// queue carries no address, so a message can be ordered only if it always goes to the same role.
+    /// </summary>
+    public static Role? GetOrderedReceiver(Message message) =>
+        message switch
+        {
+            Accept or Ping { IsOrdered: true } => Role.Acceptor,
+            Promise or Propose or ProposeQuery or Pong { IsOrdered: true, ReplyTo: Role.Proposer } => Role.Proposer,
+            ChosenUpTo or Entries or SnapshotPiece or Pong { IsOrdered: true } => Role.Learner,
+            DataMessage => Role.Facade,
+            _ => null,
+        };
 
     /// <summary>Returns the approximate size in bytes of the values, commands or snapshot data in a message.</summary>
     public static int GetDataBytes(Message message) =>

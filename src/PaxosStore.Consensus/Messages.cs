@@ -99,7 +99,7 @@ public sealed record AcceptRejected(Ballot Ballot, Ballot Promised) : Message;
 /// <summary>The leader's heartbeat and read confirmation: asks whether <paramref name="Ballot"/> still leads.</summary>
 /// <param name="Ballot">The leader's ballot.</param>
 /// <param name="Number">
-/// A sequence number within the ballot, or 0 during phase 1. The reply echoes the ballot and the number.
+/// A sequence number within the ballot, or <see cref="ElectionNumber"/>. The reply echoes the ballot and the number.
 /// </param>
 /// <param name="Chosen">The leader's chosen watermark, for the learner.</param>
 /// <param name="DoneVersion">
@@ -113,14 +113,25 @@ public sealed record Confirm(
     Slot Chosen,
     long DoneVersion = 0,
     TimeSpan RoundTrip = default
-) : Message;
+) : Message
+{
+    /// <summary>The number of every heartbeat during phase 1. A leader counts from 1.</summary>
+    public const long ElectionNumber = 0;
+
+    /// <summary>Whether the sender does not lead yet, and only keeps voters from starting another election.</summary>
+    public bool IsForElection => Number == ElectionNumber;
+}
 
 /// <summary>The acceptor had promised no newer ballot when confirmation <paramref name="Number"/> arrived.</summary>
 /// <param name="Ballot">The ballot confirmed.</param>
 /// <param name="Number">The number of the confirmation.</param>
 /// <param name="Chosen">The acceptor's chosen watermark.</param>
 /// <param name="DurableChosen">The chosen watermark that the acceptor would have after a restart.</param>
-public sealed record Confirmed(Ballot Ballot, long Number, Slot Chosen, Slot DurableChosen = default) : Message;
+public sealed record Confirmed(Ballot Ballot, long Number, Slot Chosen, Slot DurableChosen = default) : Message
+{
+    /// <summary>Whether it answers a heartbeat of phase 1, and so shows that the sender's promise is durable.</summary>
+    public bool IsForElection => Number == Confirm.ElectionNumber;
+}
 
 /// <summary>The acceptor has promised a newer ballot.</summary>
 public sealed record ConfirmRejected(Ballot Ballot, Ballot Promised) : Message;

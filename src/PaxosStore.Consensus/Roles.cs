@@ -190,9 +190,10 @@ public sealed class Roles
             return output;
         }
 
-        if (message is not (JournalReport or JournalReceipt) && Introduce(GetPeer(from, message)) is { } report)
+        var peer = GetPeer(from, message);
+        if (message is not (JournalReport or JournalReceipt) && !IsJournalConfirmedBy(peer))
         {
-            output.MessagesToSend = [report];
+            output.MessagesToSend = [CreateJournalReport(peer)];
             return output;
         }
 
@@ -221,13 +222,14 @@ public sealed class Roles
     }
 
     /// <summary>
-    /// Returns the report to send in place of an answer, or null if the sender has confirmed that this member's journal
-    /// is not outdated. Until then the member ignores the sender, which repeats its message. Thread-safe.
+    /// Returns whether a peer has confirmed that this member's journal is not outdated. Until then the member answers
+    /// that peer only with <see cref="CreateJournalReport"/>, and the peer repeats its message. Thread-safe.
     /// </summary>
-    public Outgoing? Introduce(MemberId sender) =>
-        sender == _self || _rules.MayHeed(Acceptor.Positions.IsConfirmedBy(sender))
-            ? null
-            : new Outgoing(sender, Role.Acceptor, Acceptor.Positions.FirstReport);
+    public bool IsJournalConfirmedBy(MemberId peer) =>
+        peer == _self || _rules.MayHeed(Acceptor.Positions.IsConfirmedBy(peer));
+
+    /// <summary>Returns the report that asks a peer to confirm this member's journal. Thread-safe.</summary>
+    public Outgoing CreateJournalReport(MemberId peer) => new(peer, Role.Acceptor, Acceptor.Positions.FirstReport);
 
     /// <summary>Advances the timers of one role.</summary>
     /// <exception cref="InvariantViolationException">The member must stop.</exception>

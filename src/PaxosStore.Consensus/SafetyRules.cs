@@ -175,9 +175,19 @@ internal class SafetyRules
     ) => configurations;
 
     /// <summary>
-    /// A leader must be a voter in every configuration that governs the suffix. It could otherwise be removed while it
-    /// leads.
+    /// A leader must be a voter in every configuration that governs the suffix.
     /// </summary>
+    /// <remarks>
+    /// A leader refuses to remove its own vote, but it could inherit such a change:
+    /// <list type="number">
+    /// <item>Leader A proposes to remove B, and crashes.</item>
+    /// <item>B wins phase 1, finds that change among the votes, and must propose it again.</item>
+    /// <item>Once the change governs, B sends its values only to the new members, and no longer to itself. It stops as
+    /// a removed member while it leads, and all requests wait for another election.</item>
+    /// </list>
+    /// So B asks a remaining voter to take over instead. Agreement does not need this rule, because a quorum counts
+    /// only voters.
+    /// </remarks>
     public virtual bool MayLead(bool votesEverywhere) => votesEverywhere;
 
     /// <summary>

@@ -77,12 +77,12 @@ public sealed class PaxosMember : IAsyncDisposable
         _state.HistoryStore = _history.Worker;
 
         _state.Files = directory.Values.Appender;
-        _values = new ValueWorker(_context, directory.Values, log, Fail);
+        _values = new ValueWorker(_settings.DataDirectory, directory.Values, log, Fail);
         _repair = new RepairWorker(_context, directory.Values, _state, log, Fail)
         {
             SnapshotNeeded = () => _context.Routes.Forward(new SnapshotNeeded(), Role.Learner),
         };
-        _scrubber = new Scrubber(_context, start.Files, _state, log);
+        _scrubber = new Scrubber(_context.Routes, start.Files, _state, log);
         _tls = PeerTls.Open(_settings, log, TimeProvider.System);
         _guard = new SplitBrainGuard(_context, directory, _tls, log, Fail, _stopping.Token);
         _status = new StatusBuilder(_context, _store, directory.Space, _history.Worker, _values, _repair, _tls)
@@ -164,9 +164,7 @@ public sealed class PaxosMember : IAsyncDisposable
         var directory = DataDirectory.Open(settings.DataDirectory);
         try
         {
-            var start = new MemberStart(settings, directory, log);
-            directory.Claim();
-            start.AdoptDirectory();
+            var start = MemberStart.Begin(settings, directory, log);
             return new PaxosMember(start, log, directory, throttler, meters, tick ?? TimeProvider.System);
         }
         catch

@@ -12,6 +12,10 @@ namespace PaxosStore.Api.Common;
 /// Logs a restore or a retirement, and makes it look like a restart: it closes all client connections. Clients know no
 /// other restore, and some would keep their cache of the old data for as long as their stream stays open.
 /// </summary>
+/// <remarks>
+/// It polls, because the store can only wake those who wait for a revision or for keys. Waiting for each revision would
+/// add work to every write, for an event that is very rare.
+/// </remarks>
 internal sealed class RestoreMonitor(IKvStore store, TimeProvider time, ILogger<RestoreMonitor> logger)
     : BackgroundService
 {

@@ -119,7 +119,7 @@ public sealed partial class Acceptor
             case Accept m:
                 OnAccept(from, m, now);
                 break;
-            case Confirm { Number: 0 } m:
+            case Confirm { IsForElection: true } m:
                 OnConfirmElection(from, m.Ballot, now);
                 break;
             case Confirm m:
@@ -179,7 +179,7 @@ public sealed partial class Acceptor
     internal bool ShouldDropWhileDiskIsBehind(MemberId from, Message message) =>
         message switch
         {
-            Prepare or Accept or Confirm { Number: 0 } => true,
+            Prepare or Accept or Confirm { IsForElection: true } => true,
             Ping { ReplyTo: Role.Proposer, IsOrdered: true } => true,
             Fetch m => from != _self && m.From > _log.Base && HasLeft(from, m),
             _ => false,
@@ -302,7 +302,7 @@ public sealed partial class Acceptor
 
             if (part.Count > 0 && size + value.Size > _options.MessageBytes)
             {
-                SendPart(slot + -1);
+                SendPart(slot.Previous);
                 sent += size;
                 if (sent >= window)
                 {
@@ -462,7 +462,8 @@ public sealed partial class Acceptor
     {
         if (ballot == _promisedBallot)
         {
-            _effects.AfterDurable.Add(new Outgoing(from, Role.Proposer, new Confirmed(ballot, 0, _log.Chosen)));
+            var answer = new Confirmed(ballot, Confirm.ElectionNumber, _log.Chosen);
+            _effects.AfterDurable.Add(new Outgoing(from, Role.Proposer, answer));
         }
 
         if (ballot >= _promisedBallot)
@@ -526,7 +527,7 @@ public sealed partial class Acceptor
         // does, and would never catch up by its own polls.
         if (m.Count == 0 && first > _log.Chosen.Next)
         {
-            _effects.Send(_self, Role.Learner, new PeerAhead(from, first + -1));
+            _effects.Send(_self, Role.Learner, new PeerAhead(from, first.Previous));
         }
 
         if (first <= _log.Base)

@@ -44,7 +44,7 @@ internal sealed class AcceptorLog
     /// Gets the last slot that is not in memory. The values after <see cref="Base"/> and through this slot are only in
     /// the journal. Invariant: <see cref="Base"/> ≤ Evicted ≤ <see cref="Chosen"/>.
     /// </summary>
-    public Slot Evicted => _votes.First + -1;
+    public Slot Evicted => _votes.First.Previous;
 
     /// <summary>Gets the slot through which all values are chosen and stored locally. Never decreases.</summary>
     public Slot Chosen { get; private set; }

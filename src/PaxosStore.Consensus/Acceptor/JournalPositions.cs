@@ -9,7 +9,8 @@ namespace PaxosStore.Consensus;
 /// <para>
 /// A member reports only durable writes, so no report of an earlier process is ahead of an intact journal, however late
 /// it arrives. The member makes the comparison itself, because only it knows which process is the current one. An old
-/// copy has an old member list too, so it also reports to every other sender; see <see cref="Roles.Introduce"/>.
+/// copy has an old member list too, so it also reports to every other sender; see
+/// <see cref="Roles.IsJournalConfirmedBy"/>.
 /// </para>
 /// </summary>
 /// <param name="self">This member.</param>

@@ -51,7 +51,7 @@ public sealed class JournalSummary(int memoryBytes)
         _changes.Values.Select(vote => (vote.Slot, vote.Value.Next!));
 
     /// <summary>Gets the last slot that is not in memory. It is chosen.</summary>
-    internal Slot Evicted => _votes.First + -1;
+    internal Slot Evicted => _votes.First.Previous;
 
     internal JournalIndex Index { get; } = new();
 

@@ -103,7 +103,7 @@ public sealed class Learner
     public bool IsSoleVoter => _activeConfigurations.Voters() is [var only] && only == _self;
 
     /// <summary>Gets the slot beyond which a snapshot must reach, so that the learner installs it.</summary>
-    public Slot SnapshotAbove => _needsSnapshot ? _lastDeliveredSlot + -1 : _lastDeliveredSlot;
+    public Slot SnapshotAbove => _needsSnapshot ? _lastDeliveredSlot.Previous : _lastDeliveredSlot;
 
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The member must stop.</exception>

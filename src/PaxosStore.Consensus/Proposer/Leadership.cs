@@ -9,6 +9,10 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed partial class Leadership
 {
+    // The number of chosen slots that a voter may not have voted for, and still count as able to write. Suppose that
+    // one of three voters has a full disk, and that the leader still let the learners count the votes for a slot. Reads
+    // must wait for such a slot, so a second full disk would block all reads, although reads need no disk. The limit is
+    // not 0, because a slot is chosen without the slowest voter, so even a healthy voter is often slightly behind.
     private const int MaxVoteLag = 3;
 
     // A heartbeat is due after 90% of its interval. The host ticks only once per interval, so a tick that comes
@@ -348,7 +352,7 @@ internal sealed partial class Leadership
     /// </summary>
     private bool IsLatestChangeDone()
     {
-        var boundary = _configurations.NewestFrom + -1;
+        var boundary = _configurations.NewestFrom.Previous;
         var holders = LatestConfiguration.Voters.Count(voter => _followers.GetDurableSlot(voter) >= boundary);
         return _chosenSlot >= boundary && _rules.StandsAlone(holders, LatestConfiguration);
     }
@@ -549,7 +553,7 @@ internal sealed partial class Leadership
     /// Schedules no-ops until the newest configuration takes effect, even if an earlier leader proposed it. An idle
     /// cluster would otherwise never reach that slot.
     /// </summary>
-    private void FillUntilNewestGoverns() => _fillThrough = Slot.Max(_fillThrough, _configurations.NewestFrom + -1);
+    private void FillUntilNewestGoverns() => _fillThrough = Slot.Max(_fillThrough, _configurations.NewestFrom.Previous);
 
     private void RefreshConfigurations()
     {
@@ -638,7 +642,7 @@ internal sealed partial class Leadership
     /// slots, and would block on one that cannot reach a quorum, for example because a disk is full.
     /// </summary>
     private bool AreAllVotersCurrent(Configuration configuration) =>
-        configuration.Voters.All(v => _pace.HasVoted(v, _chosenSlot + -MaxVoteLag));
+        configuration.Voters.All(v => _pace.HasVoted(v, _chosenSlot - MaxVoteLag));
 
     private void Track(Value value, Instant now)
     {
@@ -678,7 +682,7 @@ internal sealed partial class Leadership
         while (_windows.GetValueOrDefault(member) is { HasRoom: true } window)
         {
             var (first, last) = window.TakeLost(_chosenSlot)
-                ?? (Slot.Max(window.Last, _chosenSlot).Next, NextSlot + -1);
+                ?? (Slot.Max(window.Last, _chosenSlot).Next, NextSlot.Previous);
             if (first > last)
             {
                 return;

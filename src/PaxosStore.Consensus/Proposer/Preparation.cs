@@ -25,7 +25,7 @@ internal sealed class Preparation(
     // _activeConfigurations adds the membership changes in the reported votes, which may have been chosen.
     private ImmutableArray<EffectiveConfiguration> _initialConfigurations = configurations;
     private ImmutableArray<EffectiveConfiguration> _activeConfigurations = configurations;
-    private bool _reportsNext;
+    private bool _hasReportedChange;
 
     /// <summary>
     /// Whether the voters of the whole suffix are known. A member that joined, or that started from such a member's
@@ -79,10 +79,10 @@ internal sealed class Preparation(
     }
 
     /// <summary>Records an answer to a heartbeat. Returns true each time that a quorum has answered anew.</summary>
-    public bool Confirm(MemberId from) => CompletesQuorum(_confirmed, from);
+    public bool CompletesDurableQuorum(MemberId from) => CompletesQuorum(_confirmed, from);
 
     /// <summary>Records an answer that needs no disk. Returns true each time that a quorum has answered anew.</summary>
-    public bool Hear(MemberId from) => CompletesQuorum(_heard, from);
+    public bool CompletesLiveQuorum(MemberId from) => CompletesQuorum(_heard, from);
 
     private bool CompletesQuorum(HashSet<MemberId> answered, MemberId from)
     {
@@ -117,7 +117,7 @@ internal sealed class Preparation(
                 _votes[vote.Slot.Number] = vote;
             }
 
-            _reportsNext |= vote.Value.Next is not null;
+            _hasReportedChange |= vote.Value.Next is not null;
         }
 
         FindActiveConfigurations();
@@ -138,7 +138,7 @@ internal sealed class Preparation(
     private void FindActiveConfigurations()
     {
         _activeConfigurations = _initialConfigurations;
-        if (!_reportsNext)
+        if (!_hasReportedChange)
         {
             return;
         }

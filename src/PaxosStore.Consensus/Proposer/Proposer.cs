@@ -39,25 +39,19 @@ public readonly record struct Instant(TimeSpan Elapsed, long WallClock);
 /// <item>The promises of a quorum. A short timeout detects that no quorum is alive, and a long one that its disks have
 /// stalled. After either, the proposer probes again.</item>
 /// </list>
+/// Each phase has its own timers: <see cref="FollowerTimers"/> while idle, <see cref="ProbeTimer"/> for the first step,
+/// and <see cref="PreparationTimers"/> for the other two.
 /// </remarks>
 public sealed class Proposer
 {
-    // When the leader's process ends, the first voter waits for this fraction of a heartbeat interval before it probes.
-    // If it probed at once, the other voters might not have noticed yet, and would refuse.
-    private const double PeerDownDelay = 0.1;
-
-    // The initial waits of phase 1, in election timeouts: for this member's own promise, and then for the promises of a
-    // quorum. The first is short, because a proposer with a stalled disk holds off voters that could win. The second is
-    // long, because a new ballot would need the same slow disks again.
-    private const int OwnPromiseInElections = 2;
-    private const int PromisesInElections = 16;
-
     private readonly MemberId _self;
     private readonly PaxosOptions _options;
     private readonly SafetyRules _rules;
-    private readonly SplitMix _random;
     private readonly long _promisedAtStart;
     private readonly Effects _effects = new();
+    private readonly FollowerTimers _followerTimers;
+    private readonly ProbeTimer _probeTimer;
+    private readonly PreparationTimers _preparationTimers;
 
     private ProposerPhase _phase;
 
@@ -71,37 +65,9 @@ public sealed class Proposer
 
     private Ballot _leaderBallot;
     private bool _isLeaderAlive;
-    private TimeSpan? _leaderSeenAt;
-
-    // The time in which a quorum answers the leader, from the leader's heartbeats. After a lost packet, TCP delivers
-    // nothing for about one round trip. The timeouts add this time, so that such a pause starts no election.
-    private TimeSpan _leaderRoundTrip;
-
-    // Until this time the member refuses probes, because it follows a leader or waits for the end of an election.
-    private TimeSpan _followsUntil = TimeSpan.MinValue;
-    private TimeSpan? _deadline;
-    private TimeSpan _heartbeatAt;
-    private int _failedAttempts;
 
     private readonly Probes _probes = new();
     private Preparation _preparation;
-
-    // These values stretch the waits of phase 1 on slow links and disks: the round trip of the successful probe, the
-    // time that the local acceptor took for its last promise, and the wait for a quorum's promises, which doubles
-    // whenever it expires. ResetTimeouts clears them once a leader exists, so that the next failover is fast again.
-    private TimeSpan _roundTrip;
-    private TimeSpan _ownPromiseTime;
-    private TimeSpan? _ownPromiseAskedAt;
-    private TimeSpan _promisesTimeout;
-
-    // The highest ballot that any member is known to have started, and the number of ballots since the last leader.
-    // Many ballots without a leader suggest that all disks are slow, so GetOwnPromiseTimeout grows with that number.
-    private Ballot _electionBallot;
-    private int _ballotsWithoutLeader;
-
-    // The end of the current wait for a disk in phase 1. Until then SendHeartbeat keeps the other voters from starting
-    // an election. Without this limit, one proposer with a stalled disk would block all elections.
-    private TimeSpan _holdsUntil;
 
     // Invariant: non-null if and only if the phase is Leading. Its ballot is _ballot.
     private Leadership? _leadership;
@@ -136,10 +102,11 @@ public sealed class Proposer
         _activeConfigurations = configurations;
         _options = options;
         _rules = rules;
-        _random = new SplitMix(seed);
+        _followerTimers = new FollowerTimers(options);
+        _probeTimer = new ProbeTimer(options, new SplitMix(seed));
+        _preparationTimers = new PreparationTimers(options);
         _promisedAtStart = promised.Round;
         _preparation = new Preparation(self, configurations, rules);
-        ResetTimeouts();
     }
 
     /// <summary>Gets the current phase.</summary>
@@ -149,7 +116,7 @@ public sealed class Proposer
     public Ballot Ballot => _ballot;
 
     /// <summary>Gets the elapsed time at which this member last heard from another leader, or null.</summary>
-    public TimeSpan? LeaderSeenAt => _leaderSeenAt;
+    public TimeSpan? LeaderSeenAt => _followerTimers.LeaderSeenAt;
 
     /// <summary>Gets the presumed leader, or null if no live leader is known.</summary>
     public MemberId? Leader =>
@@ -179,7 +146,7 @@ public sealed class Proposer
             return _leadership.GetDeadline(now);
         }
 
-        var deadline = _phase == ProposerPhase.Preparing ? _heartbeatAt : _deadline;
+        var deadline = _phase == ProposerPhase.Preparing ? _preparationTimers.HeartbeatAt : _probeTimer.DueAt;
         return deadline < now.Elapsed + _options.HeartbeatInterval ? deadline : null;
     }
 
@@ -235,7 +202,7 @@ public sealed class Proposer
             case Accepted m:
                 _leadership?.OnAccepted(from, m, now, _effects);
                 break;
-            case Confirmed { Number: 0 } m:
+            case Confirmed { IsForElection: true } m:
                 OnElectionConfirmed(from, m.Ballot, now.Elapsed);
                 break;
             case Confirmed m:
@@ -286,7 +253,7 @@ public sealed class Proposer
         }
         else
         {
-            if (now.Elapsed - _leaderSeenAt >= _options.ElectionTimeout + _leaderRoundTrip)
+            if (_followerTimers.IsLeaderOverdue(now.Elapsed))
             {
                 _isLeaderAlive = false;
             }
@@ -314,7 +281,7 @@ public sealed class Proposer
     private void CancelElection()
     {
         _phase = ProposerPhase.Idle;
-        _deadline = null;
+        _probeTimer.Stop();
     }
 
     private void TickElection(TimeSpan now)
@@ -325,8 +292,12 @@ public sealed class Proposer
             return;
         }
 
-        _deadline ??= _activeConfigurations.Voters() is [_] ? now : now + GetRandomTimeout();
-        if (now >= _deadline)
+        if (_probeTimer.DueAt is null)
+        {
+            _probeTimer.Start(now, isOnlyVoter: _activeConfigurations.Voters() is [_]);
+        }
+
+        if (now >= _probeTimer.DueAt)
         {
             StartProbe(now);
         }
@@ -339,13 +310,13 @@ public sealed class Proposer
     /// </summary>
     private void TickPreparation(TimeSpan now)
     {
-        if (_preparation.HasPromised(_self) && (now >= _deadline || now >= _holdsUntil))
+        if (_preparation.HasPromised(_self) && _preparationTimers.HasExpired(now))
         {
-            _failedAttempts++;
-            _promisesTimeout *= now >= _holdsUntil ? 2 : 1;
+            _probeTimer.CountFailure();
+            _preparationTimers.OnExpired(now);
             StartProbe(now);
         }
-        else if (now >= _heartbeatAt)
+        else if (now >= _preparationTimers.HeartbeatAt)
         {
             SendHeartbeat(now);
         }
@@ -354,33 +325,10 @@ public sealed class Proposer
     /// <summary>Returns the timeouts to normal, because a leader exists.</summary>
     private void ResetTimeouts()
     {
-        _failedAttempts = 0;
-        _ballotsWithoutLeader = 0;
-        _roundTrip = TimeSpan.Zero;
-        _leaderRoundTrip = TimeSpan.Zero;
-        _ownPromiseTime = TimeSpan.Zero;
-        _ownPromiseAskedAt = null;
-        _promisesTimeout = PromisesInElections * _options.ElectionTimeout;
+        _probeTimer.ResetBackOff();
+        _followerTimers.ResetRoundTrip();
+        _preparationTimers.ResetTimeouts();
     }
-
-    /// <summary>Restarts the short timeout, in which a quorum must answer a ping. A ping needs no disk.</summary>
-    private void AwaitQuorum(TimeSpan now) => _deadline = now + _roundTrip + _options.ElectionTimeout + BackOff();
-
-    /// <summary>
-    /// Restarts both timeouts. The long one allows for a quorum to write its promises, and takes the speed of the local
-    /// disk as an estimate for the others.
-    /// </summary>
-    private void AwaitPromises(TimeSpan now)
-    {
-        _holdsUntil = now + _roundTrip + _promisesTimeout + (2 * _ownPromiseTime);
-        AwaitQuorum(now);
-    }
-
-    private TimeSpan GetRandomTimeout() => _options.ElectionTimeout * (1 + _random.NextUnit());
-
-    /// <summary>Returns a random exponential backoff, so that one of several competing proposers wins.</summary>
-    private TimeSpan BackOff() =>
-        _options.HeartbeatInterval * (0.5 + (_random.NextUnit() * (1 << Math.Min(_failedAttempts, 4))));
 
     private void StartProbe(TimeSpan now)
     {
@@ -391,7 +339,7 @@ public sealed class Proposer
 
         _phase = ProposerPhase.Probing;
         _isLeaderAlive = false;
-        _deadline = now + (_options.ElectionTimeout / 2) + BackOff();
+        _probeTimer.AwaitAnswers(now);
         _effects.SendTo(_activeConfigurations.Voters(), Role.Proposer, _probes.Next(now));
     }
 
@@ -399,7 +347,7 @@ public sealed class Proposer
     {
         var followsLeader =
             _phase == ProposerPhase.Leading
-            || (from != _self && (_phase == ProposerPhase.Preparing || now.Elapsed < _followsUntil));
+            || (from != _self && (_phase == ProposerPhase.Preparing || _followerTimers.IsFollowing(now.Elapsed)));
         _effects.Send(from, Role.Proposer, new ProbeAnswer(m.Number, !followsLeader, _highestRound));
     }
 
@@ -414,7 +362,7 @@ public sealed class Proposer
         var grants = _probes.GetGrants(m.Number);
         if (_activeConfigurations.All(g => _rules.IsQuorum(g.Configuration.SetOf(grants).Count, g.Configuration)))
         {
-            _roundTrip = now.Elapsed - sentAt;
+            _preparationTimers.RoundTrip = now.Elapsed - sentAt;
             Prepare(now.Elapsed);
         }
     }
@@ -425,33 +373,8 @@ public sealed class Proposer
         _ballot = new Ballot(_highestRound, _self);
         _phase = ProposerPhase.Preparing;
         _preparation = new Preparation(_self, _activeConfigurations, _rules);
-        _ownPromiseAskedAt ??= now;
-        _holdsUntil = now + GetOwnPromiseTimeout();
-        CountBallot(_ballot);
-
-        // After a leader's crash the voters probe one heartbeat interval apart (OnPeerDown). Send the first heartbeat
-        // after half an interval, so that the next voter hears of this election before it starts a competing one.
-        _heartbeatAt = now + (_options.HeartbeatInterval / 2);
+        _preparationTimers.AwaitOwnPromise(_ballot, now);
         AskNewVoters(now);
-    }
-
-    /// <summary>Returns how long the proposer holds off the other voters while it writes its own promise.</summary>
-    /// <remarks>
-    /// If all disks need longer than this time, each voter starts a higher ballot before the previous one can finish.
-    /// So the time doubles with each ballot that has brought no leader, and includes the measured time of the last
-    /// promise. The doubling has a limit, because a member whose disk has stalled blocks the election for that long.
-    /// </remarks>
-    private TimeSpan GetOwnPromiseTimeout() =>
-        ((OwnPromiseInElections << Math.Min(_ballotsWithoutLeader, 3)) * _options.ElectionTimeout)
-        + (2 * _ownPromiseTime);
-
-    private void CountBallot(Ballot ballot)
-    {
-        if (ballot > _electionBallot)
-        {
-            _electionBallot = ballot;
-            _ballotsWithoutLeader++;
-        }
     }
 
     private void AskNewVoters(TimeSpan now)
@@ -478,16 +401,17 @@ public sealed class Proposer
     /// <summary>Keeps the voters from starting another election while the promises are on the way.</summary>
     private void SendHeartbeat(TimeSpan now)
     {
-        _heartbeatAt = now + _options.HeartbeatInterval;
+        _preparationTimers.OnHeartbeatSent(now);
         foreach (var voter in _preparation.Pending)
         {
             _effects.Send(voter, Role.Acceptor, new Ping(now, Role.Proposer));
         }
 
         _effects.SendTo(_preparation.Voters, Role.Acceptor, new Ping(now, Role.Proposer, IsOrdered: false));
-        if (now < _holdsUntil)
+        if (_preparationTimers.HoldsOffVoters(now))
         {
-            _effects.SendTo(_preparation.Voters, Role.Acceptor, new Confirm(_ballot, 0, _preparation.ChosenThrough));
+            var heartbeat = new Confirm(_ballot, Confirm.ElectionNumber, _preparation.ChosenThrough);
+            _effects.SendTo(_preparation.Voters, Role.Acceptor, heartbeat);
         }
     }
 
@@ -495,18 +419,18 @@ public sealed class Proposer
     private void OnElectionConfirmed(MemberId from, Ballot ballot, TimeSpan now)
     {
         var isAsking = _phase == ProposerPhase.Preparing && _preparation.HasPromised(_self);
-        if (isAsking && ballot == _ballot && _preparation.Confirm(from))
+        if (isAsking && ballot == _ballot && _preparation.CompletesDurableQuorum(from))
         {
-            AwaitPromises(now);
+            _preparationTimers.AwaitPromises(now, _probeTimer.DrawBackOff());
         }
     }
 
     /// <summary>Keeps the ballot while a quorum is alive, although its promises wait for the disks.</summary>
     private void OnAlive(MemberId from, TimeSpan now)
     {
-        if (_phase == ProposerPhase.Preparing && _preparation.Hear(from))
+        if (_phase == ProposerPhase.Preparing && _preparation.CompletesLiveQuorum(from))
         {
-            AwaitQuorum(now);
+            _preparationTimers.AwaitQuorum(now, _probeTimer.DrawBackOff());
         }
     }
 
@@ -526,12 +450,11 @@ public sealed class Proposer
     private void OnPromise(MemberId from, Promise m, Instant now)
     {
         _highestRound = Math.Max(_highestRound, m.Ballot.Round);
-        if (from == _self && _ownPromiseAskedAt is { } askedAt)
+        if (from == _self)
         {
             // Measure the local disk before checking whether the promise still counts. On a slow disk, each ballot may
             // be outbid before its promise is durable, and the proposer would never learn to wait longer.
-            _ownPromiseTime = now.Elapsed - askedAt;
-            _ownPromiseAskedAt = null;
+            _preparationTimers.OnOwnPromise(now.Elapsed);
         }
 
         if (!_rules.PromiseCounts(_ballot, _phase == ProposerPhase.Preparing, m.Ballot))
@@ -543,7 +466,7 @@ public sealed class Proposer
         _preparation.Add(from, m);
         if (!hadOwnPromise && _preparation.HasPromised(_self))
         {
-            AwaitPromises(now.Elapsed);
+            _preparationTimers.AwaitPromises(now.Elapsed, _probeTimer.DrawBackOff());
         }
 
         if (_preparation.HasQuorum && _preparation.MayLead)
@@ -563,9 +486,9 @@ public sealed class Proposer
     private void Lead(Instant now)
     {
         _phase = ProposerPhase.Leading;
-        _deadline = null;
+        _probeTimer.Stop();
         _leadership = new Leadership(_self, _ballot, _options, _rules, _preparation, now);
-        _leadership.Start(now, _roundTrip, _effects);
+        _leadership.Start(now, _preparationTimers.RoundTrip, _effects);
         ResetTimeouts();
     }
 
@@ -576,7 +499,7 @@ public sealed class Proposer
     private void Yield(TimeSpan now)
     {
         _phase = ProposerPhase.Idle;
-        _deadline = now + GetRandomTimeout();
+        _probeTimer.AwaitLeader(now);
         foreach (var successor in _preparation.Successors.Take(1))
         {
             _effects.Send(successor, Role.Proposer, new TakeOver(_ballot));
@@ -587,10 +510,11 @@ public sealed class Proposer
     {
         _highestRound = Math.Max(_highestRound, ballot.Round);
 
-        // While preparing a higher ballot, ignore the old leader, but only until _holdsUntil. The local acceptor drops
+        // While preparing a higher ballot, ignore the old leader, but only for some time. The local acceptor drops
         // the Prepare if its disk is overloaded, and keeps reporting the old leader. Without the time limit, this
         // member would wait in phase 1 and follow no leader for as long as the overload lasts.
-        var outbids = _phase == ProposerPhase.Preparing && ballot < _ballot && now.Elapsed < _holdsUntil;
+        var outbids =
+            _phase == ProposerPhase.Preparing && ballot < _ballot && _preparationTimers.HoldsOffVoters(now.Elapsed);
         if (ballot < _leaderBallot || outbids)
         {
             return;
@@ -610,8 +534,7 @@ public sealed class Proposer
         // Another proposer completed phase 1, so follow it.
         ResetTimeouts();
         _isLeaderAlive = true;
-        _leaderRoundTrip = roundTrip;
-        _leaderSeenAt = now.Elapsed;
+        _followerTimers.OnLeaderSeen(roundTrip, now.Elapsed);
         Follow(now.Elapsed);
     }
 
@@ -620,7 +543,7 @@ public sealed class Proposer
         _highestRound = Math.Max(_highestRound, ballot.Round);
         if (ballot > _ballot && _phase != ProposerPhase.Leading)
         {
-            CountBallot(ballot);
+            _preparationTimers.CountBallot(ballot);
             Follow(now);
         }
     }
@@ -628,8 +551,8 @@ public sealed class Proposer
     private void Follow(TimeSpan now)
     {
         _phase = ProposerPhase.Idle;
-        _followsUntil = now + _leaderRoundTrip + _options.ElectionTimeout;
-        _deadline = now + _leaderRoundTrip + GetRandomTimeout();
+        _followerTimers.Follow(now);
+        _probeTimer.AwaitLeader(now + _followerTimers.LeaderRoundTrip);
     }
 
     /// <summary>
@@ -644,8 +567,8 @@ public sealed class Proposer
         }
 
         var rank = _activeConfigurations.Voters().Count(voter => voter != peer && voter < _self);
-        _followsUntil = now;
-        _deadline = now + (_options.HeartbeatInterval * (rank + PeerDownDelay));
+        _followerTimers.StopFollowing(now);
+        _probeTimer.AwaitTurn(now, rank);
     }
 
     private void OnRejected(Ballot asked, Ballot promised, Instant now)
@@ -668,9 +591,9 @@ public sealed class Proposer
 
     private void GiveUp(TimeSpan until)
     {
-        _failedAttempts++;
+        _probeTimer.CountFailure();
         _phase = ProposerPhase.Idle;
-        _deadline = until + BackOff();
+        _probeTimer.BackOff(until);
     }
 
     /// <summary>
@@ -700,7 +623,11 @@ public sealed class Proposer
 
         // A takeover skips the probe, which normally measures the round trip. Use the old leader's measurement, or
         // phase 1 could time out on a slow link before the first answer arrives.
-        _roundTrip = _leaderRoundTrip > _roundTrip ? _leaderRoundTrip : _roundTrip;
+        if (_followerTimers.LeaderRoundTrip > _preparationTimers.RoundTrip)
+        {
+            _preparationTimers.RoundTrip = _followerTimers.LeaderRoundTrip;
+        }
+
         Prepare(now.Elapsed);
     }
 
@@ -710,7 +637,7 @@ public sealed class Proposer
         _leadership = null;
         _phase = ProposerPhase.Idle;
         _isLeaderAlive = false;
-        _deadline = now.Elapsed + GetRandomTimeout();
+        _probeTimer.AwaitLeader(now.Elapsed);
     }
 
     // Client requests.

@@ -163,13 +163,13 @@ internal sealed partial class LearnerActor : UntypedActor, IDisposable
         {
             Dispatch(_roles.Step(Role.Learner, m.From, m.Message, _context.Now));
         }
-        else if (!_context.Newest.IsVoter(m.From) && _roles.Introduce(m.From) is { } report)
+        else if (!_context.Newest.IsVoter(m.From) && !_roles.IsJournalConfirmedBy(m.From))
         {
             // This member may run from an old disk image, taken before the sender joined. Comparing checksums could
             // stop it as corrupt until an operator acts. So send the journal report first: a member whose journal
             // proves outdated replaces itself. A known voter's checksum is compared at once, because that voter may
             // need the answer to learn that the others have lost its writes.
-            _context.Routes.Send(report);
+            _context.Routes.Send(_roles.CreateJournalReport(m.From));
         }
         else if (MayCompare)
         {

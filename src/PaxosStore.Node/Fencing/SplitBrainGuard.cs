@@ -96,7 +96,7 @@ internal sealed class SplitBrainGuard(
             if (context.Generation is not null)
             {
                 Hear(heard, isTrusted: true);
-                return SplitBrainRules.Introduce(GetFacts());
+                return SplitBrainRules.CreateGreeting(GetFacts());
             }
 
             if (heard is not null && _callers?.Count < MaxCallers)

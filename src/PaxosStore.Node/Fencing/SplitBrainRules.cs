@@ -86,7 +86,7 @@ internal class SplitBrainRules
     }
 
     /// <summary>Returns what a member answers to every caller.</summary>
-    public static Greeting Introduce(SplitBrainFacts member) =>
+    public static Greeting CreateGreeting(SplitBrainFacts member) =>
         new(member.PeerUrl, member.Generation)
         {
             HasLeader = member.HasLeader,
@@ -101,7 +101,7 @@ internal class SplitBrainRules
             .Concat(GetCalledFormerMembers(member))
             .Distinct()
             .Where(url => url != member.PeerUrl)
-            .Select(url => (url, Introduce(member) with { Callee = FindListedVoter(member, url) }));
+            .Select(url => (url, CreateGreeting(member) with { Callee = FindListedVoter(member, url) }));
 
     /// <summary>Returns why a greeting fences the member that has heard it, as caller or as callee; or null.</summary>
     public Fence? Judge(SplitBrainFacts member, Greeting heard) =>

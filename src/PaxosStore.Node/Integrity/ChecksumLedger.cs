@@ -106,7 +106,7 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
     public void Tick(TimeSpan now, EffectiveConfiguration newest)
     {
         var members = newest.Configuration;
-        _change = members.IsVoter(self) ? (members.Version, newest.From + -members.Alpha) : default;
+        _change = members.IsVoter(self) ? (members.Version, newest.From - members.Alpha) : default;
         _recovered ??= _last;
         var isIdle = _hasMatched && _lastReport?.Slot == _last;
         if (now - _lastReport?.At < interval * (isIdle ? IdleIntervals : 1))

@@ -11,7 +11,7 @@ namespace PaxosStore.Node.Snapshots;
 /// Slowly reads the snapshot and the values from the disk, past the page cache. It finds damage while the memory and
 /// the peers still have good copies, and before a start or a client needs the bytes.
 /// </summary>
-internal sealed class Scrubber(MemberContext context, SnapshotFiles files, KvStateMachine state, ILogger log)
+internal sealed class Scrubber(Routes routes, SnapshotFiles files, KvStateMachine state, ILogger log)
 {
     private const int BytesPerTick = 1 << 20;
 
@@ -110,6 +110,6 @@ internal sealed class Scrubber(MemberContext context, SnapshotFiles files, KvSta
     private void Replace(string damage)
     {
         log.SnapshotDamaged(damage);
-        context.Routes.Forward(new SnapshotNeeded(), Role.Learner);
+        routes.Forward(new SnapshotNeeded(), Role.Learner);
     }
 }

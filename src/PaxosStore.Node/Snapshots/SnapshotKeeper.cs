@@ -131,7 +131,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
 
         TakeSnapshotIfDue();
         DeleteIfDue();
-        Status = Status with { AwaitsSlot = _policy.AwaitsSlot(view.AppliedSlot) };
+        Status = Status with { ErasureNeedsSlot = _policy.ErasureNeedsSlot(view.AppliedSlot) };
     }
 
     /// <summary>Starts a snapshot if one is due. Call it after the learner has applied values.</summary>

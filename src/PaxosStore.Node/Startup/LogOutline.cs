@@ -15,7 +15,7 @@ internal sealed class LogOutline
         Base = _journal.Base ?? start;
         LacksState = (snapshot?.Through ?? Slot.Zero) < Base.Through;
         _newestBase = snapshot is null || LacksState ? Base : snapshot;
-        End = _journal.FindGap(_newestBase.Through) + -1;
+        End = _journal.FindGap(_newestBase.Through).Previous;
         Members = _newestBase.Configurations[^1].Configuration;
         MembersMayHaveChanged = Members.Version > 0;
         foreach (var (slot, next) in _journal.Changes)
@@ -57,7 +57,7 @@ internal sealed class LogOutline
     /// The last slot before the first gap after the chosen slots. It is after <see cref="End"/> if one of them is
     /// missing.
     /// </summary>
-    public Slot LastIntact => End < Chosen ? _journal.FindGap(Chosen) + -1 : End;
+    public Slot LastIntact => End < Chosen ? _journal.FindGap(Chosen).Previous : End;
 
     /// <summary>Returns whether a membership change, chosen or not, lists a member at an address.</summary>
     public bool MayList(MemberId member, string address) =>

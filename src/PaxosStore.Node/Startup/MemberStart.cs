@@ -39,6 +39,15 @@ internal sealed record StartupState(Roles Roles, KvStateMachine? State, Snapshot
 /// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the member crashes before that
 /// write, the next start makes the same decision. If it crashes afterward, the next start completes the plan.
 /// </summary>
+/// <remarks>
+/// A start has three stages, because the network needs the settings from the directory, and a new member needs the
+/// network to learn its identity:
+/// <list type="number">
+/// <item><see cref="Begin"/> reads the directory, and makes the plan or refuses. No actor runs yet.</item>
+/// <item>A member without a cluster runs the attempt from <see cref="CreateJoinAttempt"/> with its peers.</item>
+/// <item><see cref="RunAsync"/> commits the plan, and loads the state.</item>
+/// </list>
+/// </remarks>
 internal sealed class MemberStart
 {
     private const string EmptyDirectory =
@@ -57,7 +66,7 @@ internal sealed class MemberStart
 
     /// <summary>Reads the directory and creates the plan without modifying any file.</summary>
     /// <exception cref="MemberStartupException">The member cannot start. The message gives the remedy.</exception>
-    public MemberStart(MemberSettings settings, DataDirectory directory, ILogger log)
+    private MemberStart(MemberSettings settings, DataDirectory directory, ILogger log)
     {
         _directory = directory;
         _log = log;
@@ -114,12 +123,22 @@ internal sealed class MemberStart
     /// <summary>The member's snapshots.</summary>
     public SnapshotFiles Files { get; }
 
+    /// <summary>Makes the plan, and only then claims the directory, so that a refusal changes no file.</summary>
+    /// <exception cref="MemberStartupException">The member cannot start. The message gives the remedy.</exception>
+    public static MemberStart Begin(MemberSettings settings, DataDirectory directory, ILogger log)
+    {
+        var start = new MemberStart(settings, directory, log);
+        directory.Claim();
+        start.AdoptDirectory();
+        return start;
+    }
+
     /// <summary>
     /// Makes durable what the survey has found, and the ID of a directory that no cluster names yet. The member must
     /// own the directory.
     /// </summary>
     /// <exception cref="MemberStartupException">The directory can't be written.</exception>
-    public void AdoptDirectory()
+    private void AdoptDirectory()
     {
         try
         {
@@ -186,21 +205,8 @@ internal sealed class MemberStart
         _pending = null;
         using var backupFile = survey.BackupFile;
 
-        // Only the member that leads a bootstrap uses this ID; the others get theirs from the cluster that they join. A
-        // restored cluster needs a later generation than the cluster that it replaces, in order to fence the old
-        // members. They are asked for theirs further down, so Generation.First is only a placeholder.
-        var clusterId = MemberIdentity.CreateRandomId();
-        var place = joined is JoinStep.Found founding
-            ? StartDecision.Found(plan, founding, Generation.First(clusterId, unixMs: 0))
-            : joined as JoinStep.Enter;
-        plan = place is null ? plan : StartDecision.Enter(plan, place);
-
         var rows = survey.Facts.Rows;
-        if (plan.Action != StartAction.Resume)
-        {
-            plan = FormerJournals.TakeOver(plan, survey.Facts);
-        }
-
+        plan = CompletePlan(plan, joined, survey.Facts);
         if (plan.Damage is not null)
         {
             var aside = _directory.SetAsideMember();
@@ -223,49 +229,20 @@ internal sealed class MemberStart
         // could return meanwhile.
         if (joined is JoinStep.Found)
         {
-            var answers = await AskOldMembersAsync(plan.Backup, guard).ConfigureAwait(false);
-            var replaced = plan.Backup?.Replaced?.Generation;
-            var generation = new SplitBrainRules().CreateGeneration(
-                replaced,
-                answers,
-                clusterId,
-                context.Now.WallClock
-            );
+            var generation = await CreateGenerationAsync(plan, guard, context).ConfigureAwait(false);
             plan = plan with { Identity = plan.Identity with { Generation = generation } };
         }
 
         cancellation.ThrowIfCancellationRequested();
         _directory.WriteIdentity(plan.Identity);
-        LogEntry(plan, snapshots, hasEntered: place is not null);
+        LogEntry(plan, snapshots, hasEntered: joined is JoinStep.Found or JoinStep.Enter);
         SetAsideUnused(plan, survey.Facts, snapshots);
         FormerJournals.SetAside(plan, rows, _directory, _log);
-        _directory.DeleteMarkerFiles(
-            DataFileNames.Restore,
-            DataFileNames.Backup,
-            DataFileNames.WithoutStandby,
-            DataFileNames.Found,
-            DataFileNames.Joining
-        );
+        DeleteMarkerFiles();
 
         context.SetIdentity(plan.Identity.Owner);
         context.Facts.Update(facts => facts with { Generation = plan.Identity.Generation });
-        var start = plan.ToRolesStart(snapshots.LatestSnapshot?.Base) with
-        {
-            UsedRound = (long)(snapshots.State?.View.Term ?? 0),
-            Run = MemberIdentity.CreateRandomId(),
-            Seed = MemberIdentity.CreateRandomId(),
-        };
-        if (Settings.MembersMoved)
-        {
-            var log = new LogOutline(plan.Identity.Start, plan.Journal, start.Snapshot);
-            var published = (snapshots.State ?? new KvStateMachine()).View.Members;
-            context.Routes.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log, source);
-        }
-
-        var startup = new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.LatestSnapshot)
-        {
-            OldestSlot = plan.Journal?.Oldest,
-        };
+        var startup = BuildRoles(plan, snapshots, source, context.Routes);
         history?.Start(cancellation);
 
         // Set up the routes to the peers and the repair before the replay. A replayed command may read a value that is
@@ -277,6 +254,71 @@ internal sealed class MemberStart
         values?.Start(cancellation);
         repair?.EndReplay();
         return startup;
+    }
+
+    /// <summary>Adds the identity that a new member has got by bootstrapping or joining a cluster.</summary>
+    private static StartPlan CompletePlan(StartPlan plan, JoinStep? joined, DiskFacts facts)
+    {
+        if (joined is JoinStep.Found founding)
+        {
+            // The member that leads a bootstrap draws the cluster's ID; the others get it from the cluster that they
+            // join. The generation is only a placeholder until CreateGenerationAsync.
+            var placeholder = Generation.First(MemberIdentity.CreateRandomId(), unixMs: 0);
+            plan = StartDecision.Enter(plan, StartDecision.Found(plan, founding, placeholder));
+        }
+        else if (joined is JoinStep.Enter entry)
+        {
+            plan = StartDecision.Enter(plan, entry);
+        }
+
+        return plan.Action == StartAction.Resume ? plan : FormerJournals.TakeOver(plan, facts);
+    }
+
+    /// <summary>
+    /// Returns the generation of the cluster that this member bootstraps. A restored cluster needs a later generation
+    /// than the cluster that it replaces, in order to fence the old members, so they are asked for theirs.
+    /// </summary>
+    private async Task<Generation> CreateGenerationAsync(StartPlan plan, SplitBrainGuard guard, MemberContext context)
+    {
+        var answers = await AskOldMembersAsync(plan.Backup, guard).ConfigureAwait(false);
+        var replaced = plan.Backup?.Replaced?.Generation;
+        var clusterId = plan.Identity.Owner.ClusterId;
+        return new SplitBrainRules().CreateGeneration(replaced, answers, clusterId, context.Now.WallClock);
+    }
+
+    /// <summary>
+    /// Deletes the files that apply to one start only. That must follow the write of the identity file, or a crash in
+    /// between would lose the operator's request.
+    /// </summary>
+    private void DeleteMarkerFiles() =>
+        _directory.DeleteMarkerFiles(
+            DataFileNames.Restore,
+            DataFileNames.Backup,
+            DataFileNames.WithoutStandby,
+            DataFileNames.Found,
+            DataFileNames.Joining
+        );
+
+    /// <summary>Builds the roles from the journal and the snapshot, and redirects the routes to moved peers.</summary>
+    private StartupState BuildRoles(StartPlan plan, SnapshotSurvey snapshots, JournalSource source, Routes routes)
+    {
+        var start = plan.ToRolesStart(snapshots.LatestSnapshot?.Base) with
+        {
+            UsedRound = (long)(snapshots.State?.View.Term ?? 0),
+            Run = MemberIdentity.CreateRandomId(),
+            Seed = MemberIdentity.CreateRandomId(),
+        };
+        if (Settings.MembersMoved)
+        {
+            var log = new LogOutline(plan.Identity.Start, plan.Journal, start.Snapshot);
+            var published = (snapshots.State ?? new KvStateMachine()).View.Members;
+            routes.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log, source);
+        }
+
+        return new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.LatestSnapshot)
+        {
+            OldestSlot = plan.Journal?.Oldest,
+        };
     }
 
     /// <summary>Returns the reader of the running member's journal, which must not keep the survey in memory.</summary>

@@ -25,11 +25,21 @@ internal enum SnapshotKind
 /// <param name="headStart">The fraction, from 0 to 1, by which the first snapshot is brought forward.</param>
 internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double headStart = 0)
 {
-    // Sizes in units of one journal file (DiskUsage.FileBytes, normally 8 MiB). Ordinary journal writes leave
-    // FloorFiles free. A truncation must write before it can delete, so it may go down to TruncationFiles. The others
-    // are the margin of GetReserve, the least log that justifies a snapshot, and the least quota in GetBound.
+    // The following sizes are in units of one journal file (DiskUsage.FileBytes, normally 8 MiB).
+
+    // The free space that a truncation needs. It must write before it can delete, and that write may have to create a
+    // whole new file. A failed journal write stops the member, so an eighth of a file is added as a margin.
     private const double TruncationFiles = 1.125;
+
+    // The free space that snapshots and value files leave. If they left only TruncationFiles, the truncation's records
+    // and the votes queued before them would not fit, and the new snapshot could never free the journal.
+    private const double AfterSnapshotFiles = TruncationFiles + 0.5;
+
+    // The free space that ordinary journal writes leave. Even the smallest vote may create a whole new file, and a
+    // truncation must still fit after that.
     private const double FloorFiles = 2.5;
+
+    // The margin of GetReserve, the least log that justifies a snapshot, and the least quota in GetBound.
     private const int ReserveFiles = 5;
     private const int MinLogFiles = 2;
     private const int MinQuotaFiles = 8;
@@ -128,16 +138,23 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
 
     /// <summary>
     /// Returns the limit for the records that wait for the disk. Votes and fetched values can each reach it, and a
-    /// truncation waits behind both, so each gets half of the space.
+    /// truncation waits behind both, so each gets half of the space. Half a file is added, because with a limit of 0
+    /// even an empty queue would count as full.
     /// </summary>
     public static long GetMaxBacklog(DiskUsage disk) => (Math.Max(0, GetJournalSpace(disk)) + (disk.FileBytes / 2)) / 2;
 
     /// <summary>Returns whether a new file fits, and leaves space for the truncation after a snapshot.</summary>
-    public static bool Fits(DiskUsage disk, long bytes) => bytes <= GetFreeBeyond(disk, TruncationFiles + 0.5);
+    public static bool Fits(DiskUsage disk, long bytes) => bytes <= GetFreeBeyond(disk, AfterSnapshotFiles);
 
     /// <summary>Returns the bytes that one garbage collection may copy. It leaves the space for its snapshot.</summary>
+    /// <remarks>
+    /// The originals stay until that snapshot is written, so copying takes space before it frees any. The copies get
+    /// only half of the free space, because clients go on writing, and the snapshot might then no longer fit. They also
+    /// count toward the bound. So even on a large disk they get only a 24th of the bound, about a quarter of the quota,
+    /// or they could use up the journal's share and stop the member from voting.
+    /// </remarks>
     public static long GetMaxCopy(DiskUsage disk) =>
-        Math.Min((GetFreeBeyond(disk, TruncationFiles + 0.5) - disk.StateBytes) / 2, GetBound(disk) / 24);
+        Math.Min((GetFreeBeyond(disk, AfterSnapshotFiles) - disk.StateBytes) / 2, GetBound(disk) / 24);
 
     /// <summary>Returns whether the member must free space soon, even at a higher cost.</summary>
     public static bool IsUnderPressure(DiskUsage disk) => GetShortage(disk) > 0 || IsJournalLong(disk);
@@ -147,11 +164,17 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     {
         // The bound follows from the quota. A store can reach 2.25 (9/4) times its quota, during a restore or after a
         // delete of all keys. If it is larger still, the quota was lowered, so use the quota that its size implies.
+        // The old and the new snapshot of such a store take 4.5 quotas. Six quotas leave 1.5 to the journal, which is
+        // the quarter in GetJournalLimit.
         var quota = Math.Max(disk.QuotaBytes, (disk.StateBytes + disk.LargeBytes) / 9 * 4);
         return (6 * Math.Max(quota, MinQuotaFiles * disk.FileBytes)) + (8 * disk.FileBytes);
     }
 
     /// <summary>Returns the largest quota whose <see cref="GetBound"/> a disk can hold.</summary>
+    /// <remarks>
+    /// A tiny disk holds no bound at all. It gets a 16th of its size, because a result of 0 or less would mean that the
+    /// disk does not limit the quota.
+    /// </remarks>
     public static long GetMaxQuota(long diskBytes) => Math.Max((diskBytes - (64 << 20)) / 6, diskBytes / 16);
 
     // When to take a snapshot.
@@ -292,7 +315,7 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// Returns whether an erasure needs another slot, which an idle cluster would not choose. The journal deletes files
     /// only when its beginning moves, and it begins at the applied slot already.
     /// </summary>
-    public bool AwaitsSlot(long appliedSlot) =>
+    public bool ErasureNeedsSlot(long appliedSlot) =>
         !IsRunning && IsErasureDue(appliedSlot) && appliedSlot <= _truncatedSlot;
 
     /// <summary>Step 2: returns whether the member refuses writes that add data.</summary>
@@ -330,7 +353,12 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     private static long GetJournalLimit(DiskUsage disk)
     {
         var limit = Math.Min(GetBound(disk) / 4, GetJournalShare(disk));
+
+        // On a disk that is smaller than the bound, leave a third each to the old snapshot and to the new one.
         limit = disk.TotalBytes > 0 ? Math.Min(limit, disk.TotalBytes / 3) : limit;
+
+        // The eighth must exceed the 16th in IsJournalLong. Otherwise a member that catches up could reach its limit
+        // before the journal counts as long, and so before it takes the snapshot that would let it go on.
         return Math.Max(limit, disk.PinnedBytes + (limit / 8));
     }
 
@@ -345,6 +373,11 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// <summary>
     /// Returns whether the journal is at three quarters of its limit, and a snapshot would shorten it.
     /// </summary>
+    /// <remarks>
+    /// The last quarter takes the writes that arrive during the snapshot, or the member would stop voting each time.
+    /// The snapshot must be able to free a 16th. Otherwise a member that catches up, and whose journal can't be
+    /// truncated yet, would write one useless snapshot after the other.
+    /// </remarks>
     private static bool IsJournalLong(DiskUsage disk)
     {
         var limit = GetJournalLimit(disk with { PinnedBytes = 0 });
@@ -390,6 +423,10 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// A snapshot costs about the size of the state, so it must free half as much log or garbage. Large values are not
     /// copied, but they count a little, because a log of them is long and cheap to replay.
     /// </summary>
+    /// <remarks>
+    /// Many small slots are slow to replay, so a shorter log suffices for them. It must still be an eighth of the
+    /// state, or a trickle of lease renewals would make the member rewrite a large state again and again.
+    /// </remarks>
     private bool IsWorthItsCost(DiskUsage disk)
     {
         var minBytes = MinLogFiles * disk.FileBytes;
@@ -401,6 +438,10 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
             || GetGarbage(disk) - _leftGarbageBytes >= minBytes + ((disk.StateBytes + disk.LargeBytes) / 2);
     }
 
+    /// <summary>
+    /// Space is freed in whole files. Without these minimums, a member on a short disk would take a snapshot after each
+    /// write, and free nothing. A journal at its limit can't grow to the minimum, so then any log suffices.
+    /// </summary>
     private bool RelievesPressure(DiskUsage disk) =>
         _logBytes >= disk.FileBytes / 2
         || (_logBytes > 0 && disk.JournalBytes >= GetJournalLimit(disk))

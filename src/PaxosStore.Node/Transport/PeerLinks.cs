@@ -97,15 +97,8 @@ internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
     }
 
     private static Role GetReceiver(Message message) =>
-        message switch
-        {
-            Accept or Ping => Role.Acceptor,
-            Promise or Propose or ProposeQuery => Role.Proposer,
-            Pong m when m.ReplyTo == Role.Proposer => Role.Proposer,
-            Pong or ChosenUpTo or Entries or SnapshotPiece => Role.Learner,
-            DataMessage => Role.Facade,
-            _ => throw new InvalidDataException($"{message.GetType().Name} is no ordered message."),
-        };
+        Lanes.GetOrderedReceiver(message)
+        ?? throw new InvalidDataException($"{message.GetType().Name} is no ordered message.");
 
     private Link GetLink(Address peer) => _links.GetOrAdd((peer.Host, peer.Port), static _ => new Link());
 

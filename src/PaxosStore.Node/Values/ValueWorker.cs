@@ -1,14 +1,13 @@
 using Microsoft.Extensions.Logging;
-using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Values;
 
 /// <summary>Writes a member's large values behind the learner, on a thread of its own.</summary>
-/// <param name="context">The member.</param>
+/// <param name="dataDirectory">The member's data directory, for messages.</param>
 /// <param name="files">Its value files.</param>
 /// <param name="log">The log.</param>
 /// <param name="fail">Stops the member.</param>
-internal sealed partial class ValueWorker(MemberContext context, ValueFiles files, ILogger log, Action<string> fail)
+internal sealed partial class ValueWorker(string dataDirectory, ValueFiles files, ILogger log, Action<string> fail)
 {
     private const long MaxBacklogBytes = 16 << 20;
 
@@ -36,7 +35,7 @@ internal sealed partial class ValueWorker(MemberContext context, ValueFiles file
             {
                 throw new MemberStartupException(
                     $"the value files can't be written ({_writeError}): free space on the disk of "
-                        + $"{context.Settings.DataDirectory}, then start the member again"
+                        + $"{dataDirectory}, then start the member again"
                 );
             }
         };

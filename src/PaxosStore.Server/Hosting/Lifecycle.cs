@@ -132,6 +132,7 @@ internal static class Lifecycle
             }
 
             app.Services.GetRequiredService<ClientCertificates>().Open();
+            ServerApp.StartMember(app);
             ServerApp.MapApis(app, options);
             await app.StartAsync(app.Lifetime.ApplicationStopping);
         }

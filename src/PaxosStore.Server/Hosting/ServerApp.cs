@@ -47,11 +47,18 @@ internal static class ServerApp
         return builder.Build();
     }
 
-    /// <summary>Maps the API endpoints. This may create the member and can therefore throw startup errors.</summary>
-    internal static void MapApis(WebApplication app, ServerOptions options)
+    /// <summary>Opens the data directory and starts the member, unless it runs already.</summary>
+    /// <exception cref="MemberStartupException">The member can't start.</exception>
+    internal static void StartMember(WebApplication app)
     {
         // The exporter must listen before the member records its first measurements.
         app.Services.GetRequiredService<MeterProvider>();
+        app.Services.GetRequiredService<PaxosMember>();
+    }
+
+    /// <summary>Maps the API endpoints of the started member.</summary>
+    internal static void MapApis(WebApplication app, ServerOptions options)
+    {
         HttpAccessControl.Use(app, options);
         DashboardHosting.Map(app, options);
         app.MapApis();

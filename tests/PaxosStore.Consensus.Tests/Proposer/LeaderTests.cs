@@ -668,7 +668,7 @@ public class LeaderTests
                 Step(member, new Confirmed(_leader.Ballot, heartbeat, chosen));
             }
 
-            Step(Newcomer, new Confirmed(_leader.Ballot, heartbeat, chosen + -lacks));
+            Step(Newcomer, new Confirmed(_leader.Ballot, heartbeat, chosen - lacks));
             for (var i = 0; i < 2 * Configuration.DefaultAlpha; i++)
             {
                 Propose(1);

@@ -222,7 +222,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var member = _member;
         var store = new PaxosKvStore(member, _state, () => 0);
-        var start = new MemberStart(
+        var start = MemberStart.Begin(
             member.Settings with
             {
                 DataDirectory = _directory.Path,
@@ -230,7 +230,6 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             _directory,
             NullLogger.Instance
         );
-        _directory.Claim();
         return new MemberServices(
             _state,
             store,

@@ -172,12 +172,12 @@ public sealed partial class StoragePolicyTests
         _policy.OnTruncated(_slot);
         _now += TimeSpan.FromSeconds(1);
         _policy.TryBeginErasure(erasedSlot: 1, _slot, _now);
-        Assert.Equal((SnapshotKind.None, true), (Decide(Ample), _policy.AwaitsSlot(_slot)));
+        Assert.Equal((SnapshotKind.None, true), (Decide(Ample), _policy.ErasureNeedsSlot(_slot)));
 
         _slot++;
         Assert.Equal(SnapshotKind.Thorough, Take(Ample));
         _policy.OnTruncated(_slot);
-        Assert.Equal((SnapshotKind.None, false), (Decide(Ample), _policy.AwaitsSlot(_slot)));
+        Assert.Equal((SnapshotKind.None, false), (Decide(Ample), _policy.ErasureNeedsSlot(_slot)));
     }
 
     [Theory]

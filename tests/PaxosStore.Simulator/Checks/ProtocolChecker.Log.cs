@@ -214,7 +214,7 @@ internal sealed partial class ProtocolChecker
         var all =
             found.Configurations.All(_governing.Contains)
             && _governing
-                .Where(g => g.From >= first && g.From + -g.Configuration.Alpha <= found.Through)
+                .Where(g => g.From >= first && g.From - g.Configuration.Alpha <= found.Through)
                 .All(found.Configurations.Contains)
             && (first <= found.Through.Next || found.Through < _origin || _governing[0].From != first);
         Check(

@@ -52,11 +52,11 @@ internal sealed partial class ProtocolChecker
                 CheckVotesOfBallot(m.Ballot, m.Chosen);
                 OnProposed(node, tenure, m, now);
                 break;
-            case Confirm { Number: > 0 } m:
+            case Confirm { IsForElection: false } m:
                 _asked[(m.Ballot, m.Number)] = (m.Chosen, now);
                 OnCalledDone(m.DoneVersion);
                 break;
-            case Confirmed { Number: > 0 } m:
+            case Confirmed { IsForElection: false } m:
                 var lacked = _nodes[node].MinLag;
                 lacked[m.Ballot] = Math.Min(
                     lacked.GetValueOrDefault(m.Ballot, long.MaxValue),
@@ -171,7 +171,7 @@ internal sealed partial class ProtocolChecker
             foreach (var (from, configuration) in From(m.First))
             {
                 // The leader of an older ballot need not know a change that was chosen under a newer one.
-                var isKnown = configuration.Version == 0 || GetSlotFacts(from + -_alpha).ChosenUnder < m.Ballot;
+                var isKnown = configuration.Version == 0 || GetSlotFacts(from - _alpha).ChosenUnder < m.Ballot;
                 Check(
                     !isKnown || configuration.IsVoter(m.Ballot.Member),
                     "leads where it does not vote",

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using static PaxosStore.Simulator.FullSystem.HistoryChecker;
 
 namespace PaxosStore.Simulator;
 
@@ -351,6 +352,9 @@ internal sealed partial class Simulation
 
     private void Transmit(int from, int to, Role role, Message message, long delay)
     {
+        // A real link delivers a large message to the role that Lanes names, whichever role the sender has meant.
+        var receiver = Lanes.GetOrderedReceiver(message) ?? role;
+        Check(receiver == role, "wrong receiver", $"{message.GetType().Name} for the {role} reaches the {receiver}");
         var isOrdered = (Defects.Flow, message) switch
         {
             (FlowDefect.PingsOvertakeData, Ping or Pong) or (FlowDefect.WatermarksOvertakeData, ChosenUpTo) => false,
@@ -368,7 +372,7 @@ internal sealed partial class Simulation
             is
                 (
                     FlowDefect.ElectionHasDeadline,
-                    Confirm { Number: 0 }
+                    Confirm { IsForElection: true }
                         or Ping { ReplyTo: Role.Proposer, IsOrdered: false }
                 )
                 or

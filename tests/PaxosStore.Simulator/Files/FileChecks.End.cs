@@ -173,7 +173,7 @@ internal sealed partial class FileChecks
             sim.RunUntil(sim.Now + FilePlans.Second);
 
             // The housekeeper of a member does the same.
-            if (nodes.Any(node => node.Up && node.Files!.AwaitsSlot))
+            if (nodes.Any(node => node.Up && node.Files!.ErasureNeedsSlot))
             {
                 Execute(StepKind.KeepAlive);
             }

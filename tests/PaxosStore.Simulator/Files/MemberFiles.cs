@@ -70,8 +70,8 @@ internal sealed partial class MemberFiles : IDisposable
     /// <summary>Gets the step that the disk has reached.</summary>
     public DiskLevel Level { get; private set; }
 
-    /// <inheritdoc cref="StoragePolicy.AwaitsSlot"/>
-    public bool AwaitsSlot => _keeper?.Status.AwaitsSlot == true;
+    /// <inheritdoc cref="StoragePolicy.ErasureNeedsSlot"/>
+    public bool ErasureNeedsSlot => _keeper?.Status.ErasureNeedsSlot == true;
 
     public KvStateMachine Machine => State.Machine;
 

@@ -428,9 +428,9 @@ internal sealed partial class StoreWorkload : IWorkload
             return;
         }
 
-        if (message is StateChecksum && node.Roles.Introduce(from) is { } report)
+        if (message is StateChecksum && !node.Roles.IsJournalConfirmedBy(from))
         {
-            _simulation.Send(node, Role.Learner, report);
+            _simulation.Send(node, Role.Learner, node.Roles.CreateJournalReport(from));
             return;
         }
 

@@ -135,9 +135,9 @@ internal sealed class MemberProcess
         {
             Perform(_roles.Step(role, from, message, Now));
         }
-        else if (!Newest.IsVoter(from) && _roles.Introduce(from) is { } report)
+        else if (!Newest.IsVoter(from) && !_roles.IsJournalConfirmedBy(from))
         {
-            Send(report);
+            Send(_roles.CreateJournalReport(from));
         }
         else
         {

@@ -279,7 +279,7 @@ internal sealed class World
             if (Hosts[callee].IsRunning && CanCall(caller, callee))
             {
                 Hear(callee, greeting, answers);
-                var answer = SplitBrainRules.Introduce(GetFacts(callee, answers));
+                var answer = SplitBrainRules.CreateGreeting(GetFacts(callee, answers));
                 answers[caller, callee] = answer.Generation;
                 Hear(caller, answer, answers);
             }
@@ -376,7 +376,7 @@ internal sealed class World
         var asked = Hosts.Where(host => host.IsRunning && (IsCalled(host) || Calls(host))).ToList();
         var none = new Generation?[Names.Length, Names.Length];
         Elect(none, hasCalled: false);
-        var answers = asked.ConvertAll(host => SplitBrainRules.Introduce(GetFacts(host.Index, none)));
+        var answers = asked.ConvertAll(host => SplitBrainRules.CreateGreeting(GetFacts(host.Index, none)));
         var old = Clusters[source.Cluster];
         if (!isForced && _rules.FindObjection(old.Generation, answers, survivorVotes) is not null)
         {
