@@ -128,7 +128,7 @@ internal static class Lifecycle
             // first.
             if (options.ClientTls.Settings.IsSelfSigned)
             {
-                app.Services.GetRequiredService<PaxosMember>();
+                ServerApp.StartMember(app);
             }
 
             app.Services.GetRequiredService<ClientCertificates>().Open();
