@@ -20,7 +20,7 @@ internal sealed class PureCluster
         int[] founders = [.. Enumerable.Range(1, size)];
         foreach (var id in founders)
         {
-            _hosts[id] = new Host(LogBase.Initial(new Configuration(founders.Select(Id))));
+            _hosts[id] = new Host(Id(id), LogBase.Initial(new Configuration(founders.Select(Id))), Send);
         }
 
         Start(founders);
@@ -41,7 +41,7 @@ internal sealed class PureCluster
     public List<(MemberId From, Outgoing Message)> Sent { get; } = [];
 
     public int? Leader =>
-        _hosts.Keys.Cast<int?>().FirstOrDefault(id => this[id!.Value].Roles?.Proposer.Phase == ProposerPhase.Leading);
+        (int?)_hosts.Values.FirstOrDefault(h => h.Up && h.Roles.Proposer.Phase == ProposerPhase.Leading)?.Id.Value;
 
     /// <summary>Gets the newest configuration that the leader has applied.</summary>
     public Configuration Members => Leading.Learner.ActiveConfigurations[^1].Configuration;
@@ -49,7 +49,7 @@ internal sealed class PureCluster
     /// <summary>Gets whether the leader calls the change to <see cref="Members"/> done.</summary>
     public bool IsChangeDone => Leading.Acceptor.DoneVersion == Members.Version;
 
-    public Roles Leading => this[Leader!.Value].Roles!;
+    public Roles Leading => this[Leader!.Value].Roles;
 
     public Host this[int id] => _hosts[id];
 
@@ -59,21 +59,9 @@ internal sealed class PureCluster
     {
         foreach (var id in ids)
         {
-            var host = this[id];
-            var start = new RolesStart(Id(id), host.Start)
-            {
-                Journal = JournalSummary.From(host.Journal),
-                JoinedAt = host.Start.Configurations[^1].Configuration.Version,
-                Run = ++_runs,
-                Seed = _runs,
-            };
-            host.Applied.Clear();
-            host.Roles = new Roles(start, _options);
-            Perform(id, host.Roles.Begin());
-            foreach (var output in host.Roles.BeginLearner(_now))
-            {
-                Perform(id, output);
-            }
+            _runs++;
+            this[id].Load(_options, run: _runs, seed: _runs);
+            this[id].Begin(_now);
         }
 
         Run();
@@ -81,7 +69,7 @@ internal sealed class PureCluster
 
     public void Stop(params int[] ids)
     {
-        Array.ForEach(ids, id => this[id].Roles = null);
+        Array.ForEach(ids, id => this[id].Crash());
         Run();
     }
 
@@ -104,7 +92,7 @@ internal sealed class PureCluster
     public void Add(int id)
     {
         Assert.Null(Change([.. Members.Members, new Member(Id(id), MemberKind.Candidate)]));
-        _hosts[id] = new Host(new LogBase(Slot.Zero, default, Leading.Learner.ActiveConfigurations));
+        _hosts[id] = new Host(Id(id), new LogBase(Slot.Zero, default, Leading.Learner.ActiveConfigurations), Send);
         Start(id);
         Assert.True(Members.IsVoter(Id(id)));
     }
@@ -128,13 +116,9 @@ internal sealed class PureCluster
         for (var end = _now.Elapsed + (20 * _options.ElectionTimeout); _now.Elapsed < end; )
         {
             _now = _now with { Elapsed = _now.Elapsed + (_options.HeartbeatInterval / 2) };
-            foreach (var (id, host) in _hosts)
+            foreach (var host in _hosts.Values)
             {
-                foreach (var role in (Role[])[Role.Proposer, Role.Acceptor, Role.Learner])
-                {
-                    Perform(id, host.Roles?.Tick(role, _now));
-                }
-
+                host.Tick(_now);
                 Deliver();
             }
         }
@@ -165,10 +149,9 @@ internal sealed class PureCluster
             {
                 _delayed.Enqueue(next);
             }
-            else if (role != Role.Facade && (to == next.From || !IsLost(next.From, next.Message)))
+            else if (to == next.From || !IsLost(next.From, next.Message))
             {
-                var roles = _hosts.GetValueOrDefault((int)to.Value)?.Roles;
-                Perform((int)to.Value, roles?.Step(role, next.From, message, _now));
+                _hosts.GetValueOrDefault((int)to.Value)?.Receive(role, next.From, message, _now);
             }
         }
     }
@@ -176,19 +159,12 @@ internal sealed class PureCluster
     private bool IsLost(MemberId from, Outgoing message) =>
         Drops(message) || IsCut((int)from.Value, (int)message.To.Value);
 
-    private void Perform(int id, RoleOutput? output)
+    private void Send(Host host, RoleOutput output)
     {
-        if (output is null)
-        {
-            return;
-        }
-
-        var host = this[id];
-        host.Applied.AddRange(output.ValuesToApply.SelectMany(chosen => Host.Commands(chosen.Value)));
         foreach (var message in output.MessagesToSend)
         {
-            _messages.Enqueue((Id(id), message));
-            Sent.Add((Id(id), message));
+            _messages.Enqueue((host.Id, message));
+            Sent.Add((host.Id, message));
         }
 
         if (output.EntriesToServe is { } read)
@@ -196,45 +172,7 @@ internal sealed class PureCluster
             host.Journal.Where(w => w.Number >= read.FirstWrite && w.Number <= read.LastWrite)
                 .ToList()
                 .ForEach(read.Add);
-            _messages.Enqueue((Id(id), read.Complete()!.Value));
-        }
-
-        if (output.Stop != StopReason.None)
-        {
-            host.Stop = output.Stop;
-            host.Roles = null;
-        }
-        else if (!output.RecordsToWrite.IsEmpty && !host.IsDiskStalled)
-        {
-            host.Journal.Add(new JournalWrite(host.Journal.Count + 1, output.RecordsToWrite));
-            Perform(id, host.Roles!.OnWritten());
-        }
-    }
-
-    internal sealed class Host(LogBase start)
-    {
-        public LogBase Start => start;
-
-        public List<JournalWrite> Journal { get; } = [];
-
-        public Roles? Roles { get; set; }
-
-        public StopReason Stop { get; set; }
-
-        /// <summary>Gets or sets whether the next write never completes.</summary>
-        public bool IsDiskStalled { get; set; }
-
-        public List<string> Applied { get; } = [];
-
-        public static IEnumerable<string> Commands(Value value) =>
-            value.Commands.Select(command => Encoding.UTF8.GetString(command.Span));
-
-        public void LoseWritesFrom(string command)
-        {
-            var first = Journal.FindIndex(write =>
-                write.Records.OfType<AcceptRecord>().Any(vote => Commands(vote.Value).Contains(command))
-            );
-            Journal.RemoveRange(first, Journal.Count - first);
+            _messages.Enqueue((host.Id, read.Complete()!.Value));
         }
     }
 }

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 
 namespace PaxosStore.Consensus.Tests;
 
@@ -33,9 +32,7 @@ internal sealed partial class Script
     private void Join(string name, Host sourceHost)
     {
         var joinBase = new LogBase(Slot.Zero, default, sourceHost.Roles.Learner.ActiveConfigurations);
-        Start(
-            _hosts[IdOf(name).Value] = new Host(IdOf(name), joinBase, joinBase.Configurations[^1].Configuration.Version)
-        );
+        Add(IdOf(name), joinBase);
     }
 
     private void TakeSnapshot(Host host)
@@ -62,7 +59,7 @@ internal sealed partial class Script
             return;
         }
 
-        Perform(host, host.Roles.OnPieceStored(_now));
+        host.Perform(host.Roles.OnPieceStored(_now));
         if (piece.Index + 1 < piece.Count)
         {
             return;
@@ -70,7 +67,7 @@ internal sealed partial class Script
 
         host.Snapshot = piece.Base;
         _out.AppendLine($"    n{host.Id} has a snapshot of {piece.Base.Through} and installs it");
-        Perform(host, host.Roles.Install(piece.Base, _now));
+        host.Perform(host.Roles.Install(piece.Base, _now));
     }
 
     private static string Text(Value value) =>
@@ -78,8 +75,7 @@ internal sealed partial class Script
         {
             { IsNoOp: true } => $"NoOp@{value.Ballot.Round}",
             { Next: { } next } => $"{next}@{value.Ballot.Round}",
-            _ => $"[{string.Join(' ', value.Commands.Select(c => Encoding.UTF8.GetString(c.Span)))}]"
-                + $"@{value.Ballot.Round}",
+            _ => $"[{string.Join(' ', Host.Commands(value))}]@{value.Ballot.Round}",
         };
 
     private static string Text(AcceptedEntry e, Slot chosen) =>

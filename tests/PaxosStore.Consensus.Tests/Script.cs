@@ -47,7 +47,7 @@ internal sealed partial class Script
                 _now += TimeSpan.FromMilliseconds(double.Parse(words[1], CultureInfo.InvariantCulture));
                 break;
             case "tick":
-                Tick(Of(words[1]));
+                Of(words[1]).Tick(Now);
                 break;
             case "deliver":
                 Deliver(words[1..]);
@@ -124,26 +124,30 @@ internal sealed partial class Script
         var first = LogBase.Initial(new Configuration(0, _alpha, voters));
         foreach (var voter in first.Configurations[0].Configuration.Voters)
         {
-            Start(_hosts[voter.Value] = new Host(voter, first, joinedAt: 0));
+            Add(voter, first);
         }
+    }
+
+    private void Add(MemberId id, LogBase first)
+    {
+        var host = new Host(id, first, OnOutput);
+        host.Journal.Add(new JournalWrite(1, [new BaseRecord(first, Ballot.None, Slot.Zero)]));
+        _hosts[id.Value] = host;
+        Start(host);
     }
 
     private void Start(Host host)
     {
-        host.Start(_options);
-        Perform(host, host.Roles.Begin());
-        foreach (var ready in host.Roles.BeginLearner(Now))
-        {
-            Perform(host, ready);
-        }
-    }
+        host.Load(_options, host.Run + 1, seed: host.Id.Value);
 
-    private void Tick(Host host)
-    {
-        foreach (var role in new[] { Role.Proposer, Role.Acceptor, Role.Learner })
+        // The scripts omit the exchange of journal positions, so all peers have confirmed them already.
+        var receipt = new JournalReceipt(host.Id, host.Run, Position: 0);
+        for (var peer = 1UL; peer <= Configuration.MaxMembers; peer++)
         {
-            Perform(host, host.Roles.Tick(role, Now));
+            host.Roles.Step(Role.Acceptor, new MemberId(peer), receipt, default);
         }
+
+        host.Begin(Now);
     }
 
     private void Deliver(string[] filter)
@@ -217,24 +221,13 @@ internal sealed partial class Script
     private void Into(Host host, MemberId from, Role role, Message message)
     {
         _out.AppendLine($"  n{from} > n{host.Id}.{role} {Text(message)}{(host.Up ? "" : " (down)")}");
-        if (host.Up && role != Role.Facade)
-        {
-            Perform(host, host.Roles.Step(role, from, message, Now));
-        }
+        host.Receive(role, from, message, Now);
     }
 
-    /// <summary>
-    /// Executes the effects of the roles. Writes are durable immediately; the simulator covers faulty disks.
-    /// </summary>
-    private void Perform(Host host, RoleOutput ready)
+    /// <summary>Prints the effects of a step, and queues its messages.</summary>
+    private void OnOutput(Host host, RoleOutput ready)
     {
-        if (!host.Up)
-        {
-            return;
-        }
-
-        var write = ready.RecordsToWrite;
-        foreach (var record in write)
+        foreach (var record in ready.RecordsToWrite)
         {
             _out.AppendLine($"    disk: {Text(record)}");
         }
@@ -252,20 +245,10 @@ internal sealed partial class Script
         }
 
         MoveSnapshots(host, ready);
-        host.Journal.RemoveAll(w => w.Number <= ready.DeleteThroughWrite);
         if (ready.Stop != StopReason.None)
         {
             _out.AppendLine($"    n{host.Id} stops for good: {ready.Stop}");
-            host.Crash();
         }
-
-        if (write.IsEmpty)
-        {
-            return;
-        }
-
-        host.Journal.Add(new JournalWrite(++host.Written, write));
-        Perform(host, host.Roles.OnWritten());
     }
 
     private void State()
@@ -283,42 +266,5 @@ internal sealed partial class Script
         }
 
         _out.AppendLine($"  {_waiting.Count} messages wait");
-    }
-
-    private sealed class Host(MemberId id, LogBase first, long joinedAt)
-    {
-        private ulong _run;
-
-        public MemberId Id { get; } = id;
-        public bool Up { get; private set; }
-        public List<JournalWrite> Journal { get; } =
-        [new JournalWrite(1, [new BaseRecord(first, Ballot.None, Slot.Zero)])];
-        public long Written { get; set; } = 1;
-        public LogBase? Snapshot { get; set; }
-        public Roles Roles { get; private set; } = null!;
-
-        public void Start(PaxosOptions options)
-        {
-            Up = true;
-            Roles = new Roles(
-                new RolesStart(Id, first)
-                {
-                    Journal = JournalSummary.From(Journal),
-                    Snapshot = Snapshot,
-                    JoinedAt = joinedAt,
-                    Run = ++_run,
-                    Seed = Id.Value,
-                },
-                options
-            );
-
-            // The scripts omit the exchange of journal positions, so all peers have confirmed them already.
-            for (var peer = 1UL; peer <= Configuration.MaxMembers; peer++)
-            {
-                Roles.Step(Role.Acceptor, new MemberId(peer), new JournalReceipt(Id, _run, Position: 0), default);
-            }
-        }
-
-        public void Crash() => Up = false;
     }
 }

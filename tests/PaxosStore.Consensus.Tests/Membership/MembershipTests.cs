@@ -127,7 +127,7 @@ public class MembershipTests
         cluster.Run();
 
         Assert.InRange(written, 1, 5);
-        Assert.InRange(cluster[3].Roles!.Acceptor.UnchosenBytes, 4_000, 6_000);
+        Assert.InRange(cluster[3].Roles.Acceptor.UnchosenBytes, 4_000, 6_000);
         Assert.Equal(sent, CountValues());
 
         cluster.Drops = _ => false;
