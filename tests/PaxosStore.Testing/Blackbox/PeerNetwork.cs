@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
-using System.Net;
-using System.Net.Sockets;
+using System.Diagnostics;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
@@ -12,10 +11,14 @@ namespace PaxosStore.Testing.Blackbox;
 /// </summary>
 internal sealed class PeerNetwork : IDisposable
 {
-    private readonly CancellationTokenSource _end = new();
-    private readonly List<TcpListener> _listeners = [];
-    private readonly ConcurrentDictionary<ProxiedConnection, bool> _connections = [];
-    private readonly Lock _gate = new();
+    private const int ChunkBytes = 16 * 1024;
+
+    // The proxy reads on while a chunk waits. Otherwise the delays of the chunks would add up.
+    private const int MaxChunks = 64;
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(5);
+    private readonly ConcurrentQueue<TcpProxy> _proxies = [];
+    private readonly ConcurrentDictionary<TcpProxy.Connection, (MemberProcess, MemberProcess)> _connections = [];
     private readonly FaultCounts _counts;
     private Func<IReadOnlyList<MemberProcess>> _members = () => [];
     private ImmutableList<Imposed> _imposed = [];
@@ -29,14 +32,7 @@ internal sealed class PeerNetwork : IDisposable
     public MemberPorts NewPorts()
     {
         var ports = new MemberPorts(FreePorts.One(), FreePorts.One(), FreePorts.One());
-        var listener = new TcpListener(IPAddress.Loopback, ports.Advertised);
-        listener.Start();
-        lock (_gate)
-        {
-            _listeners.Add(listener);
-        }
-
-        _ = AcceptAsync(listener, ports.Peer);
+        _proxies.Enqueue(new TcpProxy(ports.Advertised, connection => ServeAsync(connection, ports.Peer)));
         return ports;
     }
 
@@ -60,14 +56,13 @@ internal sealed class PeerNetwork : IDisposable
     public int Break(Func<MemberProcess, bool> from, Func<MemberProcess, bool> to, bool reset)
     {
         var broken = 0;
-        foreach (
-            var connection in _connections.Keys.Where(c =>
-                (from(c.Caller) && to(c.Callee)) || (from(c.Callee) && to(c.Caller))
-            )
-        )
+        foreach (var (connection, (caller, callee)) in _connections.ToArray())
         {
-            connection.Close(reset);
-            broken++;
+            if ((from(caller) && to(callee)) || (from(callee) && to(caller)))
+            {
+                connection.Close(reset);
+                broken++;
+            }
         }
 
         _counts.Add(reset ? "connections reset" : "connections cut", broken);
@@ -76,54 +71,27 @@ internal sealed class PeerNetwork : IDisposable
 
     public void Dispose()
     {
-        _end.Cancel();
-        lock (_gate)
+        foreach (var proxy in _proxies)
         {
-            _listeners.ForEach(l => l.Stop());
+            proxy.Dispose();
         }
-
-        foreach (var connection in _connections.Keys)
-        {
-            connection.Close(reset: true);
-        }
-
-        _end.Dispose();
     }
 
-    internal LinkRule RuleFor(MemberProcess from, MemberProcess to) =>
+    private LinkRule RuleFor(MemberProcess from, MemberProcess to) =>
         Volatile
             .Read(ref _imposed)
             .Where(i => i.From(from) && i.To(to))
             .Aggregate(default(LinkRule), (sum, i) => sum + i.Rule);
 
-    private async Task AcceptAsync(TcpListener listener, int port)
-    {
-        while (!_end.IsCancellationRequested)
-        {
-            Socket socket;
-            try
-            {
-                socket = await listener.AcceptSocketAsync(_end.Token);
-            }
-            catch (Exception e) when (e is OperationCanceledException or SocketException or ObjectDisposedException)
-            {
-                return;
-            }
-
-            _ = Task.Run(() => ForwardAsync(socket, port));
-        }
-    }
-
     /// <summary>
     /// Proxies one connection. If the calling member cannot be identified, closes the connection so that the member
     /// retries.
     /// </summary>
-    private async Task ForwardAsync(Socket socket, int port)
+    private async Task ServeAsync(TcpProxy.Connection connection, int port)
     {
-        using var incoming = socket;
         var members = _members();
         var callee = members.FirstOrDefault(n => n.Ports.Peer == port);
-        var caller = SocketOwners.Of(((IPEndPoint)incoming.RemoteEndPoint!).Port, members);
+        var caller = SocketOwners.Of(connection.ClientPort, members);
         if (caller is null || callee is null)
         {
             _counts.Add("connections of unknown origin", 1);
@@ -136,21 +104,46 @@ internal sealed class PeerNetwork : IDisposable
             return;
         }
 
-        using var outgoing = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        incoming.NoDelay = true;
-        try
+        await connection.ConnectAsync("127.0.0.1", port);
+        _connections[connection] = (caller, callee);
+        await connection.RelayAsync(ChunkBytes, MaxChunks, ForwardAsync);
+        _connections.TryRemove(connection, out _);
+
+        async Task ForwardAsync(TcpProxy.Chunk chunk)
         {
-            await outgoing.ConnectAsync(IPAddress.Loopback, port, _end.Token);
+            var (from, to) = chunk.IsAnswer ? (callee, caller) : (caller, callee);
+            await ApplyRuleAsync(chunk, from, to, connection.Closed);
+            await connection.SendAsync(chunk);
         }
-        catch (Exception e) when (e is SocketException or OperationCanceledException)
+    }
+
+    /// <summary>Applies the link's delay, stall and bandwidth limit to a chunk.</summary>
+    private async Task ApplyRuleAsync(TcpProxy.Chunk chunk, MemberProcess from, MemberProcess to, CancellationToken end)
+    {
+        var delay = RuleFor(from, to).Delay;
+        if (delay > TimeSpan.Zero)
         {
-            return; // the member is down; the caller sees its connection end
+            _counts.Add("messages delayed", 1);
+            var remaining = delay - Stopwatch.GetElapsedTime(chunk.ReceivedAt);
+            await Task.Delay(remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero, end);
         }
 
-        using var connection = new ProxiedConnection(this, _counts, caller, callee, incoming, outgoing);
-        _connections[connection] = true;
-        await connection.RunAsync();
-        _connections.TryRemove(connection, out _);
+        var rule = RuleFor(from, to);
+        if (rule.Stalled)
+        {
+            _counts.Add("messages stalled", 1);
+        }
+
+        while (RuleFor(from, to).Stalled)
+        {
+            await Task.Delay(PollInterval, end);
+        }
+
+        if (rule.BytesPerSecond > 0)
+        {
+            _counts.Add("messages slowed", 1);
+            await Task.Delay(TimeSpan.FromSeconds((double)chunk.Bytes.Length / rule.BytesPerSecond), end);
+        }
     }
 
     private sealed class Imposed(

@@ -1,7 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Net;
-using System.Net.Sockets;
 using System.Text;
 
 namespace PaxosStore.Testing.Processes;
@@ -11,18 +9,18 @@ public sealed class FaultyLink : IDisposable
 {
     // Small, so that the relay adds little queue to a slow link.
     private const int ReceiveBufferBytes = 32 << 10;
+    private const int ChunkBytes = 8 << 10;
 
     private static readonly TimeSpan MaxBurst = TimeSpan.FromMilliseconds(20);
 
-    private readonly TcpListener _listener;
-    private readonly CancellationTokenSource _stop = new();
+    private readonly TcpProxy _proxy;
     private readonly ConcurrentQueue<string> _dropped = new();
-    private readonly ConcurrentDictionary<Connection, bool> _connections = new();
+    private readonly ConcurrentDictionary<TcpProxy.Connection, ConnectionState> _connections = new();
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly Lock _gate = new();
     private volatile TaskCompletionSource? _hold;
     private volatile Uri _server;
-    private volatile Connection? _firstHeld;
+    private volatile ConnectionState? _firstHeld;
     private TimeSpan _busyUntil;
     private long _relayedBytes;
     private volatile bool _isCut;
@@ -31,11 +29,8 @@ public sealed class FaultyLink : IDisposable
     public FaultyLink(Uri server, int? port = null)
     {
         _server = server;
-        _listener = new TcpListener(IPAddress.Loopback, port ?? FreePorts.One());
-        _listener.Server.ReceiveBufferSize = ReceiveBufferBytes;
-        _listener.Start();
-        Url = new Uri($"http://{_listener.LocalEndpoint}");
-        _ = AcceptAsync(_stop.Token);
+        Url = new Uri($"http://127.0.0.1:{port ?? FreePorts.One()}");
+        _proxy = new TcpProxy(Url.Port, ServeAsync, ReceiveBufferBytes);
     }
 
     /// <summary>The URL that leads to the server.</summary>
@@ -88,7 +83,7 @@ public sealed class FaultyLink : IDisposable
     {
         foreach (var connection in _connections.Keys)
         {
-            connection.Near.Dispose();
+            connection.Close(reset: false);
         }
     }
 
@@ -108,9 +103,9 @@ public sealed class FaultyLink : IDisposable
     /// <summary>Drops all further bytes of the open connections. New ones work.</summary>
     public void Silence()
     {
-        foreach (var connection in _connections.Keys)
+        foreach (var state in _connections.Values)
         {
-            connection.IsSilent = true;
+            state.IsSilent = true;
         }
     }
 
@@ -118,41 +113,25 @@ public sealed class FaultyLink : IDisposable
     public bool HasDropped(string text) => _dropped.Any(bytes => bytes.Contains(text, StringComparison.Ordinal));
 
     /// <inheritdoc/>
-    public void Dispose()
-    {
-        _stop.Cancel();
-        _listener.Dispose();
-        _stop.Dispose();
-    }
+    public void Dispose() => _proxy.Dispose();
 
-    private async Task AcceptAsync(CancellationToken stop)
+    private async Task ServeAsync(TcpProxy.Connection connection)
     {
-        while (true)
-        {
-            _ = RelayAsync(await _listener.AcceptTcpClientAsync(stop), stop);
-        }
-    }
-
-    private async Task RelayAsync(TcpClient accepted, CancellationToken stop)
-    {
-        using var near = accepted;
-        using var far = new TcpClient { NoDelay = true };
-        near.NoDelay = true;
-        var connection = new Connection(near, far);
+        var state = new ConnectionState();
         if (_hold is { Task.IsCompleted: false } hold)
         {
             lock (_gate)
             {
-                _firstHeld ??= connection;
+                _firstHeld ??= state;
             }
 
-            await hold.Task.WaitAsync(stop);
+            await hold.Task.WaitAsync(connection.Closed);
         }
 
         var server = _server;
-        await far.ConnectAsync(server.Host, server.Port, stop);
-        _connections[connection] = true;
-        await Task.WhenAny(CopyAsync(connection, near, far, stop), CopyAsync(connection, far, near, stop));
+        await connection.ConnectAsync(server.Host, server.Port);
+        _connections[connection] = state;
+        await connection.RelayAsync(ChunkBytes, maxChunks: 1, chunk => ForwardAsync(connection, state, chunk));
         _connections.TryRemove(connection, out _);
     }
 
@@ -174,49 +153,27 @@ public sealed class FaultyLink : IDisposable
         }
     }
 
-    private async Task CopyAsync(Connection connection, TcpClient source, TcpClient target, CancellationToken stop)
+    private async Task ForwardAsync(TcpProxy.Connection connection, ConnectionState state, TcpProxy.Chunk chunk)
     {
-        var buffer = new byte[8192];
-        int read;
-        while ((read = await source.GetStream().ReadAsync(buffer, stop)) > 0)
+        if (_isCut || state.IsSilent)
         {
-            if (_isCut || connection.IsSilent)
-            {
-                _dropped.Enqueue(Encoding.Latin1.GetString(buffer, 0, read));
-            }
-            else
-            {
-                await Task.Delay(Reserve(read), stop);
-                await target.GetStream().WriteAsync(buffer.AsMemory(0, read), stop);
-                Interlocked.Add(ref _relayedBytes, read);
-                if (target == connection.Near)
-                {
-                    connection.IsAnswered = true;
-                }
-            }
+            _dropped.Enqueue(Encoding.Latin1.GetString(chunk.Bytes));
+            return;
+        }
+
+        await Task.Delay(Reserve(chunk.Bytes.Length), connection.Closed);
+        await connection.SendAsync(chunk);
+        Interlocked.Add(ref _relayedBytes, chunk.Bytes.Length);
+        if (chunk.IsAnswer)
+        {
+            state.IsAnswered = true;
         }
     }
 
-    private sealed class Connection(TcpClient near, TcpClient far)
+    private sealed class ConnectionState
     {
-        public TcpClient Near => near;
-
         public bool IsSilent { get; set; }
 
         public bool IsAnswered { get; set; }
-
-        /// <summary>Sends FIN to both sides, as the system does for a killed process.</summary>
-        public void End()
-        {
-            try
-            {
-                near.Client?.Shutdown(SocketShutdown.Send);
-                far.Client?.Shutdown(SocketShutdown.Send);
-            }
-            catch (Exception e) when (e is SocketException or ObjectDisposedException)
-            {
-                // One side has closed the connection, so the relay closes the other.
-            }
-        }
     }
 }
