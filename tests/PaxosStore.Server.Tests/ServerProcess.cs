@@ -6,7 +6,10 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Server.Tests;
 
-/// <summary>Runs the server in a child process, and stops it on disposal.</summary>
+/// <summary>
+/// Runs the server in a child process, and stops it on disposal. Unlike <see cref="BackgroundProcess"/>, it reads the
+/// log from a pipe. A test that polled a log file would often send its signal only after the start had finished.
+/// </summary>
 internal sealed class ServerProcess : IAsyncDisposable
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(60);

@@ -48,7 +48,7 @@ internal sealed class Machine(Site site, int index)
     public ImmutableList<JournalWrite> Writes { get; set; } = [];
 
     /// <summary>Gets the member that runs, or null.</summary>
-    public MemberProcess? Member { get; private set; }
+    public RunningMember? Member { get; private set; }
 
     /// <summary>Gets the number of clusters that this machine has founded.</summary>
     public int Foundings { get; private set; }
@@ -220,7 +220,7 @@ internal sealed class Machine(Site site, int index)
         };
         site.Note(this, $"runs as member {identity.Owner.Self} of cluster {identity.Owner.ClusterId:x}");
         _joiner = null;
-        Member = new MemberProcess(site, this, plan.ToRolesStart(Disk.Snapshot) with { Run = site.CreateId() });
+        Member = new RunningMember(site, this, plan.ToRolesStart(Disk.Snapshot) with { Run = site.CreateId() });
         Member.Begin();
     }
 

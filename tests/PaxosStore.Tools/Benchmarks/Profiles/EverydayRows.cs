@@ -24,7 +24,7 @@ internal static class EverydayRows
     public static async Task MeasureAsync(
         StoreSystem system,
         BenchmarkCluster cluster,
-        LoadGenerator generator,
+        LoadMeter meter,
         string write,
         Results results
     )
@@ -35,7 +35,7 @@ internal static class EverydayRows
         await Task.Delay(Duration);
         var idle = cluster.ReadUsage();
         var load = new Load(write, Clients: 1, Placement.Follower) { Pause = TimeSpan.FromMilliseconds(50) };
-        var light = await generator.RunAsync(load, Duration);
+        var light = await meter.RunAsync(load, Duration);
         var idleShare = (idle.CpuSeconds - settled.CpuSeconds) / Duration.TotalSeconds;
         results.Add(system, Name, new EverydaySample(started.CpuSeconds, idleShare, idle, light));
     }

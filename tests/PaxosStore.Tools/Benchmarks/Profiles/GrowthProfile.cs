@@ -118,8 +118,8 @@ internal sealed class GrowthProfile : IProfile
 
             // The work that loading leaves behind must not count as CPU time of the puts.
             await cluster.WaitUntilQuietAsync(MaxSettling);
-            var generator = new LoadGenerator(cluster, api, e => results.AddError($"{system.Name}, {Row(keys)}, {e}"));
-            var puts = await generator.RunAsync(Writers, duration);
+            var meter = new LoadMeter(cluster, api, e => results.AddError($"{system.Name}, {Row(keys)}, {e}"));
+            var puts = await meter.RunAsync(Writers, duration);
 
             cluster.KillAndLaunch(port);
             stopwatch.Restart();

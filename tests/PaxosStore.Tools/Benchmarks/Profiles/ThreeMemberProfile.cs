@@ -70,27 +70,27 @@ internal sealed class ThreeMemberProfile : IProfile
     {
         using var cluster = new BenchmarkCluster(system, _api, size: 3, delayed: RoundTrip is not null);
         await cluster.StartAsync();
-        var generator = new LoadGenerator(cluster, _api, error => results.AddError($"{system.Name}, warm-up, {error}"));
-        await WarmUpAsync(cluster, generator, _cold.Concat(_warm), Rehearsal);
+        var meter = new LoadMeter(cluster, _api, error => results.AddError($"{system.Name}, warm-up, {error}"));
+        await WarmUpAsync(cluster, meter, _cold.Concat(_warm), Rehearsal);
     }
 
     public async Task MeasureAsync(StoreSystem system, Results results)
     {
         using var cluster = new BenchmarkCluster(system, _api, size: 3, delayed: RoundTrip is not null);
-        LoadGenerator Generator(string phase) =>
+        LoadMeter Meter(string phase) =>
             new(cluster, _api, error => results.AddError($"{system.Name}, {phase}, {error}"));
 
         await cluster.StartAsync();
-        await EverydayRows.MeasureAsync(system, cluster, Generator("everyday"), _cold[0].Operation, results);
+        await EverydayRows.MeasureAsync(system, cluster, Meter("everyday"), _cold[0].Operation, results);
         foreach (var load in _cold)
         {
-            results.Add(system, ColdRow(load), await Generator("cold").RunAsync(load, _duration));
+            results.Add(system, ColdRow(load), await Meter("cold").RunAsync(load, _duration));
         }
 
-        await WarmUpAsync(cluster, Generator("warm-up"), _warm, _warmUp);
+        await WarmUpAsync(cluster, Meter("warm-up"), _warm, _warmUp);
         foreach (var load in _warm)
         {
-            results.Add(system, $"{load}", await Generator("warm").RunAsync(load, _duration, RampUp));
+            results.Add(system, $"{load}", await Meter("warm").RunAsync(load, _duration, RampUp));
         }
     }
 
@@ -144,7 +144,7 @@ internal sealed class ThreeMemberProfile : IProfile
 
     private async Task WarmUpAsync(
         BenchmarkCluster cluster,
-        LoadGenerator generator,
+        LoadMeter meter,
         IEnumerable<Load> loads,
         TimeSpan duration
     )
@@ -155,7 +155,7 @@ internal sealed class ThreeMemberProfile : IProfile
         Load[] steps = [.. loads.Select(l => l with { Clients = Math.Min(l.Clients, MaxWarmUpClients) }).Distinct()];
         foreach (var load in steps)
         {
-            await generator.RunAsync(load, duration / steps.Length);
+            await meter.RunAsync(load, duration / steps.Length);
         }
 
         // The compilers of .NET and Java work off their queues in the background, which would slow the first rows.

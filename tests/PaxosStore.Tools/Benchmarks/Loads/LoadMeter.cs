@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace PaxosStore.Tools.Benchmarks;
 
 /// <summary>Runs loads against a cluster. Each client waits for a reply before it sends its next request.</summary>
-internal sealed class LoadGenerator(BenchmarkCluster cluster, ClientApi api, Action<string> reportError)
+internal sealed class LoadMeter(BenchmarkCluster cluster, ClientApi api, Action<string> reportError)
 {
     /// <summary>Runs a load unmeasured for <paramref name="rampUp"/>, and then measures it.</summary>
     public async Task<Sample> RunAsync(Load load, TimeSpan duration, TimeSpan rampUp = default)

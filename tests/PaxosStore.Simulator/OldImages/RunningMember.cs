@@ -11,7 +11,7 @@ namespace PaxosStore.Simulator.OldImages;
 /// One process of a member: the server's roles, checksums and policies, and a client that keeps writing. Its state is
 /// the hash of its log.
 /// </summary>
-internal sealed class MemberProcess
+internal sealed class RunningMember
 {
     private const long WriteInterval = 3 * Plan.Heartbeat;
 
@@ -24,7 +24,7 @@ internal sealed class MemberProcess
     private readonly Dictionary<MemberId, long> _heardAt = [];
     private readonly Dictionary<Slot, LogHash> _hashes = [];
 
-    public MemberProcess(Site site, Machine machine, RolesStart start)
+    public RunningMember(Site site, Machine machine, RolesStart start)
     {
         _site = site;
         _machine = machine;
