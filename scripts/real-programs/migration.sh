@@ -1,4 +1,4 @@
-# etcd moves in under Patroni, kube-apiserver and a held lock; then Consul with Vault's data, and ZooKeeper
+# etcd is migrated under Patroni, kube-apiserver and a held lock; then Consul with Vault's data, and ZooKeeper
 #
 #: Patroni, kube-apiserver, `etcdctl lock`, Vault, kazoo | [migration](../migrate/README.md) from all three into one
 #: cluster | the primary and the lock stay, and no watch misses an event; with 10,000 keys, writes pause for at most 5
@@ -91,15 +91,15 @@ migration_fails_with() {
     grep --quiet 'are equal' failure.log
 }
 
-doctor_names_standby() {
-  ! ctl doctor >doctor.log && cat doctor.log && grep --quiet 'on standby for a migration' doctor.log &&
+doctor_names_suspension() {
+  ! ctl doctor >doctor.log && cat doctor.log && grep --quiet 'suspended for a migration' doctor.log &&
     ! grep --quiet 'no quorum' doctor.log
 }
 
 inject_failures() {
   check "the stop command fails" migration_fails_with 'exit 1'
   check "only etcd takes writes" only_etcd_takes_writes
-  check "doctor names the standby" doctor_names_standby
+  check "doctor names the suspension" doctor_names_suspension
   check "Ctrl-C interrupts the migration" migration_fails_with 'kill -INT $PPID; exec sleep 60'
   check "only etcd takes writes" only_etcd_takes_writes
   check "kill -9 ends paxosctl" migration_fails_with 'kill -KILL $PPID'
@@ -181,10 +181,10 @@ migrate() {
   ctl migrate "$@" --yes >"$logs/migrate-$1.log" 2>&1 || { cat "$logs/migrate-$1.log" && false; }
 }
 
-move_etcd() {
+migrate_etcd() {
   start_writer
   check "the counter grows" eventually grep revision "$logs/writer-c.log"
-  check "etcd moves" migrate etcd $etcd_urls --stop-command 'xargs kill <etcd.pids'
+  check "etcd is migrated" migrate etcd $etcd_urls --stop-command 'xargs kill <etcd.pids'
   note <"$logs/migrate-etcd.log"
   check "etcd's addresses take writes again" eventually takes_writes $etcd_urls
   check "kubectl changes all objects" eventually apply new
@@ -203,9 +203,9 @@ fill_consul() {
     on c ss -HtlnpO 'sport = 8200' | grep -oP 'pid=\K[0-9]+' | xargs kill
 }
 
-move_consul() {
+migrate_consul() {
   check "Consul holds a service and the data of a stopped Vault" fill_consul
-  check "Consul moves" eventually migrate consul http://127.0.0.1:8500 http://m1:8500 --user root:secret --overwrite
+  check "Consul is migrated" eventually migrate consul http://127.0.0.1:8500 http://m1:8500 --user root:secret --overwrite
   note <"$logs/migrate-consul.log"
   start_agents b
   check "the catalog has the service" prints c passing_nodes b web blue
@@ -220,12 +220,12 @@ kazoo() {
 zk = KazooClient('$1'); zk.start(); print($2); zk.stop()"
 }
 
-move_zookeeper() {
+migrate_zookeeper() {
   start zookeeper c java -cp /usr/share/java/zookeeper.jar -Dzookeeper.admin.enableServer=false \
     org.apache.zookeeper.server.ZooKeeperServerMain 2181 zookeeper.data
   check "ZooKeeper holds a queue" eventually kazoo c:2181 \
     "[zk.create('/queue/n', b'x', sequence=True, makepath=True) for _ in range(500)][-1]"
-  check "ZooKeeper moves" migrate zookeeper c:2181 m1:2181 --user root:secret
+  check "ZooKeeper is migrated" migrate zookeeper c:2181 m1:2181 --user root:secret
   note <"$logs/migrate-zookeeper.log"
   check "the queue continues" prints /queue/n0000000500 kazoo m2:2181 "zk.create('/queue/n', sequence=True)"
 }
@@ -261,9 +261,9 @@ run_scenario() {
   check "etcd holds 10,000 keys, and users" fill_etcd
   start_load
   inject_failures
-  move_etcd
-  move_consul
-  move_zookeeper
+  migrate_etcd
+  migrate_consul
+  migrate_zookeeper
   check "the primary and the lock are still there" all_keep_working
   check "Patroni never demoted itself" lacks '[Dd]emot' "$logs/patroni-a.log"
   restore

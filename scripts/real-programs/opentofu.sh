@@ -1,7 +1,7 @@
-# OpenTofu manages ACLs, a service and a query: its plan is empty after a move from Consul, an apply and a restore
+# OpenTofu manages ACLs, a service and a query: its plan is empty after a migration from Consul, an apply and a restore
 #
 #: OpenTofu with the Consul provider | Consul with ACLs | policies, roles, tokens, an auth method, a service and a
-#: query; the plan is empty after a move from Consul, an apply and a restore
+#: query; the plan is empty after a migration from Consul, an apply and a restore
 
 source "$(dirname "${BASH_SOURCE[0]}")/lib/acl.sh"
 
@@ -47,13 +47,13 @@ run_scenario() {
   check "its second plan is empty there" plans_nothing c
 
   check "the store gets a root user" enable_auth
-  check "Consul moves" ctl migrate consul http://c:8500 http://m1:8500 --source-token "$management_token" \
+  check "Consul is migrated" ctl migrate consul http://c:8500 http://m1:8500 --source-token "$management_token" \
     --user "$root" --yes
   check "the Consul API closes" close_consul_api
-  check "the plan is empty after the move" plans_nothing m1
+  check "the plan is empty after the migration" plans_nothing m1
   check "the deployed secret still works" secret_works
 
-  export TF_VAR_moved=true
+  export TF_VAR_migrated=true
   check "OpenTofu changes the objects in place" tofu_at m2 apply -auto-approve -var description=second
   check "its next plan is empty" plans_nothing m3 -var description=second
   check "it destroys everything" tofu_at m1 destroy -auto-approve

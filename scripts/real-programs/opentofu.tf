@@ -6,8 +6,8 @@ terraform {
 
 variable "description" { default = "first" }
 
-# Consul 1.8 refuses the provider's checks and queries, so they are added after the move.
-variable "moved" {
+# Consul 1.8 refuses the provider's checks and queries, so they are added after the migration.
+variable "migrated" {
   type    = bool
   default = false
 }
@@ -102,7 +102,7 @@ resource "consul_service" "db" {
   meta = { version = "17" }
 
   dynamic "check" {
-    for_each = var.moved ? ["tcp"] : []
+    for_each = var.migrated ? ["tcp"] : []
     content {
       check_id = check.value
       name     = check.value
@@ -115,7 +115,7 @@ resource "consul_service" "db" {
 }
 
 resource "consul_prepared_query" "db" {
-  count        = var.moved ? 1 : 0
+  count        = var.migrated ? 1 : 0
   name         = "db"
   service      = consul_service.db.name
   stored_token = data.consul_acl_token_secret_id.web.secret_id

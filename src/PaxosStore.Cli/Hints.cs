@@ -67,10 +67,10 @@ internal static class Hints
             KvErrorCode.ReconfigurationInProgress => "wait a moment and try again",
             KvErrorCode.Corrupt =>
                 "'paxosctl doctor' shows which member differs: replace it, then 'paxosctl alarm disarm'",
-            KvErrorCode.Standby =>
+            KvErrorCode.Suspended =>
                 "a migration has not ended, or has retired the cluster; 'paxosctl doctor' says what to do",
             KvErrorCode.StoreInUse =>
-                "etcd moves only into a new cluster: stop all members, then empty their directories",
+                "etcd can be migrated only into a new cluster: stop all members, then empty their directories",
             KvErrorCode.HistoryThinned => "specify a narrower prefix, a later revision or a backup",
             KvErrorCode.HistoryGap =>
                 "it copies what a peer has within seconds, so try again, or specify another member with --endpoints",

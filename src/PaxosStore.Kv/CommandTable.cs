@@ -66,7 +66,7 @@ internal static class CommandTable
             SessionDestroyCommand.Tag => SessionDestroyCommand.Read(ref reader),
             FireEventCommand.Tag => FireEventCommand.Read(ref reader),
             ConsulMigrationCommand.Tag => ConsulMigrationCommand.Read(ref reader),
-            StandbyCommand.Tag => StandbyCommand.Read(ref reader),
+            SuspendCommand.Tag => SuspendCommand.Read(ref reader),
             SwitchCommand.Tag => SwitchCommand.Read(ref reader),
             PublishSettingsCommand.Tag => PublishSettingsCommand.Read(ref reader),
             ConfigureCommand.Tag => ConfigureCommand.Read(ref reader),

@@ -29,7 +29,7 @@ public sealed class CertificateRequirementTests : IAsyncLifetime, IDisposable
 
     [SkippableFact]
     [Trait("Suite", "Long")]
-    public async Task A_move_from_etcd_does_not_drop_client_certificates()
+    public async Task A_migration_from_etcd_does_not_drop_client_certificates()
     {
         Programs.Require(Etcd);
         var port = FreePorts.One();
@@ -42,7 +42,7 @@ public sealed class CertificateRequirementTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_move_from_Consul_does_not_drop_client_certificates()
+    public async Task A_migration_from_Consul_does_not_drop_client_certificates()
     {
         await using var theirs = await ConsulHost.StartAsync();
         await using var ours = await ConsulHost.StartAsync();
@@ -52,7 +52,7 @@ public sealed class CertificateRequirementTests : IAsyncLifetime, IDisposable
 
     [Fact]
     [Trait("Suite", "Long")]
-    public async Task A_move_from_ZooKeeper_does_not_drop_client_certificates()
+    public async Task A_migration_from_ZooKeeper_does_not_drop_client_certificates()
     {
         using var source = new InMemoryKvStore();
         using var store = new InMemoryKvStore();

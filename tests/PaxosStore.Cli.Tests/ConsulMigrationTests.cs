@@ -17,7 +17,7 @@ public sealed class ConsulMigrationTests
 
     [SkippableFact]
     [Trait("Suite", "Long")]
-    public async Task A_real_Consul_moves_into_a_store_that_is_in_use()
+    public async Task A_real_Consul_is_migrated_into_a_store_that_is_in_use()
     {
         RealConsul.Require();
         await using var consul = await RealConsul.StartAsync(withAcls: true);
@@ -85,7 +85,7 @@ public sealed class ConsulMigrationTests
     }
 
     [SkippableFact]
-    public async Task ACLs_move_with_their_IDs_and_secrets()
+    public async Task ACLs_are_migrated_with_their_IDs_and_secrets()
     {
         RealConsul.Require();
         await using var consul = await RealConsul.StartAsync(withAcls: true);
@@ -162,7 +162,7 @@ public sealed class ConsulMigrationTests
         (await MigrateAsync(source.Address, target)).AssertFailure(Ctl.Failure, message);
     }
 
-    /// <summary>Returns the paths of the records that must move.</summary>
+    /// <summary>Returns the paths of the records that must be migrated.</summary>
     private static async Task<string[]> FillAclsAsync(HttpClient consul)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

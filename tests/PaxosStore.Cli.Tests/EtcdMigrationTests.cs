@@ -9,7 +9,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cli.Tests;
 
-/// <summary>Moves a real etcd, with failures at each step. The two stores must never take writes together.</summary>
+/// <summary>Migrates a real etcd, with failures at each step. The stores must never take writes together.</summary>
 [Trait("Suite", "Long")]
 public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 {
@@ -108,7 +108,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
     [InlineData(null)]
     [InlineData("http://127.0.0.9:{0}")]
     [InlineData("https://127.0.0.1:{0}")]
-    public async Task A_move_that_the_clients_could_not_follow_is_refused_before_the_freeze(string? takenOver)
+    public async Task A_migration_that_the_clients_could_not_follow_is_refused_before_the_freeze(string? takenOver)
     {
         await StartEtcdAsync();
         var port = $"{new Uri(_etcd!.Endpoint).Port}";
@@ -126,7 +126,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
     }
 
     [SkippableFact]
-    public async Task A_move_does_not_turn_authentication_off_without_its_flag()
+    public async Task A_migration_does_not_turn_authentication_off_without_its_flag()
     {
         await StartEtcdAsync();
         await _cluster.Client.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
@@ -186,7 +186,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
     {
         await StartEtcdAsync();
         Before(typeof(RestoreCommitCommand), () =>
-            Before(typeof(StandbyCommand), () => throw new KvException(KvErrorCode.NoSpace))
+            Before(typeof(SuspendCommand), () => throw new KvException(KvErrorCode.NoSpace))
         );
         (await MigrateAsync("--stop-command=exit 3")).AssertFailure(Ctl.Failure, "Do not switch to it");
         Assert.True(await TakesWritesAsync(_theirs));
@@ -241,7 +241,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         (await migration).AssertFailure(Ctl.Failure, "etcd stays frozen");
         (await Run.Async(_cluster, Arguments("thaw"))).AssertFailure(Ctl.Failure, "the cluster has taken over");
         await using var other = await ApiHost.StartAsync();
-        (await Run.Async(other, Arguments("thaw"))).AssertFailure(Ctl.Failure, "etcd was not moving into");
+        (await Run.Async(other, Arguments("thaw"))).AssertFailure(Ctl.Failure, "etcd was not migrating into");
         (await Run.Async(other, Arguments("etcd", "--yes"))).AssertFailure(Ctl.Failure, "into another cluster");
         Assert.False(await TakesWritesAsync(_theirs));
     }
@@ -276,7 +276,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
             return true;
         }
         catch (RpcException e)
-            when (e.Status.Detail is "etcdserver: corrupt cluster" || e.Status.Detail.Contains("standby"))
+            when (e.Status.Detail is "etcdserver: corrupt cluster" || e.Status.Detail.Contains("suspended"))
         {
             return false;
         }

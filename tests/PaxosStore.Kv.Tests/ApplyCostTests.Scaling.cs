@@ -161,7 +161,7 @@ public partial class ApplyCostTests
         ["commit a restore"] = (machine, n) => Upload(machine, n, isMigration: false),
         ["switch"] = (machine, n) =>
         {
-            machine.Run(new StandbyCommand());
+            machine.Run(new SuspendCommand());
             machine.Run(Upload(machine, n, isMigration: true));
             return new SwitchCommand(RestoreId: 1);
         },
@@ -193,7 +193,7 @@ public partial class ApplyCostTests
         typeof(RestoreCancelCommand),
         typeof(RevertCommand),
         typeof(RunnerAliveCommand),
-        typeof(StandbyCommand),
+        typeof(SuspendCommand),
         typeof(SessionRenewCommand),
         typeof(ZnodeConnectCommand),
         typeof(ZnodeRenewCommand),

@@ -131,7 +131,7 @@ public class GoldenBytesTests
         ("3703000000000000000A0176", new RestorePieceCommand(3, 5, Bytes.Of("v"))),
         ("3803000000000000000164", new RestoreCommitCommand(3, DefaultTokenDigest: "d")),
         ("390300000000000000", new RestoreCancelCommand(3)),
-        ("3001", new StandbyCommand(Retires: true)),
+        ("3001", new SuspendCommand(Retires: true)),
         ("310300000000000000", new SwitchCommand(3)),
         ("3B", new EraseHistoryCommand()),
         ("2F0A0C", new ConsulMigrationCommand(5, MinSessionTtlMs: 6)),
@@ -160,7 +160,7 @@ public class GoldenBytesTests
         ),
         (
             "FF0101750161FD3000",
-            new StandbyCommand { Caller = Caller.Member, Origin = new(ChangeSource.Consul, "u", "a") }
+            new SuspendCommand { Caller = Caller.Member, Origin = new(ChangeSource.Consul, "u", "a") }
         ),
         ("0D016E010168", new UserAddCommand("n", "h")),
         ("0D016E00", new UserAddCommand("n", null)),

@@ -97,7 +97,7 @@ public sealed class EtcdClient : IDisposable
     /// <summary>Gets the service for the settings that keep the APIs apart.</summary>
     public Paxosstorepb.Apis.ApisClient Apis { get; }
 
-    /// <summary>Gets the client of the service for restores and moves.</summary>
+    /// <summary>Gets the client of the service for restores and migrations.</summary>
     public Paxosstorepb.Restore.RestoreClient Restore { get; }
 
     /// <summary>Gets the client of the service for the cluster's health.</summary>

@@ -105,8 +105,8 @@ internal sealed class RestoreService(
             ),
             StepKind.Commit => new RestoreCommitCommand(request.RestoreId, options.Value.DefaultTokenDigest),
             StepKind.Cancel => new RestoreCancelCommand(request.RestoreId),
-            StepKind.Standby => new StandbyCommand(),
-            StepKind.Retire => new StandbyCommand(Retires: true),
+            StepKind.Suspend => new SuspendCommand(),
+            StepKind.Retire => new SuspendCommand(Retires: true),
             StepKind.Switch => new SwitchCommand(request.RestoreId),
             _ => throw new KvException(KvErrorCode.RestoreInvalid),
         };

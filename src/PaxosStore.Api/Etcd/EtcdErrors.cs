@@ -186,7 +186,7 @@ internal static class EtcdErrors
 
     // Errors that a member reports in its status.
     internal const string StatusNoLeader = "etcdserver: no leader";
-    internal const string StatusStandby = "etcdserver: the store is on standby until a migration ends";
+    internal const string StatusSuspended = "etcdserver: the store is suspended until a migration ends";
 
     /// <summary>
     /// Returns the error for requests that a non-voting member does not serve. Go's client tries another member only
@@ -353,7 +353,7 @@ internal static class EtcdErrors
                 "the history of this member has a gap"
             ),
             KvErrorCode.StoreInUse => CreateError(StatusCode.FailedPrecondition, "the store has been used"),
-            KvErrorCode.Standby => new RpcException(new Status(StatusCode.Unavailable, StatusStandby)),
+            KvErrorCode.Suspended => new RpcException(new Status(StatusCode.Unavailable, StatusSuspended)),
             KvErrorCode.Overloaded => TooManyRequests,
             KvErrorCode.ReplyTooLarge => CreateError(
                 StatusCode.InvalidArgument,

@@ -77,9 +77,9 @@ internal static class EtcdHttp
         }
 
         var serializable = http.Request.Query["serializable"] == "true";
-        if (!serializable && store.View.Cluster.IsStandby)
+        if (!serializable && store.View.Cluster.IsSuspended)
         {
-            return "STANDBY";
+            return "SUSPENDED";
         }
 
         if (!serializable && store.Status.DiskProblem is { } problem)

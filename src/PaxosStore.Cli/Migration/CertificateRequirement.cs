@@ -12,7 +12,7 @@ internal static class CertificateRequirement
     /// <param name="theirs">The addresses of the source, which has just answered.</param>
     /// <param name="ours">The addresses of the cluster, which has just answered.</param>
     /// <param name="answers">Calls a TLS port without a certificate. The default speaks HTTP.</param>
-    /// <exception cref="CtlException">The move drops the requirement, and the operator has not allowed it.</exception>
+    /// <exception cref="CtlException">The migration drops the requirement without permission.</exception>
     internal static async Task RequireKeptAsync(
         CommandContext context,
         IEnumerable<Uri> theirs,

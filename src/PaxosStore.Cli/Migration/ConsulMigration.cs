@@ -205,10 +205,10 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         var writes = missing.Length - batched + (batched / KeysPerRequest);
         var plan = new MigrationPlan { Pause = (3 * readTime) + (writes * TimePerWrite) };
         var counts = theirs.Records.Values.CountBy(record => record.Kind).OrderBy(kind => kind.Key).ToDictionary();
-        plan.Moves.AddRange(counts.Select(kind => $"{Plural(kind.Key)}: {kind.Value}"));
+        plan.Migrates.AddRange(counts.Select(kind => $"{Plural(kind.Key)}: {kind.Value}"));
         if (_minSessionTtl is not null)
         {
-            plan.Moves.Add($"session_ttl_min: {_minSessionTtl}");
+            plan.Migrates.Add($"session_ttl_min: {_minSessionTtl}");
         }
 
         var locks = (await consul.ListAsync("kv/?recurse")).ToLookup(
@@ -226,7 +226,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
 
         plan.Stays.AddRange(theirs.Omissions);
         var hasDefinition = theirs.AgentChecks.ToLookup(check => _definitions.Find(check) is not null);
-        plan.Moves.AddRange(
+        plan.Migrates.AddRange(
             hasDefinition[true].Select(check => $"the definition of the {check}, which runs from then on")
         );
         plan.Stays.AddRange(

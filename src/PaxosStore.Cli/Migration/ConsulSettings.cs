@@ -3,7 +3,7 @@ using static PaxosStore.Cli.Migration.ConsulContents;
 
 namespace PaxosStore.Cli.Migration;
 
-/// <summary>Finds what Consul's callers would notice after a move, although the data is equal.</summary>
+/// <summary>Finds what Consul's callers would notice after a migration, although the data is equal.</summary>
 internal static class ConsulSettings
 {
     private const string NoCounterpart = "there is no such setting";

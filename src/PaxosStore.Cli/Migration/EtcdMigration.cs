@@ -14,8 +14,8 @@ using Phase = Paxosstorepb.RestoreStatus.Types.Phase;
 namespace PaxosStore.Cli.Migration;
 
 /// <summary>
-/// Moves etcd into an unused cluster: standby, freeze, copy, compare, stop, switch. The cluster refuses writes from the
-/// first step to the last, and etcd from the second on, so the two never take writes together.
+/// Migrates etcd into an unused cluster: suspend, freeze, copy, compare, stop, switch. The cluster refuses writes from
+/// the first step to the last, and etcd from the second on, so the two never take writes together.
 /// </summary>
 internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
 {
@@ -33,7 +33,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
     internal static CtlCommand Create() =>
         CtlCommand.Online(
             "etcd",
-            "Move etcd, with its revisions, leases and users, into a new cluster.",
+            "Migrate etcd, with its revisions, leases and users, into a new cluster.",
             RunAsync,
             [
                 .. EtcdSource.Options,
@@ -64,7 +64,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
             return;
         }
 
-        await _cluster.StandbyAsync(context.Cancellation);
+        await _cluster.SuspendAsync(context.Cancellation);
         using var stop = new EtcdStop(context, members, context.Get(StopCommand));
         var pause = Stopwatch.StartNew();
         RestoreImage image;
@@ -147,14 +147,14 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
         // The comparison reads the same data as the snapshot, from both sides.
         var pieces = 1 + (image.Offer.Length / RestorePieceCommand.MaxBytes);
         var plan = new MigrationPlan { Pause = (2 * rehearsal.Elapsed) + (pieces * TimePerPiece) };
-        plan.Moves.AddRange(
+        plan.Migrates.AddRange(
             $"{Units.Count(copy.CountKeys(KeySpace.User), "key")} from etcd {members[0].Status.Version}, with "
                 + $"revisions {Math.Max(1, copy.CompactRevision)} to {copy.Revision} ({Units.Size(copy.Used.Bytes)})",
             $"{Units.Count(copy.LeaseCount, "lease")}; each starts its time to live again",
             $"{Units.Count(copy.Auth.Users.Count, "user")} and {Units.Count(copy.Auth.Roles.Count, "role")}, which "
                 + $"replace the cluster's; authentication will be {(copy.Auth.Enabled ? "on" : "off")}"
         );
-        plan.Moves.Add(await new EtcdHandover(context, etcd).CheckAsync(members));
+        plan.Migrates.Add(await new EtcdHandover(context, etcd).CheckAsync(members));
         plan.Stays.AddRange(
             "simple tokens: clients sign in again",
             "the time that each lease has left",
@@ -233,7 +233,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
             await etcd.IsFrozenAsync();
             try
             {
-                await _cluster.StandbyAsync(CancellationToken.None);
+                await _cluster.SuspendAsync(CancellationToken.None);
             }
             catch (PaxosStoreException e) when (e.Error == StoreError.FailedPrecondition)
             {
@@ -247,7 +247,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
             }
 
             await etcd.ThawAsync();
-            return $"etcd takes writes as before, and the cluster stays on standby{warning}";
+            return $"etcd takes writes as before, and the cluster stays suspended{warning}";
         }
         catch (PaxosStoreException e)
         {

@@ -75,14 +75,14 @@ internal static class EtcdRecovery
                     status.Migration != Phase.None
                         ? "the cluster has taken over, and etcd lacks its writes, so etcd stays frozen. To go back, "
                             + "restore etcd from the file of 'paxosctl migrate back'"
-                        : "etcd was not moving into the cluster at --endpoints: specify the one of the migration, "
+                        : "etcd was not migrating into the cluster at --endpoints: specify the one of the migration, "
                             + $"or add {Force.Name} if that is gone"
                 );
             }
 
             // A copy (RestoreId is not 0) replaces the cluster's users with etcd's, so sign in with etcd's credentials.
             var client = status.RestoreId == 0 ? context.Client : context.Cluster.ConnectAs(etcd.Access.Credentials);
-            await new RestoreCalls(context, client).StandbyAsync(context.Cancellation);
+            await new RestoreCalls(context, client).SuspendAsync(context.Cancellation);
         }
         catch (PaxosStoreException e)
         {

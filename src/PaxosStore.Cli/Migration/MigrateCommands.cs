@@ -3,13 +3,13 @@ using PaxosStore.Cli.Parsing;
 
 namespace PaxosStore.Cli.Migration;
 
-/// <summary>The commands that move the data of another store into a running cluster.</summary>
+/// <summary>The commands that migrate the data of another store into a running cluster.</summary>
 internal static class MigrateCommands
 {
     internal static Command Create() =>
         CtlCommand.Group(
             "migrate",
-            "Move the data of etcd, Consul or ZooKeeper into this cluster, or back to etcd.",
+            "Migrate the data of etcd, Consul or ZooKeeper into this cluster, or back to etcd.",
             EtcdMigration.Create(),
             ConsulMigration.Create(),
             ZooKeeperMigration.Create(),

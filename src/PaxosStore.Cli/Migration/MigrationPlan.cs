@@ -9,10 +9,10 @@ namespace PaxosStore.Cli.Migration;
 /// <summary>What a migration reports before it changes anything.</summary>
 internal sealed class MigrationPlan
 {
-    /// <summary>What will move.</summary>
-    internal List<string> Moves { get; } = [];
+    /// <summary>What will be migrated.</summary>
+    internal List<string> Migrates { get; } = [];
 
-    /// <summary>What will not move, or not unchanged.</summary>
+    /// <summary>What will not be migrated, or not unchanged.</summary>
     internal List<string> Stays { get; } = [];
 
     /// <summary>The settings and the callers for which the cluster would answer otherwise.</summary>
@@ -28,9 +28,9 @@ internal sealed class MigrationPlan
         var seconds = Math.Max(1, Math.Ceiling(Pause.TotalSeconds));
         string[] lines =
         [
-            "will move:",
-            .. Moves.Select(line => $"  {line}"),
-            "will not move:",
+            "will be migrated:",
+            .. Migrates.Select(line => $"  {line}"),
+            "will not be migrated:",
             .. Stays.Select(line => $"  {line}"),
             .. Differences.Take(1).Select(_ => "will differ:"),
             .. Differences.Select(line => $"  {line}"),
@@ -90,7 +90,7 @@ internal sealed class MigrationPlan
     private JsonObject ToJson(bool isDryRun) =>
         new()
         {
-            ["moves"] = new JsonArray([.. Moves.Select(line => JsonValue.Create(line))]),
+            ["migrates"] = new JsonArray([.. Migrates.Select(line => JsonValue.Create(line))]),
             ["stays"] = new JsonArray([.. Stays.Select(line => JsonValue.Create(line))]),
             ["differences"] = new JsonArray([.. Differences.Select(line => JsonValue.Create(line))]),
             ["pause_seconds"] = Math.Round(Pause.TotalSeconds, 3),

@@ -120,7 +120,7 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
         // Writing takes up to three passes, and comparing reads both sides.
         var size = Units.Size(_nodes.Sum(node => (long)node.Stat.DataLength));
         _plan.Pause = 5 * time.Elapsed;
-        _plan.Moves.Add($"{Units.Count(_nodes.Count, "znode")} with {size}, and their ACLs, versions and zxids");
+        _plan.Migrates.Add($"{Units.Count(_nodes.Count, "znode")} with {size}, and their ACLs, versions and zxids");
         _plan.Stays.AddRange(
             $"sessions and {Units.Count(_ephemerals, "ephemeral znode")}, which their clients must recreate",
             "the field pzxid, which grows; cversion and numChildren, where ephemeral children are left out"
@@ -210,7 +210,7 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
 
         var containers = Units.Count(_nodes.Count(node => node.Kind.IsContainer), "container");
         var timed = Units.Count(_nodes.Count(node => node.Kind.TtlMs > 0), "TTL node");
-        _plan.Moves.Add($"the kind of {containers} and {timed}; each time to live starts again");
+        _plan.Migrates.Add($"the kind of {containers} and {timed}; each time to live starts again");
     }
 
     private static ZnodeRequest CreateRequest(SourceZnode node, string path, ImmutableArray<AclEntry> acl) =>

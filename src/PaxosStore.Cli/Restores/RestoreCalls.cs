@@ -9,7 +9,7 @@ using Step = Paxosstorepb.RestoreStepRequest;
 
 namespace PaxosStore.Cli.Restores;
 
-/// <summary>Sends restores and the steps of a move to a cluster. Each step is retried through all endpoints.</summary>
+/// <summary>Sends restores and the steps of a migration. Each step is retried through all endpoints.</summary>
 internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient client)
 {
     /// <summary>Reads the status without signing in, because a restore may have replaced the user.</summary>
@@ -39,10 +39,10 @@ internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient clie
             context.Cancellation
         );
 
-    /// <inheritdoc cref="StandbyCommand"/>
-    internal Task StandbyAsync(CancellationToken cancellation) => SendAsync(new Step { Standby = new() }, cancellation);
+    /// <inheritdoc cref="SuspendCommand"/>
+    internal Task SuspendAsync(CancellationToken cancellation) => SendAsync(new Step { Suspend = new() }, cancellation);
 
-    /// <summary>Ends the standby. Ctrl-C does not interrupt it, so that its outcome becomes known.</summary>
+    /// <summary>Ends the suspension. Ctrl-C does not interrupt it, so that its outcome becomes known.</summary>
     internal Task SwitchAsync(ulong restoreId) =>
         SendAsync(new Step { RestoreId = restoreId, Switch = new() }, CancellationToken.None);
 

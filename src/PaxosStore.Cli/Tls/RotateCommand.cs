@@ -103,7 +103,7 @@ internal static class RotateCommand
         where !issued.IsMember && issued.Name != CertificateAuthority.RootUser
         select issued.Name;
 
-    /// <summary>After a move from etcd, the client ports show certificates of etcd's CA.</summary>
+    /// <summary>After a migration from etcd, the client ports show certificates of etcd's CA.</summary>
     private static string GetTrustFile(CertificateAuthority authority) =>
         authority.Files.Has(EtcdSite.Authorities) ? EtcdSite.Authorities : PemDirectory.Authorities;
 

@@ -71,7 +71,7 @@ internal sealed class Failure(RpcException cause, Uri address)
                 or "not leader"
                 or "too many requests"
                 or "another membership change is in progress, try again shortly"
-                or "the store is on standby until a migration ends"
+                or "the store is suspended until a migration ends"
                 or "rpc not supported for learner";
 
     private bool WasNotSent =>

@@ -89,7 +89,7 @@ internal static class StorageChecks
             return [WithoutState];
         }
 
-        Finding?[] stops = [ExplainStandby(state), .. state.Alarms.Select(alarm => Explain(alarm, cluster, state))];
+        Finding?[] stops = [ExplainSuspension(state), .. state.Alarms.Select(alarm => Explain(alarm, cluster, state))];
         return stops
             .OfType<Finding>()
             .Select(problem => problem with { StopsWrites = true })
@@ -224,13 +224,13 @@ internal static class StorageChecks
         return problem with { Command = "paxosctl alarm disarm" };
     }
 
-    private static Finding? ExplainStandby(StateStatus state) =>
+    private static Finding? ExplainSuspension(StateStatus state) =>
         state.Migration switch
         {
             MigrationPhase.Waiting or MigrationPhase.Copied => Problem(
-                "the cluster is on standby for a migration from etcd",
+                "the cluster is suspended for a migration from etcd",
                 "If no migration is running, run 'paxosctl migrate etcd' again. After a crash of paxosctl, 'paxosctl "
-                    + "migrate thaw' returns to etcd, and 'paxosctl migrate switch' ends the move."
+                    + "migrate thaw' returns to etcd, and 'paxosctl migrate switch' ends the migration."
             ),
             MigrationPhase.Retired => Problem(
                 "the cluster was retired by 'paxosctl migrate back'",

@@ -17,7 +17,7 @@ public sealed record LeaseKeepAliveCommand(ImmutableArray<long> Ids) : KvCommand
     /// During a migration, the old store may still resume service. It would know nothing of a renewal here, and would
     /// expire a lease that its holder believes to be renewed.
     /// </summary>
-    internal override bool RunsOnStandby => false;
+    internal override bool RunsWhenSuspended => false;
 
     /// <inheritdoc/>
     public override bool IsRenewal() => true;

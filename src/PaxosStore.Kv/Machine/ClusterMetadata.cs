@@ -115,7 +115,7 @@ public sealed record ClusterMetadata
     public MigrationPhase Migration { get; internal init; }
 
     /// <summary>Whether a migration keeps the store from serving clients; see <see cref="MigrationPhase"/>.</summary>
-    public bool IsStandby => Migration is MigrationPhase.Waiting or MigrationPhase.Copied or MigrationPhase.Retired;
+    public bool IsSuspended => Migration is MigrationPhase.Waiting or MigrationPhase.Copied or MigrationPhase.Retired;
 
     /// <summary>The newest membership changes, restores and alarms, oldest first.</summary>
     public ImmutableArray<ClusterEvent> Timeline { get; internal init; } = [];
@@ -213,7 +213,7 @@ public sealed record ClusterMetadata
             Incarnation = BitMixer.Mix(Incarnation ^ BitMixer.Mix(offer.Id)) | 1,
             MigratedFrom = offer.IsMigration ? migratedFrom : 0,
             RestoreId = offer.Id,
-            Migration = (offer.IsMigration, IsStandby) switch
+            Migration = (offer.IsMigration, IsSuspended) switch
             {
                 (true, _) => MigrationPhase.Copied,
                 (false, true) => MigrationPhase.None,

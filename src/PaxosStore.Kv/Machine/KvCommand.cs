@@ -66,9 +66,9 @@ public abstract record KvCommand
     internal virtual bool RunsWhenCorrupt => false;
 
     /// <summary>
-    /// Gets whether the command may run while the store is on standby; see <see cref="MigrationPhase"/>.
+    /// Gets whether the command may run while the store is suspended; see <see cref="MigrationPhase"/>.
     /// </summary>
-    internal virtual bool RunsOnStandby => RunsWhenCorrupt;
+    internal virtual bool RunsWhenSuspended => RunsWhenCorrupt;
 
     /// <summary>
     /// Writes the tag and the fields. When decoding, the command table reads the tag and the class reads the fields.
@@ -95,9 +95,9 @@ public abstract record KvCommand
     /// </summary>
     internal virtual KvErrorCode Validate(KvState state)
     {
-        if (state.Cluster.IsStandby && !RunsOnStandby)
+        if (state.Cluster.IsSuspended && !RunsWhenSuspended)
         {
-            return KvErrorCode.Standby;
+            return KvErrorCode.Suspended;
         }
 
         return !RunsWhenCorrupt && state.Alarms.IsActive(AlarmKind.Corrupt)

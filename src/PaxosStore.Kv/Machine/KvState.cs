@@ -64,7 +64,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     public IRestoreLoader? RestoreLoader { get; set; }
 
     /// <summary>Whether expiry and compaction are suspended, because the data must stay as it is.</summary>
-    public bool IsFrozen => Cluster.IsStandby || Alarms.IsActive(AlarmKind.Corrupt);
+    public bool IsFrozen => Cluster.IsSuspended || Alarms.IsActive(AlarmKind.Corrupt);
 
     public ulong Term { get; set; }
 

@@ -2,7 +2,7 @@ namespace PaxosStore.Kv.Machine;
 
 /// <summary>
 /// The phase of a migration from one store to another. In the phases <see cref="Waiting"/>, <see cref="Copied"/> and
-/// <see cref="Retired"/> it is on <em>standby</em>: it refuses writes and linearizable reads of keys, and none of its
+/// <see cref="Retired"/> it is <em>suspended</em>: it refuses writes and linearizable reads of keys, and none of its
 /// leases expires.
 /// </summary>
 public enum MigrationPhase : byte
@@ -19,6 +19,6 @@ public enum MigrationPhase : byte
     /// <summary>The other store has stopped, and this one serves in its place.</summary>
     Switched = 3,
 
-    /// <summary>The data has moved to another store, which may serve. Only a switch ends this phase.</summary>
+    /// <summary>The data was migrated to another store, which may serve. Only a switch ends this phase.</summary>
     Retired = 4,
 }

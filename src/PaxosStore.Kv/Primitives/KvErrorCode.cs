@@ -190,7 +190,7 @@ public enum KvErrorCode
     StoreInUse = 112,
 
     /// <summary>The store waits for the end of a migration, or was retired, and serves no clients.</summary>
-    Standby = 113,
+    Suspended = 113,
 
     /// <summary>
     /// The restore would open data to callers without credentials, and its sender has not allowed that.

@@ -4,19 +4,19 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Restore;
 
 /// <summary>
-/// Puts an unused store on standby, or withdraws the copy of one that is on standby. After this command no
+/// Suspends an unused store, or withdraws the copy of one that is suspended. After this command no
 /// <see cref="SwitchCommand"/> for an earlier copy succeeds, so the other store may take writes again.
 /// </summary>
 /// <param name="Retires">
 /// Whether the store retires instead, whatever it holds, so that its data can be migrated to another store.
 /// </param>
-public sealed record StandbyCommand(bool Retires = false) : KvCommand
+public sealed record SuspendCommand(bool Retires = false) : KvCommand
 {
     internal const byte Tag = 48;
 
-    internal override bool RunsOnStandby => true;
+    internal override bool RunsWhenSuspended => true;
 
-    internal static StandbyCommand Read(ref ByteReader reader) => new(reader.Flag());
+    internal static SuspendCommand Read(ref ByteReader reader) => new(reader.Flag());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Flag(Retires);
 
@@ -27,7 +27,7 @@ public sealed record StandbyCommand(bool Retires = false) : KvCommand
         {
             // A store cannot retire while it is the target of a migration. SwitchCommand makes a retired store serve
             // again, and it would then serve a copy that is incomplete or was withdrawn.
-            (true, MigrationPhase.Waiting or MigrationPhase.Copied) => KvErrorCode.Standby,
+            (true, MigrationPhase.Waiting or MigrationPhase.Copied) => KvErrorCode.Suspended,
             (true, _) or (false, MigrationPhase.Waiting or MigrationPhase.Copied) => KvErrorCode.None,
             (false, MigrationPhase.None) when isUnused => KvErrorCode.None,
             _ => KvErrorCode.StoreInUse,
@@ -44,7 +44,7 @@ public sealed record StandbyCommand(bool Retires = false) : KvCommand
 }
 
 /// <summary>
-/// Makes the store serve in the place of another one, which has stopped. It ends a standby, and then restarts all
+/// Makes the store serve in the place of another one, which has stopped. It ends a suspension, and then restarts all
 /// leases. It is idempotent.
 /// </summary>
 /// <param name="RestoreId">The restore that brought the copy.</param>
@@ -56,7 +56,7 @@ public sealed record SwitchCommand(ulong RestoreId) : KvCommand
     // Without this extra time, a lease could expire here while its holder still trusts such a confirmation.
     private static readonly TimeSpan LeaseGrace = TimeSpan.FromSeconds(15);
 
-    internal override bool RunsOnStandby => true;
+    internal override bool RunsWhenSuspended => true;
 
     internal static SwitchCommand Read(ref ByteReader reader) => new(reader.Fixed64());
 
@@ -73,7 +73,7 @@ public sealed record SwitchCommand(ulong RestoreId) : KvCommand
             return new RefusedResult(KvErrorCode.RestoreNotFound);
         }
 
-        if (state.Cluster.IsStandby)
+        if (state.Cluster.IsSuspended)
         {
             state.Budget.Record(state.Store.Leases.Table.Count);
             state.Store.Leases.Restart(state.LogTime + LeaseGrace);

@@ -10,7 +10,7 @@ namespace PaxosStore.Kv.Restore;
 /// </summary>
 public abstract record RestoreStepCommand : KvCommand
 {
-    internal sealed override bool RunsOnStandby => true;
+    internal sealed override bool RunsWhenSuspended => true;
 
     /// <summary>A restore declares its size when it begins, and each piece is measured against that.</summary>
     internal sealed override QuotaRule QuotaRule => QuotaRule.Exempt;
@@ -44,7 +44,7 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepComman
 
         if (state.Cluster.Migration == MigrationPhase.Retired)
         {
-            return new RefusedResult(KvErrorCode.Standby);
+            return new RefusedResult(KvErrorCode.Suspended);
         }
 
         if (Offer.IsMigration && state.Cluster.Migration != MigrationPhase.Waiting)

@@ -111,7 +111,7 @@ internal sealed partial class BackupScheduler
 
     private async Task ScheduleAsync(CancellationToken stopping)
     {
-        // A restore or a move gives the data a new incarnation, of which there is no backup yet.
+        // A restore or a migration gives the data a new incarnation, of which there is no backup yet.
         var first = 0UL;
         while (true)
         {

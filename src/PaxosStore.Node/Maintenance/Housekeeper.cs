@@ -239,7 +239,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
             target = Math.Max(target, view.Revision - ((view.Revision - view.CompactRevision) / 2));
         }
 
-        var isFrozen = view.Cluster.IsStandby || view.HasAlarm(AlarmKind.Corrupt);
+        var isFrozen = view.Cluster.IsSuspended || view.HasAlarm(AlarmKind.Corrupt);
         if (context.IsLeader && target > Math.Max(0, view.CompactRevision) && !isFrozen)
         {
             await store.ExecuteAsync(new CompactCommand(target) { Caller = Caller.Member }, cancellation);

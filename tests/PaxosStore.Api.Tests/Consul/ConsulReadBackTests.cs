@@ -170,7 +170,7 @@ public class ConsulReadBackTests
     }
 
     [Fact]
-    public async Task Only_a_move_keeps_an_ID_and_a_secret_that_is_no_UUID()
+    public async Task Only_a_migration_keeps_an_ID_and_a_secret_that_is_no_UUID()
     {
         await using var host = await ConsulAclTests.StartAsync();
         var root = AsRoot(host.Address);

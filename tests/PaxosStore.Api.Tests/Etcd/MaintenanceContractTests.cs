@@ -147,15 +147,15 @@ public sealed class MaintenanceContractTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_standby_is_not_healthy_and_serves_only_serializable_reads()
+    public async Task A_suspended_store_is_not_healthy_and_serves_only_serializable_reads()
     {
         using var http = new HttpClient { BaseAddress = new Uri(_api.Endpoint) };
         var read = new RangeRequest { Key = Google.Protobuf.ByteString.CopyFromUtf8("a") };
-        await _api.Client.Restore.StepAsync(new() { Standby = new() });
+        await _api.Client.Restore.StepAsync(new() { Suspend = new() });
 
         var reply = await http.GetAsync("/health");
-        Assert.Equal("""{"health":"false","reason":"STANDBY"}""", await reply.Content.ReadAsStringAsync());
-        Assert.Contains("standby", Assert.Single((await Maintenance.StatusAsync(new StatusRequest())).Errors));
+        Assert.Equal("""{"health":"false","reason":"SUSPENDED"}""", await reply.Content.ReadAsStringAsync());
+        Assert.Contains("suspended", Assert.Single((await Maintenance.StatusAsync(new StatusRequest())).Errors));
         var refused = await Assert.ThrowsAsync<RpcException>(() => _api.Client.Kv.RangeAsync(read).ResponseAsync);
         Assert.Equal(StatusCode.Unavailable, refused.StatusCode);
         read.Serializable = true;

@@ -47,7 +47,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         // The runs mostly wait, so they share the time.
         var unused = await Task.WhenAll(
             DocumentRunner.RunAsync(Pages, OperateAsync),
-            RunInTurnAsync(MigrateAsync, MoveConsulAndZooKeeperAsync),
+            RunInTurnAsync(MigrateAsync, MigrateConsulAndZooKeeperAsync),
             DocumentRunner.RunAsync(Pages, SurviveLossesAsync)
         );
 

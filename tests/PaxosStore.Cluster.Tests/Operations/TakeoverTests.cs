@@ -48,7 +48,7 @@ public sealed class TakeoverTests
             await Poll.UntilAsync("the member has caught up", async () =>
                 (await RunAsync("status")).Output.Contains("retired", StringComparison.Ordinal)
             );
-            Assert.Contains("standby", (await RunAsync("put", "key", "3")).Error, StringComparison.Ordinal);
+            Assert.Contains("suspended", (await RunAsync("put", "key", "3")).Error, StringComparison.Ordinal);
             Assert.False(await IsOpenAsync(freePort));
 
             await CtlAsync("migrate", "switch", etcd.Endpoint, "--yes");

@@ -20,7 +20,7 @@ public class AuthorTests
     private readonly StateMachineHarness _machine = new();
 
     [Fact]
-    public void Authors_and_times_survive_a_snapshot_a_backup_and_a_move()
+    public void Authors_and_times_survive_a_snapshot_a_backup_and_a_migration()
     {
         Put("a", Alice);
         _machine.Put("b", "v");
@@ -30,21 +30,21 @@ public class AuthorTests
         Assert.Equal([Alice, Bob, null, Alice], stamps.Select(stamp => stamp.Author));
 
         var backup = BackupTests.Read(BackupTests.Write(_machine.State)).View;
-        var moved = new StateMachineHarness();
+        var migrated = new StateMachineHarness();
         var image = new RestoreImage(backup, id: 1, isMigration: true);
-        KvCommand[] move =
+        KvCommand[] migration =
         [
-            new StandbyCommand(),
+            new SuspendCommand(),
             new RestoreBeginCommand(image.Offer),
             .. image.Pieces(),
             new RestoreCommitCommand(1),
         ];
-        Assert.All(move, step => Assert.IsType<DoneResult>(moved.Run(step)));
+        Assert.All(migration, step => Assert.IsType<DoneResult>(migrated.Run(step)));
 
         Assert.Equal(stamps, Stamps(Bytes.Restore(Bytes.Snapshot(_machine.View)).View));
         stamps[2] = default;
         Assert.Equal(stamps, Stamps(backup));
-        Assert.Equal(stamps, Stamps(moved.View));
+        Assert.Equal(stamps, Stamps(migrated.View));
     }
 
     [Fact]

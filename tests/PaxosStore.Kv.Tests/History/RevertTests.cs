@@ -244,7 +244,7 @@ public class RevertTests
                 if (
                     results.Exists(result =>
                         result
-                            is RefusedResult { Code: KvErrorCode.Corrupt or KvErrorCode.NoSpace or KvErrorCode.Standby }
+                            is RefusedResult { Code: KvErrorCode.Corrupt or KvErrorCode.NoSpace or KvErrorCode.Suspended }
                     )
                 )
                 {

@@ -139,7 +139,7 @@ public class IncarnationTests
     [Theory]
     [InlineData(0, true)]
     [InlineData(1_000, false)]
-    public void Leases_and_sessions_survive_a_move_but_not_a_revision_bump(long bump, bool survive)
+    public void Leases_and_sessions_survive_a_migration_but_not_a_revision_bump(long bump, bool survive)
     {
         var old = new StateMachineHarness();
         old.Run(new LeaseGrantCommand(5, 60));

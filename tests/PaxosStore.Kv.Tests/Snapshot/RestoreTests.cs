@@ -330,17 +330,17 @@ public class RestoreTests
     [Fact]
     public void A_retired_store_takes_no_write_and_no_restore_until_a_switch_even_after_a_restart()
     {
-        Move();
-        Assert.Equal(KvErrorCode.Standby, Refusal(new StandbyCommand(Retires: true)));
+        Migrate();
+        Assert.Equal(KvErrorCode.Suspended, Refusal(new SuspendCommand(Retires: true)));
         Accept(new SwitchCommand(Id));
-        Accept(new StandbyCommand(Retires: true));
+        Accept(new SuspendCommand(Retires: true));
         _store.Tick(600);
 
         var restarted = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
         var put = new WriteCommand(new PutOp(Bytes.Of("k"), default));
-        Assert.Equal(KvErrorCode.Standby, Assert.IsType<RefusedResult>(restarted.Run(put)).Code);
-        Assert.Equal(KvErrorCode.Standby, Refusal(new RestoreBeginCommand(ImageOf(_source, Id + 1).Offer)));
-        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new StandbyCommand()));
+        Assert.Equal(KvErrorCode.Suspended, Assert.IsType<RefusedResult>(restarted.Run(put)).Code);
+        Assert.Equal(KvErrorCode.Suspended, Refusal(new RestoreBeginCommand(ImageOf(_source, Id + 1).Offer)));
+        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new SuspendCommand()));
 
         Accept(new SwitchCommand(Id));
         _store.Put("k", "1");
@@ -473,9 +473,9 @@ public class RestoreTests
     }
 
     [Fact]
-    public void A_move_keeps_revisions_history_and_leases()
+    public void A_migration_keeps_revisions_history_and_leases()
     {
-        Move();
+        Migrate();
         Accept(new SwitchCommand(Id));
 
         Assert.Equal(
@@ -488,9 +488,9 @@ public class RestoreTests
     }
 
     [Fact]
-    public void A_standby_takes_no_write_and_expires_no_lease()
+    public void A_suspended_store_takes_no_write_and_expires_no_lease()
     {
-        Move();
+        Migrate();
         _store.Tick(600);
 
         Assert.Equal(["lock", "new"], Keys(_store));
@@ -503,13 +503,13 @@ public class RestoreTests
             new CompactCommand(3),
             ExtremeCommandTests.RegisterNode,
         ];
-        Assert.All(writes, write => Assert.Equal(KvErrorCode.Standby, Refusal(write)));
+        Assert.All(writes, write => Assert.Equal(KvErrorCode.Suspended, Refusal(write)));
     }
 
     [Fact]
     public void After_the_switch_a_lease_outlasts_the_last_keep_alive_of_a_stopping_etcd()
     {
-        Move();
+        Migrate();
         _store.Tick(600);
         Accept(new SwitchCommand(Id));
 
@@ -523,20 +523,20 @@ public class RestoreTests
     [Fact]
     public void Either_the_switch_or_the_withdrawal_of_a_copy_succeeds()
     {
-        Move();
-        Accept(new StandbyCommand());
+        Migrate();
+        Accept(new SuspendCommand());
         Assert.Equal(KvErrorCode.RestoreNotFound, Refusal(new SwitchCommand(Id)));
 
         _source.Put("after the thaw", "1");
-        Move(Id + 1);
+        Migrate(Id + 1);
         Assert.Equal(KvErrorCode.RestoreNotFound, Refusal(new SwitchCommand(Id)));
         Accept(new SwitchCommand(Id + 1));
-        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new StandbyCommand()));
+        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new SuspendCommand()));
         Assert.Contains("after the thaw", Keys(_store));
     }
 
     [Fact]
-    public void A_move_replaces_no_data_and_lowers_no_revision()
+    public void A_migration_replaces_no_data_and_lowers_no_revision()
     {
         var image = ImageOf(_source, isMigration: true);
         for (var i = 0; i < 5; i++)
@@ -544,11 +544,11 @@ public class RestoreTests
             _store.Put("old", "1");
         }
 
-        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new StandbyCommand()));
+        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new SuspendCommand()));
         Assert.Equal(KvErrorCode.StoreInUse, Refusal(new RestoreBeginCommand(image.Offer)));
 
         _store.Delete("old");
-        Accept(new StandbyCommand());
+        Accept(new SuspendCommand());
         Upload(image);
         Assert.Equal(KvErrorCode.StoreInUse, Refusal(new RestoreCommitCommand(Id)));
     }
@@ -569,9 +569,9 @@ public class RestoreTests
             new AuthSwitchCommand(Enable: true),
         ]);
 
-    private void Move(ulong id = Id)
+    private void Migrate(ulong id = Id)
     {
-        Accept(new StandbyCommand());
+        Accept(new SuspendCommand());
         Upload(ImageOf(_source, id, isMigration: true));
         Accept(new RestoreCommitCommand(id));
     }

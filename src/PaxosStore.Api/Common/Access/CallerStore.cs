@@ -245,7 +245,7 @@ internal sealed class CallerStore(
 
     /// <summary>
     /// Returns a view for a client's read of keys. A linearizable read fails while the CORRUPT alarm is active, because
-    /// the members' states differ and the correct one is unknown. It also fails on standby, because another store may
+    /// the members' states differ and the correct one is unknown. It also fails if suspended, because another store may
     /// have newer data.
     /// </summary>
     internal async ValueTask<KvView> ReadKeysAsync(KvOp op, bool serializable, CancellationToken cancellation)
@@ -253,9 +253,9 @@ internal sealed class CallerStore(
         var consistency = serializable ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
         var seen = await ReadAsync(consistency, cancellation);
         seen.Demand(op);
-        if (seen.View.Cluster.IsStandby && !serializable)
+        if (seen.View.Cluster.IsSuspended && !serializable)
         {
-            throw new KvException(KvErrorCode.Standby);
+            throw new KvException(KvErrorCode.Suspended);
         }
 
         var isCorrupt = seen.View.Alarms.Count > 0 && seen.View.HasAlarm(AlarmKind.Corrupt);

@@ -208,7 +208,7 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
             AlarmCommand alarm => (alarm.Raise ? "alarm raise" : "alarm disarm", alarm.Kind.ToString()),
             RestoreCommitCommand restore => ("restore", $"{restore.Id:x}"),
             EraseHistoryCommand => ("erase-history", ""),
-            StandbyCommand standby => (standby.Retires ? "migrate back" : "migrate standby", ""),
+            SuspendCommand suspend => (suspend.Retires ? "migrate back" : "migrate suspend", ""),
             SwitchCommand migration => ("migrate switch", $"{migration.RestoreId:x}"),
             ConsulMigrationCommand migration => ("migrate consul", $"{migration.Index}"),
             _ => null,

@@ -61,9 +61,9 @@ internal sealed class MaintenanceService(
             reply.Errors.Add(problem);
         }
 
-        if (view.Cluster.IsStandby)
+        if (view.Cluster.IsSuspended)
         {
-            reply.Errors.Add(EtcdErrors.StatusStandby);
+            reply.Errors.Add(EtcdErrors.StatusSuspended);
         }
 
         reply.Errors.AddRange(view.Alarms.Select(Text));

@@ -136,7 +136,7 @@ public sealed class JwtTests : IDisposable
     }
 
     /// <summary>
-    /// After a move, etcd and this API accept each other's tokens and reject the same invalid ones. For
+    /// After a migration, etcd and this API accept each other's tokens and reject the same invalid ones. For
     /// key-value requests, both also reject tokens with a stale auth revision.
     /// </summary>
     [SkippableTheory]
@@ -185,7 +185,7 @@ public sealed class JwtTests : IDisposable
     [Theory]
     [InlineData(0, "done")]
     [InlineData(1_000, InvalidToken)]
-    public async Task A_token_survives_a_move_but_not_a_restore(long bump, string expected)
+    public async Task A_token_survives_a_migration_but_not_a_restore(long bump, string expected)
     {
         var option = Option("HS256");
         await using var old = await OpenAsync(option);

@@ -11,12 +11,12 @@ public partial class OperationsDocumentTests
     private const string AskDns =
         "until dig +short @127.0.0.1 -p 8600 web.service.consul | grep 10.1.1.1; do sleep 1; done";
 
-    private static async Task MoveConsulAndZooKeeperAsync(DocumentRunner runner)
+    private static async Task MigrateConsulAndZooKeeperAsync(DocumentRunner runner)
     {
         await runner.ShellAsync($"boot {N1} {N2} {N3} {N4}");
         await Task.WhenAll(InstallAsync(runner), InstallSourcesAsync(runner));
-        await MoveConsulAsync(runner);
-        await MoveZooKeeperAsync(runner);
+        await MigrateConsulAsync(runner);
+        await MigrateZooKeeperAsync(runner);
     }
 
     /// <summary>Starts a Consul whose DNS depends on the agent's default token, and a ZooKeeper.</summary>
@@ -55,7 +55,7 @@ public partial class OperationsDocumentTests
             N4
         );
 
-    private static async Task MoveConsulAsync(DocumentRunner runner)
+    private static async Task MigrateConsulAsync(DocumentRunner runner)
     {
         await runner.ShellAsync(AskDns, N4);
 
@@ -123,7 +123,7 @@ public partial class OperationsDocumentTests
         await runner.ShellAsync("until (paxosctl doctor || true) | grep 'at n1, whose default token'; do :; done");
     }
 
-    private static async Task MoveZooKeeperAsync(DocumentRunner runner)
+    private static async Task MigrateZooKeeperAsync(DocumentRunner runner)
     {
         await runner.FollowAsync("enable-zookeeper");
         await runner.FollowAsync("migrate-zookeeper");
