@@ -180,6 +180,24 @@ public sealed class EncryptionTests : IDisposable
         Assert.StartsWith("2020-01-03T00:00:00Z", list.Lines[1], StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task A_time_does_not_choose_between_backups_that_may_be_of_different_clusters()
+    {
+        await using var api = await ApiHost.StartAsync();
+        string[] names = ["n1-20200101T000000Z-01.snapshot", "n1-20200103T000000Z-02.snapshot"];
+        foreach (var name in names)
+        {
+            (await Run.Async(api, "snapshot", "save", _folder.At(name))).AssertSuccess();
+        }
+
+        var early = await Run.Async("snapshot", "status", _folder.Path, "--taken-before=2020-01-02T12:00Z");
+        var late = await Run.Async("snapshot", "status", _folder.Path, "--taken-before=2020-01-04T12:00Z");
+
+        early.AssertSuccess();
+        late.AssertFailure(Ctl.Failure, "several members or clusters");
+        Assert.All(names, name => Assert.Contains(name, late.Error, StringComparison.Ordinal));
+    }
+
     private static byte[] Encrypt(byte[] content, params AgeRecipient[] recipients)
     {
         var pieces = content.Chunk(10_000).Select(piece => (ReadOnlyMemory<byte>)piece);

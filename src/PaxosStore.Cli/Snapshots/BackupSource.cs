@@ -169,8 +169,9 @@ internal static class BackupSource
         }
 
         // After a loss of all data, the hosts may have bootstrapped an empty cluster that uploads to the same bucket.
-        // The newest backup is then empty. So find the newest of each series, and let the operator choose if a bucket
-        // has several.
+        // The newest backup is then empty. So find the newest of each series, and let the operator choose if there
+        // are several. In a directory, each member has its own series, and the names don't tell whether two members
+        // belong to one cluster.
         var newest = all.Where(backup => before is null || backup.Time < before).DistinctBy(backup => backup.Series);
         switch (newest.ToList())
         {
@@ -178,9 +179,10 @@ internal static class BackupSource
                 throw new CtlException(
                     $"{source} has no backup{(before is null ? "" : " before that time")}: see 'paxosctl snapshot list'"
                 );
-            case [_, _, ..] several when isBucket:
+            case [_, _, ..] several:
+                var owners = isBucket ? "clusters" : "members or clusters";
                 throw new CtlException(
-                    $"{source} has backups of several clusters, or from before and after a restore. Specify one of "
+                    $"{source} has backups of several {owners}, or from before and after a restore. Specify one of "
                         + $"their newest:{string.Concat(several.Select(backup => $"\n  {Describe(backup)}"))}"
                 );
             case var found:
