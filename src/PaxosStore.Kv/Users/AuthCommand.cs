@@ -12,6 +12,18 @@ public abstract record AuthCommand : KvCommand
     /// <summary>The reserve lets an operator manage the users of a full store, as in etcd.</summary>
     internal sealed override QuotaRule QuotaRule => QuotaRule.Reserve;
 
+    /// <summary>
+    /// Gets whether the command may run in a <see cref="MigrationPhase.Retired"/> store. Its users have been copied to
+    /// etcd, so an operator who deleted a user here would see a success, while that user could still use etcd. Signing
+    /// in must work, because only <c>root</c> can save the last backup again, or end the retirement.
+    /// </summary>
+    internal virtual bool RunsWhenRetired => false;
+
+    internal sealed override KvErrorCode Validate(KvState state) =>
+        state.Cluster.Migration == MigrationPhase.Retired && !RunsWhenRetired
+            ? KvErrorCode.Suspended
+            : base.Validate(state);
+
     internal sealed override KvResult Apply(KvState state)
     {
         var auth = state.Auth;

@@ -11,6 +11,12 @@ public sealed record AuthSwitchCommand(bool Enable) : AuthCommand
 {
     internal const byte Tag = 11;
 
+    /// <summary>
+    /// A member sends this command for <c>paxosctl offline auth-off</c>. Without it, an operator who has lost root's
+    /// password could never end the retirement.
+    /// </summary>
+    internal override bool RunsWhenRetired => Caller is { IsMember: true } && !Enable;
+
     internal static AuthSwitchCommand Read(ref ByteReader reader) => new(reader.Flag());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Flag(Enable);

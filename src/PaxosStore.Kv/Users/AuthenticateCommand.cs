@@ -15,6 +15,8 @@ public sealed record AuthenticateCommand(string User, long SeenRevision, string 
 {
     internal const byte Tag = 21;
 
+    internal override bool RunsWhenRetired => true;
+
     internal static AuthenticateCommand Read(ref ByteReader reader) =>
         new(reader.Text(), reader.Signed(), reader.Text(), reader.Signed());
 

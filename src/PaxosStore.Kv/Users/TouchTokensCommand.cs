@@ -13,6 +13,8 @@ public sealed record TouchTokensCommand(ImmutableArray<string> TokenIds) : AuthC
     /// <inheritdoc/>
     public override bool IsRenewal() => true;
 
+    internal override bool RunsWhenRetired => true;
+
     internal static TouchTokensCommand Read(ref ByteReader reader) => new(reader.Texts());
 
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).Texts(TokenIds);

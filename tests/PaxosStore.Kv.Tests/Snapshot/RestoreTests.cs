@@ -348,6 +348,46 @@ public class RestoreTests
     }
 
     [Fact]
+    public void A_retired_store_changes_no_user_or_role_but_lets_root_sign_in_and_switch()
+    {
+        _store.Put("k", "1");
+        EnableAuth(_store);
+        var root = new Caller("root", _store.View.Auth.Revision);
+        Accept(new SuspendCommand(Retires: true) { Caller = root });
+        KvCommand[] changes =
+        [
+            new UserAddCommand("u", "hash"),
+            new UserPasswordCommand("u", "other"),
+            new RoleAddCommand("r"),
+            new UserRoleCommand("u", "r", Grant: true),
+            new RoleGrantCommand("r", new Permission(Access.Read, Bytes.AllKeys)),
+            new RoleRevokeCommand("r", Bytes.AllKeys),
+            new RoleDeleteCommand("r"),
+            new UserDeleteCommand("u"),
+            new ApiSwitchCommand(ClientApi.Consul, Close: true),
+            new AuthSwitchCommand(Enable: false),
+        ];
+
+        Assert.All(changes, change => Assert.Equal(KvErrorCode.Suspended, Refusal(change with { Caller = root })));
+
+        Accept(new AuthenticateCommand("root", root.AuthRevision, "token", 300));
+        Accept(new TouchTokensCommand(["token"]) { Caller = Caller.Member });
+        Accept(new SwitchCommand(0) { Caller = root });
+        Assert.All(changes, change => Accept(change with { Caller = new Caller("root", _store.View.Auth.Revision) }));
+    }
+
+    [Fact]
+    public void The_members_of_a_retired_store_can_turn_authentication_off_after_the_loss_of_a_password()
+    {
+        EnableAuth(_store);
+        Accept(new SuspendCommand(Retires: true) { Caller = Caller.Member });
+
+        Accept(new AuthSwitchCommand(Enable: false) { Caller = Caller.Member });
+
+        Assert.False(_store.View.Auth.Enabled);
+    }
+
+    [Fact]
     public void The_timeline_survives_a_restart_and_an_alarm_that_flaps()
     {
         var author = new Author(ChangeSource.Etcd, "ann", "10.0.0.9");
