@@ -205,7 +205,8 @@ fill_consul() {
 
 migrate_consul() {
   check "Consul holds a service and the data of a stopped Vault" fill_consul
-  check "Consul is migrated" eventually migrate consul http://127.0.0.1:8500 http://m1:8500 --user root:secret --overwrite
+  check "Consul is migrated" \
+    eventually migrate consul http://127.0.0.1:8500 http://m1:8500 --user root:secret --overwrite
   note <"$logs/migrate-consul.log"
   start_agents b
   check "the catalog has the service" prints c passing_nodes b web blue

@@ -1,11 +1,16 @@
+using System.Formats.Tar;
 using System.Globalization;
+using System.IO.Compression;
 using System.Net;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;
@@ -249,37 +254,59 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Consuls_call_restores_its_own_archive_but_not_over_the_data_of_other_apis()
+    public async Task A_restore_opens_no_znode_without_its_flag()
+    {
+        await using var zooKeeper = await ZooKeeperHost.StartAsync(_consul.Store);
+        using var znodes = await ZkClient.ConnectAsync(zooKeeper.Port);
+        await znodes.DoAsync(ZkRequest.Create("/a"));
+        await EnableAuthAsync();
+        (await Run.Async(_api, "snapshot", "save", Backup, "--user=root:secret")).AssertSuccess();
+        await znodes.DoAsync(ZkRequest.SetAcl("/a", [ZkAcl.World(ZkAcl.Read)]));
+
+        await AssertNeedsFlagAsync(_api, "the ACL of a znode");
+    }
+
+    [Theory]
+    [InlineData("default token")]
+    [InlineData("anonymous token")]
+    [InlineData("token of a prepared query")]
+    public async Task A_restore_gives_a_token_that_anybody_uses_no_role_back_without_its_flag(string kind)
+    {
+        var token = new AclToken("a", "secret", "", [], false, 0, 0);
+        var user = kind == "anonymous token" ? AuthState.Anonymous : token.User;
+        var defaultToken = kind == "default token" ? token.Secret : "";
+        await using var member = await ApiHost.StartAsync(
+            common: options => options.DefaultToken = defaultToken,
+            store: _consul.Store
+        );
+        await EnableAuthAsync();
+        await ExecuteAsync(new ApiSwitchCommand(ClientApi.Consul, Close: true));
+        await ExecuteAsync(new AclTokenCommand(AclTokenMode.Create, [], token));
+        var query = new PreparedQuery("q", "q", false, 0, "{}") { Token = token.Secret };
+        await ExecuteAsync(new QueryPutCommand(query, IsNew: true));
+        await ExecuteAsync(new UserRoleCommand(user, "root", Grant: true));
+        (await Run.Async(_api, "snapshot", "save", Backup, "--user=root:secret")).AssertSuccess();
+        await ExecuteAsync(new UserRoleCommand(user, "root", Grant: false));
+
+        await AssertNeedsFlagAsync(member, kind);
+    }
+
+    [Fact]
+    public async Task Consuls_call_names_the_command_that_restores_its_archive()
     {
         var archive = await _http.GetByteArrayAsync("snapshot");
         (await Run.Async(_api, "put", "consul/key", "later")).AssertSuccess();
 
-        Assert.Equal(HttpStatusCode.BadRequest, await PutSnapshotAsync(archive[..(archive.Length / 2)]));
+        using var reply = await _http.PutAsync("snapshot", new ByteArrayContent(archive));
+        var advice = await reply.Content.ReadAsStringAsync();
+        Assert.Equal(HttpStatusCode.BadRequest, reply.StatusCode);
+        Assert.Contains("paxosctl restore state.bin", advice, StringComparison.Ordinal);
         Assert.Equal("later", await ReadAsync());
-        Assert.Equal(HttpStatusCode.OK, await PutSnapshotAsync(archive));
+
+        await using var tar = new GZipStream(new MemoryStream(archive), CompressionMode.Decompress);
+        await TarFile.ExtractToDirectoryAsync(tar, _folder.Path, overwriteFiles: false);
+        (await Run.Async(_api, "restore", _folder.At("state.bin"), "--yes", "--no-save")).AssertSuccess();
         Assert.Equal("present", await ReadAsync());
-
-        (await Run.Async(_api, "put", "/service/leader", "a")).AssertSuccess();
-        Assert.Equal(HttpStatusCode.Forbidden, await PutSnapshotAsync(archive));
-        await EnableAuthAsync();
-        Assert.Equal(HttpStatusCode.Forbidden, await PutSnapshotAsync(archive));
-        _http.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("root:secret"u8));
-        Assert.Equal(HttpStatusCode.Forbidden, await PutSnapshotAsync(archive));
-        archive = await _http.GetByteArrayAsync("snapshot");
-        (await Run.Async(_api, "put", "later", "1", "--user=root:secret")).AssertSuccess();
-        Assert.Equal(HttpStatusCode.OK, await PutSnapshotAsync(archive));
-        Assert.Equal(2, _api.Store.View.CountKeys(KeySpace.User));
-    }
-
-    [Fact]
-    public async Task Consuls_call_refuses_an_archive_that_the_member_has_no_memory_for()
-    {
-        (await Run.PipeAsync(new byte[1_000_000], _api, "put", "consul/large")).AssertSuccess();
-        var archive = await _http.GetByteArrayAsync("snapshot");
-        _api.Store.Memory.LimitBytes = 64 << 20;
-
-        Assert.Equal(HttpStatusCode.RequestEntityTooLarge, await PutSnapshotAsync(archive));
-        Assert.Equal(0UL, _api.Store.View.Cluster.RestoreId);
     }
 
     private static long IndexOf(HttpResponseMessage reply) =>
@@ -292,10 +319,20 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
         return await http.GetStringAsync("kv/key?raw");
     }
 
-    private async Task<HttpStatusCode> PutSnapshotAsync(byte[] archive)
+    private async Task ExecuteAsync(KvCommand command) =>
+        Assert.IsType<DoneResult>(await _api.Store.ExecuteAsync(command with { Caller = Caller.Member }, default));
+
+    private async Task AssertNeedsFlagAsync(ApiHost member, string reason)
     {
-        using var reply = await _http.PutAsync("snapshot", new ByteArrayContent(archive));
-        return reply.StatusCode;
+        string[] restore = ["restore", Backup, "--yes", "--no-save", "--user=root:secret"];
+
+        (await Run.Async(member, [.. restore, "--dry-run"])).AssertFailure(Ctl.Failure, reason);
+        (await Run.Async(member, restore)).AssertFailure(Ctl.Failure, reason);
+        Assert.Equal(0UL, member.Store.View.Cluster.RestoreId);
+        (await Run.Async(member, [.. restore, "--allow-open-access"])).AssertSuccess();
+
+        // Now the backup grants nothing new.
+        (await Run.Async(member, restore)).AssertSuccess();
     }
 
     private async Task RegisterAsync(string service)

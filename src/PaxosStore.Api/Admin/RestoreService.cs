@@ -57,6 +57,7 @@ internal sealed class RestoreService(
                 ClosesConsul = view.Auth.Apis.ClosesConsul,
                 ClosesZookeeper = view.Auth.Apis.ClosesZooKeeper,
                 AnonymousPermissions = ByteString.CopyFrom(PermissionSet.OfAnonymous(view.Auth).Encode()),
+                DefaultTokenDigest = options.Value.DefaultTokenDigest,
                 LeasedNames = { Inventory.ListLeased(view).Take(MaxLeasedNames).Order(StringComparer.Ordinal) },
                 LeasedEntries = Inventory.ListLeased(view).LongCount(),
                 PatroniReplicas = { Inventory.ListPatroniReplicas(view).Take(MaxLeasedNames) },
@@ -83,7 +84,7 @@ internal sealed class RestoreService(
             context.Store().ExecuteAsync(ToCommand(request), context.CancellationToken);
     }
 
-    private KvCommand ToCommand(RestoreStepRequest request) =>
+    private static KvCommand ToCommand(RestoreStepRequest request) =>
         request.StepCase switch
         {
             StepKind.Begin => new RestoreBeginCommand(
@@ -103,7 +104,7 @@ internal sealed class RestoreService(
                 request.Piece.Offset,
                 request.Piece.Data.Memory
             ),
-            StepKind.Commit => new RestoreCommitCommand(request.RestoreId, options.Value.DefaultTokenDigest),
+            StepKind.Commit => new RestoreCommitCommand(request.RestoreId),
             StepKind.Cancel => new RestoreCancelCommand(request.RestoreId),
             StepKind.Suspend => new SuspendCommand(),
             StepKind.Retire => new SuspendCommand(Retires: true),

@@ -38,7 +38,7 @@ public sealed class CommonOptions(OptionValues values)
     public IReadOnlyList<ClientApi> ServedApis { get; set; } = [ClientApi.Etcd];
 
     /// <summary>The secret of the token for Consul's callers without one, or an empty string.</summary>
-    public string DefaultToken { get; init; } = "";
+    public string DefaultToken { get; set; } = "";
 
     /// <summary>Gets the digest of <see cref="DefaultToken"/>, or an empty string.</summary>
     internal string DefaultTokenDigest => DefaultToken.Length > 0 ? AclToken.DigestOf(DefaultToken) : "";

@@ -56,7 +56,6 @@ internal static class ConsulApi
             .AddSingleton<IConsulEndpoint, QueryEndpoint>()
             .AddSingleton<IConsulEndpoint, UiEndpoint>()
             .AddSingleton<IConsulEndpoint, SnapshotEndpoint>()
-            .AddSingleton<IConsulEndpoint, SnapshotRestoreEndpoint>()
             .AddSingleton<IConsulEndpoint, UnsupportedEndpoint>();
         foreach (var endPoint in options.DnsEndPoints)
         {

@@ -142,7 +142,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
         var copy = image.View;
         RequireUnused(status, summary, copy.Revision);
         RestoreCalls.RequireRoom(image, summary);
-        AccessChange.Predict(context, summary, copy.Auth);
+        await AccessChange.CheckAsync(context, _cluster, summary, copy);
 
         // The comparison reads the same data as the snapshot, from both sides.
         var pieces = 1 + (image.Offer.Length / RestorePieceCommand.MaxBytes);
@@ -188,6 +188,9 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
         var member = freeze.Member;
         Report("etcd is frozen");
         var image = await etcd.CopyAsync(member);
+
+        // The plan checked an earlier copy, and somebody may have changed etcd's users and roles since.
+        await AccessChange.CheckAsync(context, _cluster, await _cluster.GetSummaryAsync(), image.View);
         await _cluster.RestoreAsync(image);
         Report($"copied revision {image.View.Revision}");
 

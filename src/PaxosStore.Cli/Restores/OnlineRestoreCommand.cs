@@ -65,7 +65,8 @@ internal static class OnlineRestoreCommand
 
         var present = await calls.GetSummaryAsync();
         var revision = file.Use(reader => reader.FindRevision());
-        var rows = Compare(present, image.View, AccessChange.Predict(context, present, image.View.Auth), revision);
+        var apis = await AccessChange.CheckAsync(context, calls, present, image.View);
+        var rows = Compare(present, image.View, apis, revision);
         context.Output.Warn(
             string.Join(
                 '\n',

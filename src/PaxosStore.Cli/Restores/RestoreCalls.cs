@@ -31,6 +31,12 @@ internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient clie
             context.Cancellation
         );
 
+    /// <summary>Writes a backup of the present data to a stream.</summary>
+    internal Task DownloadAsync(Stream target) =>
+        context.Prompts.ShowProgressAsync("reading the present data", _ =>
+            client.Maintenance.SaveSnapshotAsync(target, progress: null, context.Cancellation)
+        );
+
     internal Task<BackupReply> RequestBackupAsync() =>
         client.Connection.CallAsync(
             CallKind.Idempotent,

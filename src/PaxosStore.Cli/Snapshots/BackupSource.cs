@@ -254,7 +254,7 @@ internal static class BackupSource
     }
 
     /// <summary>A database needs random access. Its copy has no name, so nothing stays after a crash.</summary>
-    private static async Task<SnapshotFile> ReceiveAsync(
+    internal static async Task<SnapshotFile> ReceiveAsync(
         string name,
         IReadOnlyList<AgeIdentity> identities,
         Func<Stream, Task> fill

@@ -100,9 +100,7 @@ public sealed class KvException : Exception
             KvErrorCode.RestoreNotFound => "The restore was cancelled, has expired, or was replaced by another one.",
             KvErrorCode.RestoreInvalid => "The data of the restore is damaged or incomplete.",
             KvErrorCode.StoreInUse => "The store has been used, so no other store can be migrated into it.",
-            KvErrorCode.RestoreOpensAccess => "The restore would open data to callers without credentials: through the "
-                + "switches of the APIs, the anonymous or the default token, the token of a prepared query, or the ACL "
-                + "of a znode.",
+            KvErrorCode.RestoreOpensAccess => "The restore would open data to callers without credentials.",
             KvErrorCode.Suspended => "The store is suspended until a migration ends.",
             KvErrorCode.EntryChanged => "An entry has changed since it was read.",
             KvErrorCode.EntryInvalid => "An entry has an invalid path or ACL.",

@@ -139,14 +139,13 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
 
 /// <summary>Replaces the data with that of a complete restore, in one step.</summary>
 /// <param name="Id">The ID of the restore.</param>
-/// <param name="DefaultTokenDigest">The digest of the ACL token that the member lends to callers without one.</param>
-public sealed record RestoreCommitCommand(ulong Id, string DefaultTokenDigest = "") : RestoreStepCommand
+public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
 {
     internal const byte Tag = 56;
 
-    internal static RestoreCommitCommand Read(ref ByteReader reader) => new(reader.Fixed64(), reader.Text());
+    internal static RestoreCommitCommand Read(ref ByteReader reader) => new(reader.Fixed64());
 
-    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(Id).Text(DefaultTokenDigest);
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(Id);
 
     internal override KvResult Apply(KvState state)
     {
@@ -175,6 +174,8 @@ public sealed record RestoreCommitCommand(ulong Id, string DefaultTokenDigest = 
             return new RefusedResult(KvErrorCode.StoreInUse);
         }
 
+        // A backup from before an API was closed would open that API again. Only the switches of the APIs are checked
+        // here. The sender compares the permissions that the data grants; see AnonymousAccess.
         if (!restore.Offer.MayOpenAccess)
         {
             if (state.Auth.Apis.KeepClosed(state.Auth.Enabled, restored.Auth) is not { } apis)
@@ -183,12 +184,6 @@ public sealed record RestoreCommitCommand(ulong Id, string DefaultTokenDigest = 
             }
 
             restored.Auth = restored.Auth.With(apis);
-            var present = new AnonymousAccess(state.Auth, state.Store.Reader, state.Budget);
-            var next = new AnonymousAccess(restored.Auth, restored.Store.Reader, state.Budget);
-            if (!present.Includes(next, DefaultTokenDigest))
-            {
-                return new RefusedResult(KvErrorCode.RestoreOpensAccess);
-            }
         }
 
         state.ReplaceData(restored, restore.Offer);

@@ -7,6 +7,8 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
 
@@ -48,22 +50,27 @@ public class ConsulCatalogTests
         using var client = new HttpClient { BaseAddress = host.Address };
         await PutAsync(client, "kv/k", "saved");
         var (_, saved) = await GetAsync(client, "kv/k");
-        using var archive = new ByteArrayContent(
-            await client.GetByteArrayAsync(new Uri("/v1/snapshot", UriKind.Relative))
-        );
+        using var backup = new KvSnapshotReader();
+        backup.Add([.. KvSnapshot.Write(host.Store.View).SelectMany(chunk => chunk.ToArray())]);
+        var image = new RestoreImage(backup.Complete(RestoreOptions.ForRunningCluster).View, id: 1, isMigration: false);
         await PutAsync(client, "kv/k", "discarded");
         var (_, discarded) = await GetAsync(client, "kv/k");
-        using var restored = await client.PutAsync(new Uri("/v1/snapshot", UriKind.Relative), archive);
-        restored.EnsureSuccessStatusCode();
+        KvCommand[] restore = [new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(1)];
+        foreach (var step in restore)
+        {
+            await host.Store.ExecuteAsync(step, default);
+        }
 
-        var (pairs, next) = await GetAsync(client, $"kv/k?index={discarded}&wait=1m")
+        // A restore closes the earlier connections.
+        using var reconnected = new HttpClient { BaseAddress = host.Address };
+        var (pairs, next) = await GetAsync(reconnected, $"kv/k?index={discarded}&wait=1m")
             .WaitAsync(TimeSpan.FromSeconds(30));
         Assert.Equal(saved, (long)pairs[0]!["ModifyIndex"]!);
         Assert.InRange(next, discarded + 1, discarded + 4);
         foreach (var index in (long[])[saved, next])
         {
             var since = Stopwatch.StartNew();
-            Assert.Equal(index, (await GetAsync(client, $"kv/k?index={index}&wait=200ms")).Index);
+            Assert.Equal(index, (await GetAsync(reconnected, $"kv/k?index={index}&wait=200ms")).Index);
             Assert.True(since.Elapsed >= TimeSpan.FromMilliseconds(190), $"answered after {since.Elapsed}");
         }
     }

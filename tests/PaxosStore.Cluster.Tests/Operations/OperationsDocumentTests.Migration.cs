@@ -122,9 +122,7 @@ public partial class OperationsDocumentTests
         await runner.ShellAsync("systemctl stop etcd", N2);
         await Task.WhenAll(Hosts.Select(host => runner.ShellAsync("systemctl start paxosstore", host)));
         await runner.ShellAsync($"until (paxosctl --endpoints {N2}:2479 status || true) | grep retired; do :; done");
-        await runner.ShellAsync(
-            "until (paxosctl put moved 2 --timeout 3 2>&1 || true) | grep 'suspended'; do :; done"
-        );
+        await runner.ShellAsync("until (paxosctl put moved 2 --timeout 3 2>&1 || true) | grep 'suspended'; do :; done");
         await runner.ShellAsync("systemctl start etcd", N2);
         Assert.Equal(
             "1",

@@ -244,7 +244,10 @@ public class RevertTests
                 if (
                     results.Exists(result =>
                         result
-                            is RefusedResult { Code: KvErrorCode.Corrupt or KvErrorCode.NoSpace or KvErrorCode.Suspended }
+                            is RefusedResult
+                            {
+                                Code: KvErrorCode.Corrupt or KvErrorCode.NoSpace or KvErrorCode.Suspended
+                            }
                     )
                 )
                 {

@@ -273,7 +273,7 @@ public class RestoreTests
     [InlineData("token of a query")]
     [InlineData("znode")]
     [InlineData("addresses of a znode")]
-    public void A_restore_that_gives_anonymous_callers_more_through_its_data_needs_permission(string way)
+    public void The_sender_finds_out_that_a_restore_gives_anonymous_callers_more_through_its_data(string way)
     {
         var policy = new AclPolicy("p", "p", "", "", [new AclRule(AclResource.Service, "", true, Access.Read)]);
         var token = new AclToken("a", "secret", "", ["p"], false, 0, 0);
@@ -322,9 +322,17 @@ public class RestoreTests
             Assert.IsType<DoneResult>(_source.Run(change with { Caller = Caller.Member }));
         }
 
-        Assert.Equal(KvErrorCode.RestoreOpensAccess, Assert.IsType<RefusedResult>(RestoreAsMember(false)).Code);
-        Assert.IsType<DoneResult>(RestoreAsMember(mayOpenAccess: true));
-        Assert.IsType<DoneResult>(RestoreAsMember(mayOpenAccess: false, Id + 1));
+        Assert.NotNull(FindGain());
+        Assert.IsType<DoneResult>(RestoreAsMember(mayOpenAccess: false));
+        Assert.Null(FindGain());
+
+        string? FindGain()
+        {
+            var present = BackupTests.Read(BackupTests.Write(_store.State), new RestoreOptions(RevisionBump: 0)).View;
+            var next = new AnonymousAccess(ImageOf(_source).View, present.Auth.Apis);
+            var digest = AclToken.DigestOf(DefaultToken.Secret);
+            return new AnonymousAccess(present, present.Auth.Apis).FindGain(next, digest);
+        }
     }
 
     [Fact]
@@ -616,14 +624,12 @@ public class RestoreTests
         Accept(new RestoreCommitCommand(id));
     }
 
-    private KvResult RestoreAsMember(bool mayOpenAccess, ulong id = Id)
+    private KvResult RestoreAsMember(bool mayOpenAccess)
     {
-        var image = ImageOf(_source, id);
+        var image = ImageOf(_source);
         Accept(new RestoreBeginCommand(image.Offer with { MayOpenAccess = mayOpenAccess }) { Caller = Caller.Member });
         Assert.All(image.Pieces(), piece => Accept(piece with { Caller = Caller.Member }));
-        return _store.Run(
-            new RestoreCommitCommand(id, AclToken.DigestOf(DefaultToken.Secret)) { Caller = Caller.Member }
-        );
+        return _store.Run(new RestoreCommitCommand(Id) { Caller = Caller.Member });
     }
 
     private void Upload(RestoreImage image)

@@ -65,11 +65,6 @@ internal sealed class AgentProxy(IHttpForwarder forwarder, ServerClient client, 
 
     internal async Task ServeAsync(HttpContext http)
     {
-        if (BufferedRequest.IsRestore(http.Request.Method, http.Request.Path.Value))
-        {
-            http.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
-        }
-
         await forwarder.SendAsync(http, AnyServer, _invoker, Config, this);
         if (http.GetForwarderErrorFeature()?.Exception is { } failure && !http.Response.HasStarted)
         {

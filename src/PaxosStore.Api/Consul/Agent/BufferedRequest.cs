@@ -1,6 +1,6 @@
 namespace PaxosStore.Api.Consul.Agent;
 
-/// <summary>A request that can be sent more than once, unless it has an <see cref="Upload"/>.</summary>
+/// <summary>A request that can be sent more than once.</summary>
 /// <param name="Method">The HTTP method.</param>
 /// <param name="Target">The path and the query, as the client wrote them.</param>
 /// <param name="Headers">The request headers.</param>
@@ -13,9 +13,6 @@ internal sealed record BufferedRequest(
 )
 {
     private static readonly string[] RepeatablePrefixes = ["/v1/agent/", "/v1/internal/agent/", "/v1/session/renew/"];
-
-    /// <summary>Gets the body of a restore, which may exceed the agent's memory; or null.</summary>
-    internal HttpContent? Upload { get; private init; }
 
     /// <summary>Whether the request may be sent again although a server may have applied it.</summary>
     internal bool IsRepeatable =>
@@ -32,8 +29,6 @@ internal sealed record BufferedRequest(
             ? id
             : null;
 
-    internal static bool IsRestore(string method, string? path) => (method, path) is ("PUT", "/v1/snapshot");
-
     /// <summary>Keeps the escapes and dot segments of the target, because they can be part of a key.</summary>
     internal static Uri CreateUrl(string origin, string target) =>
         new(origin + target, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
@@ -45,8 +40,7 @@ internal sealed record BufferedRequest(
     )
     {
         var target = message.RequestUri!.PathAndQuery;
-        var upload = IsRestore(message.Method.Method, target.Split('?')[0]) ? message.Content : null;
-        if (message.Content is not null && upload is null)
+        if (message.Content is not null)
         {
             await message.Content.CopyToAsync(body, cancellation);
         }
@@ -54,7 +48,7 @@ internal sealed record BufferedRequest(
         var headers = message
             .Headers.NonValidated.Where(header => header.Key is not ("Host" or "Expect"))
             .ToDictionary(header => header.Key, header => header.Value.ToString());
-        return new BufferedRequest(message.Method, target, headers, body.ToArray()) { Upload = upload };
+        return new BufferedRequest(message.Method, target, headers, body.ToArray());
     }
 
     internal HttpRequestMessage ToMessage(Uri server)
@@ -63,7 +57,7 @@ internal sealed record BufferedRequest(
         // write twice, or report a long query as unsent.
         var message = new HttpRequestMessage(Method, CreateUrl(server.GetLeftPart(UriPartial.Authority), Target))
         {
-            Content = Upload ?? new ByteArrayContent(Body),
+            Content = new ByteArrayContent(Body),
         };
         foreach (var (name, value) in Headers)
         {

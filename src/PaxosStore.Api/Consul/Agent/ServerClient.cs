@@ -142,7 +142,7 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
                 var isCutOff = isAbandoned && !hasSwitched;
                 var isSafe = request.IsRepeatable || IsUnsent(e);
                 var isLate = time.GetElapsedTime(firstFailure.Value) >= RetryWindow;
-                if (!isSafe || isCutOff || isLate || request.Upload is not null)
+                if (!isSafe || isCutOff || isLate)
                 {
                     var outcome = isSafe ? "" : "; the write may have been applied";
                     throw new HttpRequestException(

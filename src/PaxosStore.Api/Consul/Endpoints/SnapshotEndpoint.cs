@@ -15,10 +15,17 @@ namespace PaxosStore.Api.Consul.Endpoints;
 /// </summary>
 internal sealed class SnapshotEndpoint(IStoreAdmin admin, ConsulStore store) : IConsulEndpoint
 {
-    internal const string MetadataFile = "meta.json";
-    internal const string StateFile = "state.bin";
+    private const string MetadataFile = "meta.json";
+    private const string StateFile = "state.bin";
 
-    public IEnumerable<ConsulRoute> Routes => [new("GET", "/v1/snapshot", SaveAsync)];
+    public IEnumerable<ConsulRoute> Routes =>
+        [new("GET", "/v1/snapshot", SaveAsync), new("PUT", "/v1/snapshot", RefuseRestore)];
+
+    private static Task RefuseRestore(ConsulCall call) =>
+        throw ConsulException.BadRequest(
+            $"This API restores no snapshots. If PaxosStore saved the file, run 'tar -xzf FILE {StateFile}' and "
+                + $"'paxosctl restore {StateFile}'. For the data of a Consul server, run 'paxosctl migrate consul'"
+        );
 
     private async Task SaveAsync(ConsulCall call)
     {

@@ -9,7 +9,6 @@ using PaxosStore.Api.Consul.Filtering;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Consul.Http;
 
@@ -148,13 +147,6 @@ internal sealed partial class ConsulCall
     /// <summary>Compiles <c>?filter=</c> for items of the given type.</summary>
     internal Func<T, bool> Filter<T>() => FilterParser.Parse(Parameter("filter"), ConsulJson.Contract<T>(), Account);
 
-    /// <summary>Returns the body as a stream of any length. The caller must charge what it keeps.</summary>
-    internal Stream OpenUnlimitedBody()
-    {
-        _http.Features.GetRequiredFeature<IHttpMaxRequestBodySizeFeature>().MaxRequestBodySize = null;
-        return _http.Request.Body;
-    }
-
     internal ValueTask<byte[]> ReadBodyAsync() => ReadBodyAsync(_options.MaxRequestBytes);
 
     internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes)
@@ -210,10 +202,6 @@ internal sealed partial class ConsulCall
         var isEmpty = json.IsEmpty || json.SequenceEqual("null"u8);
         return isEmpty ? null : RequestDecoder.Decode(json, ConsulJson.Contract<T>(), errorPrefix);
     }
-
-    /// <inheritdoc cref="RestoreMonitor.Connection.SpareAsync"/>
-    internal Task SpareConnectionAsync(Func<ValueTask<KvResult>> step) =>
-        _http.Features.GetRequiredFeature<RestoreMonitor.Connection>().SpareAsync(step);
 
     private string Authorization(string prefix)
     {

@@ -1,7 +1,5 @@
-using System.Net;
 using ARSoft.Tools.Net.Dns;
 using PaxosStore.Api.Consul.AgentSupport;
-using PaxosStore.Kv;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -54,26 +52,9 @@ public sealed class AgentForwardingTests : AgentTestBase
         Assert.Equal(["a/b%2F?ä"], (await Server.OkAsync("GET kv/?keys")).Column());
         Assert.Equal(value, (await agent.OkAsync("GET kv/a%2Fb%252F%3F%C3%A4?raw")).Body);
         await agent.FailsAsync("GET kv/a?dc=other", 500, "No path to datacenter");
+        await agent.FailsAsync("PUT snapshot x", 400, "paxosctl restore");
         await agent.OkAsync("DELETE kv/?recurse");
         Assert.Contains("X-Consul-Index", (await agent.SendAsync("GET kv/a")).Headers);
-    }
-
-    [Fact]
-    public async Task A_snapshot_of_any_size_reaches_the_server()
-    {
-        var agent = await StartAgentAsync();
-        var url = new Uri($"http://{Options.HttpEndPoint}/v1/snapshot");
-        using var client = new HttpClient();
-        await agent.OkAsync("PUT kv/k saved");
-        var archive = await client.GetByteArrayAsync(url);
-        await agent.OkAsync("PUT kv/k later");
-
-        // The server reads only the archive, and discards the rest.
-        using var body = new ByteArrayContent([.. archive, .. new byte[CommandCodec.MaxCommandBytes]]);
-        using var response = await client.PutAsync(url, body);
-
-        Assert.Equal((HttpStatusCode.OK, ""), (response.StatusCode, await response.Content.ReadAsStringAsync()));
-        Assert.Equal("saved", (await agent.OkAsync("GET kv/k?raw")).Body);
     }
 
     [Theory]

@@ -1,32 +1,58 @@
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 
-namespace PaxosStore.Kv.Snapshot;
+namespace PaxosStore.Kv.Restore;
 
 /// <summary>
 /// Evaluates the access of callers without credentials in one state. The anonymous and the default token, the
 /// tokens of prepared queries and the ACLs of znodes grant it. A restore replaces them all.
 /// </summary>
-internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBudget budget)
+/// <remarks>
+/// Only the sender of a restore uses this class. If a command did, every correction of the comparison would change the
+/// effect of old log entries, and so need a feature level.
+/// </remarks>
+/// <param name="view">The state.</param>
+/// <param name="apis">The settings that are in force, which replace those of the state.</param>
+public sealed class AnonymousAccess(KvView view, ApiSettings apis)
 {
-    private AuthState Auth => auth;
+    private AuthState Auth { get; } = view.Auth.With(apis);
 
-    private MvccReader Reader => reader;
+    private MvccReader Reader { get; } = view.Reader;
 
     /// <summary>
-    /// Returns whether anonymous callers may do nothing in <paramref name="next"/> that they may not here.
+    /// Names something through which anonymous callers may do more in <paramref name="next"/> than here, or returns
+    /// null if there is nothing.
     /// </summary>
-    public bool Includes(AnonymousAccess next, string defaultTokenDigest) =>
-        !auth.Enabled
-        || (
-            PermissionSet.OfAnonymous(auth).Includes(PermissionSet.OfAnonymous(next.Auth))
-            && (defaultTokenDigest.Length == 0 || IncludesToken(next, defaultTokenDigest))
-            && (auth.IsOpen(ClientApi.Consul) || IncludesQueries(next))
-            && (!next.Auth.IsOpen(ClientApi.ZooKeeper) || IncludesZnodes(next))
-        );
+    /// <param name="next">The access after the restore.</param>
+    /// <param name="defaultTokenDigest">The digest of the token that a member lends to callers without one.</param>
+    public string? FindGain(AnonymousAccess next, string defaultTokenDigest)
+    {
+        if (!Auth.Enabled)
+        {
+            return null;
+        }
+
+        if (!PermissionSet.OfAnonymous(Auth).Includes(PermissionSet.OfAnonymous(next.Auth)))
+        {
+            return "Consul's anonymous token or its default-policy";
+        }
+
+        if (defaultTokenDigest.Length > 0 && !IncludesToken(next, defaultTokenDigest))
+        {
+            return "the member's default token";
+        }
+
+        if (!Auth.IsOpen(ClientApi.Consul) && !IncludesQueries(next))
+        {
+            return "the token of a prepared query";
+        }
+
+        return next.Auth.IsOpen(ClientApi.ZooKeeper) && !IncludesZnodes(next) ? "the ACL of a znode" : null;
+    }
 
     private static T Decode<T>(KeyVersion record, ByteReader.Item<T> read)
     {
@@ -40,7 +66,8 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
     /// <summary>Anybody may run a query, and it reads with the permissions of its token.</summary>
     private bool IncludesQueries(AnonymousAccess next)
     {
-        var queries = next.Scan(CatalogKeys.Of(CatalogKeys.Queries))
+        var queries = next
+            .Reader.LiveUnder(CatalogKeys.Of(CatalogKeys.Queries))
             .Select(record => (Record: record, Decode(record, PreparedQuery.Read).Token))
             .Where(query => query.Token.Length > 0);
         return queries
@@ -59,7 +86,7 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
         var restored = new ZnodeTree(next.Reader, next.Reader.Revision);
         byte[] tables = [ZnodeKeys.Nodes, ZnodeKeys.BuiltIn];
         return tables
-            .SelectMany(table => Scan(ZnodeKeys.Of(table, "")))
+            .SelectMany(table => Reader.LiveUnder(ZnodeKeys.Of(table, "")))
             .All(record =>
                 Znode.Decode(record.Value.Read()).Acl is var now
                 && (
@@ -71,14 +98,13 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
     }
 
     /// <summary>An address is no credential, so the entries of the scheme <c>ip</c> count too.</summary>
-    private bool Gains(PackedAcl now, PackedAcl then)
+    private static bool Gains(PackedAcl now, PackedAcl then)
     {
         if (now == then)
         {
             return false;
         }
 
-        budget.Record(now.Count + then.Count);
         var present = now.Unpack()
             .AggregateBy(entry => entry.Id, default(ZnodeRights), (sum, entry) => sum | entry.Rights)
             .ToDictionary();
@@ -96,20 +122,11 @@ internal sealed class AnonymousAccess(AuthState auth, MvccReader reader, WorkBud
 
     private PermissionSet? FindPermissions(string digest)
     {
-        var token = AclToken.FindByDigest(auth, digest, accessor =>
+        var token = AclToken.FindByDigest(Auth, digest, accessor =>
             Find(CatalogKeys.Of(CatalogKeys.Tokens, accessor)) is { } record ? Decode(record, AclToken.Read) : null
         );
-        var permissions = token is null ? null : PermissionSet.Of(auth, token.User);
-        budget.Record(permissions?.Permissions.Length ?? 0);
-        return permissions;
+        return token is null ? null : PermissionSet.Of(Auth, token.User);
     }
 
-    private KeyVersion? Find(byte[] key) => KeyTree.Find(reader.Root, key) is { IsTombstone: false } live ? live : null;
-
-    private List<KeyVersion> Scan(byte[] prefix)
-    {
-        var records = reader.LiveUnder(prefix);
-        budget.Record(records.Count);
-        return records;
-    }
+    private KeyVersion? Find(byte[] key) => KeyTree.Find(Reader.Root, key) is { IsTombstone: false } live ? live : null;
 }
