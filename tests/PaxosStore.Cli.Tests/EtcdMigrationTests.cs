@@ -1,6 +1,7 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
@@ -135,6 +136,30 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 
         (await MigrateAsync(Stop, "--user=root:secret")).AssertFailure(Ctl.Failure, "add --allow-open-access");
         Assert.True(await TakesWritesAsync(_theirs));
+    }
+
+    [SkippableFact]
+    public async Task A_right_that_anonymous_callers_get_after_the_plan_prevents_the_copy()
+    {
+        await StartEtcdAsync();
+        await _theirs.Auth.UserAddAsync(new() { Name = AuthState.Anonymous, Password = "unused" });
+        foreach (var side in (EtcdClient[])[_theirs, _cluster.Client])
+        {
+            await side.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
+            await side.Auth.UserGrantRoleAsync(new() { User = "root", Role = "root" });
+            await side.Auth.AuthEnableAsync(new());
+        }
+
+        (await Run.Async(_cluster, "auth", "enable", "--api=consul", "--user=root:secret")).AssertSuccess();
+        var signIn = await _theirs.Auth.AuthenticateAsync(new() { Name = "root", Password = "secret" });
+        var asRoot = new Metadata { { "token", signIn.Token } };
+        var grant = new AuthUserGrantRoleRequest { User = AuthState.Anonymous, Role = "root" };
+        Before(typeof(SuspendCommand), () => _theirs.Auth.UserGrantRole(grant, asRoot));
+
+        var run = await MigrateAsync(Stop, "--user=root:secret");
+
+        run.AssertFailure(Ctl.Failure, "add --allow-open-access. etcd takes writes as before");
+        Assert.Equal(0UL, _cluster.Store.View.Cluster.RestoreId);
     }
 
     [SkippableFact]
