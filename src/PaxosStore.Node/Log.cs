@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using PaxosStore.Node.Actors;
+using PaxosStore.Node.Replication.Actors;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node;

@@ -4,7 +4,7 @@ using System.Text;
 using Akka.Configuration;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Tls;
+using PaxosStore.Node.Network.Tls;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node;

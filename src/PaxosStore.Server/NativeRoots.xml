@@ -17,13 +17,13 @@
       <Type Name="PaxosStore.Node.Hosting.AkkaLogger" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Hosting.DiskThreadConfigurator" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Hosting.InlineExecutorConfigurator" Dynamic="Required All" />
-      <Type Name="PaxosStore.Node.Wire.JoinAnswer" Dynamic="Required All" />
-      <Type Name="PaxosStore.Node.Wire.JoinRequest" Dynamic="Required All" />
-      <Type Name="PaxosStore.Node.Journal.FileJournal" Dynamic="Required All" />
-      <Type Name="PaxosStore.Node.Journal.JournalBatch" Dynamic="Required All" />
-      <Type Name="PaxosStore.Node.Transport.PeerTransport" Dynamic="Required All" />
+      <Type Name="PaxosStore.Node.Network.Wire.JoinAnswer" Dynamic="Required All" />
+      <Type Name="PaxosStore.Node.Network.Wire.JoinRequest" Dynamic="Required All" />
+      <Type Name="PaxosStore.Node.Disk.Journal.FileJournal" Dynamic="Required All" />
+      <Type Name="PaxosStore.Node.Disk.Journal.JournalBatch" Dynamic="Required All" />
+      <Type Name="PaxosStore.Node.Network.Transport.PeerTransport" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Hosting.PaxosSerializer" Dynamic="Required All" />
-      <Type Name="PaxosStore.Node.Wire.PeerMessage" Dynamic="Required All" />
+      <Type Name="PaxosStore.Node.Network.Wire.PeerMessage" Dynamic="Required All" />
     </Assembly>
 
     <!-- Blazor's router finds the pages by scanning the assembly. -->

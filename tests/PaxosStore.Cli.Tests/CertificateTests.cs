@@ -1,6 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Cli.Tls;
-using PaxosStore.Node.Tls;
+using PaxosStore.Node.Network.Tls;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;

@@ -1,6 +1,7 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
@@ -9,7 +10,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cli.Tests;
 
-/// <summary>Moves a real etcd, with failures at each step. The two stores must never take writes together.</summary>
+/// <summary>Migrates a real etcd, with failures at each step. The stores must never take writes together.</summary>
 [Trait("Suite", "Long")]
 public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 {
@@ -108,7 +109,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
     [InlineData(null)]
     [InlineData("http://127.0.0.9:{0}")]
     [InlineData("https://127.0.0.1:{0}")]
-    public async Task A_move_that_the_clients_could_not_follow_is_refused_before_the_freeze(string? takenOver)
+    public async Task A_migration_that_the_clients_could_not_follow_is_refused_before_the_freeze(string? takenOver)
     {
         await StartEtcdAsync();
         var port = $"{new Uri(_etcd!.Endpoint).Port}";
@@ -126,7 +127,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
     }
 
     [SkippableFact]
-    public async Task A_move_does_not_turn_authentication_off_without_its_flag()
+    public async Task A_migration_does_not_turn_authentication_off_without_its_flag()
     {
         await StartEtcdAsync();
         await _cluster.Client.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
@@ -135,6 +136,30 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
 
         (await MigrateAsync(Stop, "--user=root:secret")).AssertFailure(Ctl.Failure, "add --allow-open-access");
         Assert.True(await TakesWritesAsync(_theirs));
+    }
+
+    [SkippableFact]
+    public async Task A_right_that_anonymous_callers_get_after_the_plan_prevents_the_copy()
+    {
+        await StartEtcdAsync();
+        await _theirs.Auth.UserAddAsync(new() { Name = AuthState.Anonymous, Password = "unused" });
+        foreach (var side in (EtcdClient[])[_theirs, _cluster.Client])
+        {
+            await side.Auth.UserAddAsync(new() { Name = "root", Password = "secret" });
+            await side.Auth.UserGrantRoleAsync(new() { User = "root", Role = "root" });
+            await side.Auth.AuthEnableAsync(new());
+        }
+
+        (await Run.Async(_cluster, "auth", "enable", "--api=consul", "--user=root:secret")).AssertSuccess();
+        var signIn = await _theirs.Auth.AuthenticateAsync(new() { Name = "root", Password = "secret" });
+        var asRoot = new Metadata { { "token", signIn.Token } };
+        var grant = new AuthUserGrantRoleRequest { User = AuthState.Anonymous, Role = "root" };
+        Before(typeof(SuspendCommand), () => _theirs.Auth.UserGrantRole(grant, asRoot));
+
+        var run = await MigrateAsync(Stop, "--user=root:secret");
+
+        run.AssertFailure(Ctl.Failure, "add --allow-open-access. etcd takes writes as before");
+        Assert.Equal(0UL, _cluster.Store.View.Cluster.RestoreId);
     }
 
     [SkippableFact]
@@ -186,7 +211,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
     {
         await StartEtcdAsync();
         Before(typeof(RestoreCommitCommand), () =>
-            Before(typeof(StandbyCommand), () => throw new KvException(KvErrorCode.NoSpace))
+            Before(typeof(SuspendCommand), () => throw new KvException(KvErrorCode.NoSpace))
         );
         (await MigrateAsync("--stop-command=exit 3")).AssertFailure(Ctl.Failure, "Do not switch to it");
         Assert.True(await TakesWritesAsync(_theirs));
@@ -241,7 +266,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         (await migration).AssertFailure(Ctl.Failure, "etcd stays frozen");
         (await Run.Async(_cluster, Arguments("thaw"))).AssertFailure(Ctl.Failure, "the cluster has taken over");
         await using var other = await ApiHost.StartAsync();
-        (await Run.Async(other, Arguments("thaw"))).AssertFailure(Ctl.Failure, "etcd was not moving into");
+        (await Run.Async(other, Arguments("thaw"))).AssertFailure(Ctl.Failure, "etcd was not migrating into");
         (await Run.Async(other, Arguments("etcd", "--yes"))).AssertFailure(Ctl.Failure, "into another cluster");
         Assert.False(await TakesWritesAsync(_theirs));
     }
@@ -276,7 +301,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
             return true;
         }
         catch (RpcException e)
-            when (e.Status.Detail is "etcdserver: corrupt cluster" || e.Status.Detail.Contains("standby"))
+            when (e.Status.Detail is "etcdserver: corrupt cluster" || e.Status.Detail.Contains("suspended"))
         {
             return false;
         }

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using PaxosStore.Node.Storage;
+using PaxosStore.Node.Disk.Storage;
 
 namespace PaxosStore.Node.Tests;
 

@@ -1,7 +1,7 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Fencing;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Lifecycle.Fencing;
+using PaxosStore.Node.Network.Wire;
 using PaxosStore.Simulator.SplitBrain;
 using PaxosStore.Testing;
 using Xunit.Abstractions;

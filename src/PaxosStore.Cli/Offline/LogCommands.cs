@@ -6,7 +6,7 @@ using PaxosStore.Cli.Snapshots;
 using PaxosStore.Formats;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Node;
-using PaxosStore.Node.Startup;
+using PaxosStore.Node.Lifecycle.Startup;
 
 namespace PaxosStore.Cli.Offline;
 

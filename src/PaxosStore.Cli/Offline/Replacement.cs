@@ -2,7 +2,7 @@ using System.CommandLine;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Node;
-using PaxosStore.Node.Fencing;
+using PaxosStore.Node.Lifecycle.Fencing;
 
 namespace PaxosStore.Cli.Offline;
 

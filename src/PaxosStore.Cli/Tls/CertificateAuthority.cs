@@ -2,7 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Cli.Setup;
-using PaxosStore.Node.Tls;
+using PaxosStore.Node.Network.Tls;
 
 namespace PaxosStore.Cli.Tls;
 

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using PaxosStore.Node.Tls;
+using PaxosStore.Node.Network.Tls;
 
 namespace PaxosStore.Cli.Tls;
 

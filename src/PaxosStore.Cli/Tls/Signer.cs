@@ -1,7 +1,7 @@
 using System.Numerics;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using PaxosStore.Node.Tls;
+using PaxosStore.Node.Network.Tls;
 
 namespace PaxosStore.Cli.Tls;
 

@@ -2,10 +2,10 @@ using System.Diagnostics.Metrics;
 using Akka.Actor;
 using Akka.Serialization;
 using Google.Protobuf;
-using PaxosStore.Node.Journal;
+using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Transport;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Network.Transport;
+using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Node.Hosting;
 

@@ -1,6 +1,6 @@
 using Akka.Actor;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Node.Runtime;
 

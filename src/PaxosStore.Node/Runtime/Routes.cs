@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using Akka.Actor;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Network.Wire;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Runtime;

@@ -4,7 +4,7 @@ using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Node;
-using PaxosStore.Node.Tls;
+using PaxosStore.Node.Network.Tls;
 using PaxosStore.Server.Options;
 
 namespace PaxosStore.Server.Agent;

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Common;
 using PaxosStore.Diagnostics;
-using PaxosStore.Node.Tls;
+using PaxosStore.Node.Network.Tls;
 using PaxosStore.Server.Logging;
 using PaxosStore.Server.Options;
 

@@ -5,7 +5,7 @@ using System.Text.RegularExpressions;
 using Etcdserverpb;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
-using PaxosStore.Node.Startup;
+using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Fuzzing;

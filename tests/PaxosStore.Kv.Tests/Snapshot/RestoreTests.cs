@@ -273,7 +273,7 @@ public class RestoreTests
     [InlineData("token of a query")]
     [InlineData("znode")]
     [InlineData("addresses of a znode")]
-    public void A_restore_that_gives_anonymous_callers_more_through_its_data_needs_permission(string way)
+    public void The_sender_finds_out_that_a_restore_gives_anonymous_callers_more_through_its_data(string way)
     {
         var policy = new AclPolicy("p", "p", "", "", [new AclRule(AclResource.Service, "", true, Access.Read)]);
         var token = new AclToken("a", "secret", "", ["p"], false, 0, 0);
@@ -322,29 +322,77 @@ public class RestoreTests
             Assert.IsType<DoneResult>(_source.Run(change with { Caller = Caller.Member }));
         }
 
-        Assert.Equal(KvErrorCode.RestoreOpensAccess, Assert.IsType<RefusedResult>(RestoreAsMember(false)).Code);
-        Assert.IsType<DoneResult>(RestoreAsMember(mayOpenAccess: true));
-        Assert.IsType<DoneResult>(RestoreAsMember(mayOpenAccess: false, Id + 1));
+        Assert.NotNull(FindGain());
+        Assert.IsType<DoneResult>(RestoreAsMember(mayOpenAccess: false));
+        Assert.Null(FindGain());
+
+        string? FindGain()
+        {
+            var present = BackupTests.Read(BackupTests.Write(_store.State), new RestoreOptions(RevisionBump: 0)).View;
+            var next = new AnonymousAccess(ImageOf(_source).View, present.Auth.Apis);
+            var digest = AclToken.DigestOf(DefaultToken.Secret);
+            return new AnonymousAccess(present, present.Auth.Apis).FindGain(next, digest);
+        }
     }
 
     [Fact]
     public void A_retired_store_takes_no_write_and_no_restore_until_a_switch_even_after_a_restart()
     {
-        Move();
-        Assert.Equal(KvErrorCode.Standby, Refusal(new StandbyCommand(Retires: true)));
+        Migrate();
+        Assert.Equal(KvErrorCode.Suspended, Refusal(new SuspendCommand(Retires: true)));
         Accept(new SwitchCommand(Id));
-        Accept(new StandbyCommand(Retires: true));
+        Accept(new SuspendCommand(Retires: true));
         _store.Tick(600);
 
         var restarted = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
         var put = new WriteCommand(new PutOp(Bytes.Of("k"), default));
-        Assert.Equal(KvErrorCode.Standby, Assert.IsType<RefusedResult>(restarted.Run(put)).Code);
-        Assert.Equal(KvErrorCode.Standby, Refusal(new RestoreBeginCommand(ImageOf(_source, Id + 1).Offer)));
-        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new StandbyCommand()));
+        Assert.Equal(KvErrorCode.Suspended, Assert.IsType<RefusedResult>(restarted.Run(put)).Code);
+        Assert.Equal(KvErrorCode.Suspended, Refusal(new RestoreBeginCommand(ImageOf(_source, Id + 1).Offer)));
+        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new SuspendCommand()));
 
         Accept(new SwitchCommand(Id));
         _store.Put("k", "1");
         Assert.Equal(["k", "lock", "new"], Keys(_store));
+    }
+
+    [Fact]
+    public void A_retired_store_changes_no_user_or_role_but_lets_root_sign_in_and_switch()
+    {
+        _store.Put("k", "1");
+        EnableAuth(_store);
+        var root = new Caller("root", _store.View.Auth.Revision);
+        Accept(new SuspendCommand(Retires: true) { Caller = root });
+        KvCommand[] changes =
+        [
+            new UserAddCommand("u", "hash"),
+            new UserPasswordCommand("u", "other"),
+            new RoleAddCommand("r"),
+            new UserRoleCommand("u", "r", Grant: true),
+            new RoleGrantCommand("r", new Permission(Access.Read, Bytes.AllKeys)),
+            new RoleRevokeCommand("r", Bytes.AllKeys),
+            new RoleDeleteCommand("r"),
+            new UserDeleteCommand("u"),
+            new ApiSwitchCommand(ClientApi.Consul, Close: true),
+            new AuthSwitchCommand(Enable: false),
+        ];
+
+        Assert.All(changes, change => Assert.Equal(KvErrorCode.Suspended, Refusal(change with { Caller = root })));
+
+        Accept(new AuthenticateCommand("root", root.AuthRevision, "token", 300));
+        Accept(new TouchTokensCommand(["token"]) { Caller = Caller.Member });
+        Accept(new SwitchCommand(0) { Caller = root });
+        Assert.All(changes, change => Accept(change with { Caller = new Caller("root", _store.View.Auth.Revision) }));
+    }
+
+    [Fact]
+    public void The_members_of_a_retired_store_can_turn_authentication_off_after_the_loss_of_a_password()
+    {
+        EnableAuth(_store);
+        Accept(new SuspendCommand(Retires: true) { Caller = Caller.Member });
+
+        Accept(new AuthSwitchCommand(Enable: false) { Caller = Caller.Member });
+
+        Assert.False(_store.View.Auth.Enabled);
     }
 
     [Fact]
@@ -473,9 +521,9 @@ public class RestoreTests
     }
 
     [Fact]
-    public void A_move_keeps_revisions_history_and_leases()
+    public void A_migration_keeps_revisions_history_and_leases()
     {
-        Move();
+        Migrate();
         Accept(new SwitchCommand(Id));
 
         Assert.Equal(
@@ -488,9 +536,9 @@ public class RestoreTests
     }
 
     [Fact]
-    public void A_standby_takes_no_write_and_expires_no_lease()
+    public void A_suspended_store_takes_no_write_and_expires_no_lease()
     {
-        Move();
+        Migrate();
         _store.Tick(600);
 
         Assert.Equal(["lock", "new"], Keys(_store));
@@ -503,13 +551,13 @@ public class RestoreTests
             new CompactCommand(3),
             ExtremeCommandTests.RegisterNode,
         ];
-        Assert.All(writes, write => Assert.Equal(KvErrorCode.Standby, Refusal(write)));
+        Assert.All(writes, write => Assert.Equal(KvErrorCode.Suspended, Refusal(write)));
     }
 
     [Fact]
     public void After_the_switch_a_lease_outlasts_the_last_keep_alive_of_a_stopping_etcd()
     {
-        Move();
+        Migrate();
         _store.Tick(600);
         Accept(new SwitchCommand(Id));
 
@@ -523,20 +571,20 @@ public class RestoreTests
     [Fact]
     public void Either_the_switch_or_the_withdrawal_of_a_copy_succeeds()
     {
-        Move();
-        Accept(new StandbyCommand());
+        Migrate();
+        Accept(new SuspendCommand());
         Assert.Equal(KvErrorCode.RestoreNotFound, Refusal(new SwitchCommand(Id)));
 
         _source.Put("after the thaw", "1");
-        Move(Id + 1);
+        Migrate(Id + 1);
         Assert.Equal(KvErrorCode.RestoreNotFound, Refusal(new SwitchCommand(Id)));
         Accept(new SwitchCommand(Id + 1));
-        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new StandbyCommand()));
+        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new SuspendCommand()));
         Assert.Contains("after the thaw", Keys(_store));
     }
 
     [Fact]
-    public void A_move_replaces_no_data_and_lowers_no_revision()
+    public void A_migration_replaces_no_data_and_lowers_no_revision()
     {
         var image = ImageOf(_source, isMigration: true);
         for (var i = 0; i < 5; i++)
@@ -544,11 +592,11 @@ public class RestoreTests
             _store.Put("old", "1");
         }
 
-        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new StandbyCommand()));
+        Assert.Equal(KvErrorCode.StoreInUse, Refusal(new SuspendCommand()));
         Assert.Equal(KvErrorCode.StoreInUse, Refusal(new RestoreBeginCommand(image.Offer)));
 
         _store.Delete("old");
-        Accept(new StandbyCommand());
+        Accept(new SuspendCommand());
         Upload(image);
         Assert.Equal(KvErrorCode.StoreInUse, Refusal(new RestoreCommitCommand(Id)));
     }
@@ -569,21 +617,19 @@ public class RestoreTests
             new AuthSwitchCommand(Enable: true),
         ]);
 
-    private void Move(ulong id = Id)
+    private void Migrate(ulong id = Id)
     {
-        Accept(new StandbyCommand());
+        Accept(new SuspendCommand());
         Upload(ImageOf(_source, id, isMigration: true));
         Accept(new RestoreCommitCommand(id));
     }
 
-    private KvResult RestoreAsMember(bool mayOpenAccess, ulong id = Id)
+    private KvResult RestoreAsMember(bool mayOpenAccess)
     {
-        var image = ImageOf(_source, id);
+        var image = ImageOf(_source);
         Accept(new RestoreBeginCommand(image.Offer with { MayOpenAccess = mayOpenAccess }) { Caller = Caller.Member });
         Assert.All(image.Pieces(), piece => Accept(piece with { Caller = Caller.Member }));
-        return _store.Run(
-            new RestoreCommitCommand(id, AclToken.DigestOf(DefaultToken.Secret)) { Caller = Caller.Member }
-        );
+        return _store.Run(new RestoreCommitCommand(Id) { Caller = Caller.Member });
     }
 
     private void Upload(RestoreImage image)

@@ -5,9 +5,9 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
-using PaxosStore.Node.Journal;
-using PaxosStore.Node.Startup;
-using PaxosStore.Node.Tests.Startup;
+using PaxosStore.Node.Disk.Journal;
+using PaxosStore.Node.Lifecycle.Startup;
+using PaxosStore.Node.Tests.Lifecycle.Startup;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 

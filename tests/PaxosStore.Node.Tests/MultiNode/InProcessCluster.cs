@@ -5,8 +5,8 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Storage;
-using PaxosStore.Node.Tests.Startup;
+using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Tests.Lifecycle.Startup;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.MultiNode;

@@ -1,6 +1,6 @@
 using System.Text;
-using PaxosStore.Node.Journal;
-using PaxosStore.Node.Tests.Startup;
+using PaxosStore.Node.Disk.Journal;
+using PaxosStore.Node.Tests.Lifecycle.Startup;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 

@@ -1,7 +1,7 @@
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Startup;
+using PaxosStore.Node.Lifecycle.Startup;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 

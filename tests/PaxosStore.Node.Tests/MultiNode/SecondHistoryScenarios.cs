@@ -1,5 +1,5 @@
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Tests.Startup;
+using PaxosStore.Node.Tests.Lifecycle.Startup;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 

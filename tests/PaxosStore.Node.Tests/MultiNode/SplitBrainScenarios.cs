@@ -5,8 +5,8 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Startup;
-using PaxosStore.Node.Transport;
+using PaxosStore.Node.Lifecycle.Startup;
+using PaxosStore.Node.Network.Transport;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.MultiNode;

@@ -1,9 +1,9 @@
 using System.Numerics;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Restore;
-using PaxosStore.Node.Journal;
-using PaxosStore.Node.Startup;
-using PaxosStore.Node.Storage;
+using PaxosStore.Node.Disk.Journal;
+using PaxosStore.Node.Lifecycle.Startup;
+using PaxosStore.Node.Disk.Storage;
 
 namespace PaxosStore.Simulator;
 

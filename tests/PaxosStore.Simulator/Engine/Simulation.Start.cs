@@ -1,5 +1,5 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Storage;
+using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Simulator.Files;
 
 namespace PaxosStore.Simulator;

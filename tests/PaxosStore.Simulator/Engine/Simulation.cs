@@ -1,7 +1,7 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Network.Wire;
 using PaxosStore.Simulator.Files;
 
 namespace PaxosStore.Simulator;

@@ -3,7 +3,7 @@ using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Values;
+using PaxosStore.Node.Disk.Values;
 using PaxosStore.Simulator.FullSystem;
 using static PaxosStore.Simulator.FullSystem.HistoryChecker;
 

@@ -1,6 +1,6 @@
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Values;
+using PaxosStore.Node.Disk.Values;
 
 namespace PaxosStore.Simulator.Files;
 

@@ -1,4 +1,4 @@
-using PaxosStore.Node.Values;
+using PaxosStore.Node.Disk.Values;
 
 namespace PaxosStore.Simulator.Files;
 

@@ -1,10 +1,10 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.History;
-using PaxosStore.Node.Snapshots;
-using PaxosStore.Node.Values;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Disk.History;
+using PaxosStore.Node.Disk.Snapshots;
+using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Simulator.Files;
 

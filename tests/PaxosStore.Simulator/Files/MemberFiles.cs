@@ -4,10 +4,10 @@ using PaxosStore.Consensus;
 using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.History;
-using PaxosStore.Node.Snapshots;
-using PaxosStore.Node.Storage;
-using PaxosStore.Node.Values;
+using PaxosStore.Node.Disk.History;
+using PaxosStore.Node.Disk.Snapshots;
+using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Disk.Values;
 using PaxosStore.Simulator.FullSystem;
 
 namespace PaxosStore.Simulator.Files;

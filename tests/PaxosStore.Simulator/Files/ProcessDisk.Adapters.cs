@@ -1,7 +1,7 @@
-using PaxosStore.Node.History;
-using PaxosStore.Node.Snapshots;
-using PaxosStore.Node.Storage;
-using PaxosStore.Node.Values;
+using PaxosStore.Node.Disk.History;
+using PaxosStore.Node.Disk.Snapshots;
+using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Disk.Values;
 
 namespace PaxosStore.Simulator.Files;
 

@@ -4,9 +4,9 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Actors;
-using PaxosStore.Node.Facade;
-using PaxosStore.Node.Integrity;
+using PaxosStore.Node.Replication.Actors;
+using PaxosStore.Node.Replication.Facade;
+using PaxosStore.Node.Replication.Integrity;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Simulator.FullSystem;

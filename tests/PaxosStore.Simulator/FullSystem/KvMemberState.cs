@@ -3,7 +3,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Storage;
+using PaxosStore.Node.Disk.Storage;
 
 namespace PaxosStore.Simulator.FullSystem;
 

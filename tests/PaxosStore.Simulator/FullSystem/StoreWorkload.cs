@@ -4,7 +4,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Simulator.FullSystem;
 

@@ -1,5 +1,5 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Joining;
+using PaxosStore.Node.Lifecycle.Joining;
 
 namespace PaxosStore.Simulator;
 

@@ -1,7 +1,7 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Joining;
+using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Simulator;
 

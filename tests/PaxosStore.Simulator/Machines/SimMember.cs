@@ -1,10 +1,10 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Node;
-using PaxosStore.Node.Journal;
+using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Startup;
-using PaxosStore.Node.Storage;
+using PaxosStore.Node.Lifecycle.Startup;
+using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Simulator.Files;
 
 namespace PaxosStore.Simulator;

@@ -1,5 +1,5 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Journal;
+using PaxosStore.Node.Disk.Journal;
 
 namespace PaxosStore.Simulator;
 

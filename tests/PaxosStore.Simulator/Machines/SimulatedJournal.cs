@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Restore;
-using PaxosStore.Node.Journal;
-using PaxosStore.Node.Storage;
+using PaxosStore.Node.Disk.Journal;
+using PaxosStore.Node.Disk.Storage;
 
 namespace PaxosStore.Simulator;
 

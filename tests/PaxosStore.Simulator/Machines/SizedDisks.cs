@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Storage;
+using PaxosStore.Node.Disk.Storage;
 
 namespace PaxosStore.Simulator;
 

@@ -2,11 +2,11 @@ using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
-using PaxosStore.Node.Joining;
-using PaxosStore.Node.Journal;
-using PaxosStore.Node.Startup;
-using PaxosStore.Node.Storage;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Lifecycle.Joining;
+using PaxosStore.Node.Disk.Journal;
+using PaxosStore.Node.Lifecycle.Startup;
+using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Simulator.OldImages;
 

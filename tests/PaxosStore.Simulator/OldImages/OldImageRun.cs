@@ -1,5 +1,5 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Startup;
+using PaxosStore.Node.Lifecycle.Startup;
 
 namespace PaxosStore.Simulator.OldImages;
 

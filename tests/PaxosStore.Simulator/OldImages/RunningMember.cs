@@ -1,9 +1,9 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Integrity;
-using PaxosStore.Node.Joining;
+using PaxosStore.Node.Replication.Integrity;
+using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Storage;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Simulator.OldImages;
 

@@ -1,5 +1,5 @@
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Simulator.SplitBrain;
 

@@ -1,4 +1,4 @@
-using PaxosStore.Node.Fencing;
+using PaxosStore.Node.Lifecycle.Fencing;
 
 namespace PaxosStore.Simulator.SplitBrain;
 

@@ -2,8 +2,8 @@ using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Fencing;
-using PaxosStore.Node.Wire;
+using PaxosStore.Node.Lifecycle.Fencing;
+using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Simulator.SplitBrain;
 

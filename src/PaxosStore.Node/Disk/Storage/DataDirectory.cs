@@ -1,0 +1,362 @@
+using System.IO.Enumeration;
+using PaxosStore.Node.Disk.Values;
+
+namespace PaxosStore.Node.Disk.Storage;
+
+/// <summary>
+/// The directory that holds a member's snapshots, its large values and, with file storage, its journal. A lock file
+/// restricts it to one process.
+/// </summary>
+internal sealed class DataDirectory : IDisposable
+{
+    /// <summary>The file that identifies the member that owns the directory.</summary>
+    public const string IdentityName = "identity";
+
+    private const string Journal = "journal";
+    private const string Snapshots = "snapshots";
+    private const string History = "history";
+    private const string ValuesName = "values";
+    private const string Damaged = ".damaged-";
+    private const string Replaced = ".replaced-";
+
+    private readonly Lock _gate = new();
+    private FileStream? _lock;
+    private volatile DirectoryIdentity? _identity;
+
+    private DataDirectory(string path)
+    {
+        Path = path;
+        Space = DiskSpace.Of(this);
+        Values = new ValueFiles(
+            new ValueDirectory(GetValuePath(path), bytes => StoragePolicy.Fits(Space.Measure(), bytes))
+        );
+    }
+
+    /// <summary>Gets the content of the identity file. Available once startup has read or written it.</summary>
+    public DirectoryIdentity Identity =>
+        _identity ?? throw new InvalidOperationException("The directory has no identity yet.");
+
+    /// <summary>The feature level that a program needs to read the directory.</summary>
+    public int FeatureLevel => _identity?.FeatureLevel ?? 1;
+
+    /// <summary>Whether the directory contains files moved by <see cref="SetAside"/>.</summary>
+    public bool HasSetAside => HasMatch($"*{Damaged}*") || HasMatch($"*{Replaced}*");
+
+    public string Path { get; }
+
+    public DiskSpace Space { get; }
+
+    /// <summary>Gets the value files. They are open from the survey of the directory until it is disposed.</summary>
+    public ValueFiles Values { get; }
+
+    public string SnapshotPath => System.IO.Path.Combine(Path, Snapshots);
+
+    public string HistoryPath => System.IO.Path.Combine(Path, History);
+
+    /// <summary>Gets the total size of the journal and the snapshots on disk.</summary>
+    public long Bytes => JournalBytes + GetSize(SnapshotPath);
+
+    /// <summary>Gets the size of the journal's files.</summary>
+    public long JournalBytes => GetSize(GetJournalPath(Path));
+
+    /// <summary>The directory of the journal's files within a member's directory.</summary>
+    public static string GetJournalPath(string path) => System.IO.Path.Combine(path, Journal);
+
+    /// <summary>The directory of the value files within a member's directory.</summary>
+    public static string GetValuePath(string path) => System.IO.Path.Combine(path, ValuesName);
+
+    /// <summary>Opens a directory for reading, and locks it if a member has used it. Creates nothing.</summary>
+    /// <exception cref="MemberStartupException">The directory is not writable, or another process uses it.</exception>
+    public static DataDirectory Open(string path)
+    {
+        var directory = new DataDirectory(path);
+        if (directory.Has(DataFileNames.Lock))
+        {
+            directory._lock = TakeLock(path, FileMode.Open);
+        }
+
+        return directory;
+    }
+
+    /// <summary>
+    /// Creates and locks the directory for writing. Fails if another process has claimed the directory since this
+    /// process opened it.
+    /// </summary>
+    /// <exception cref="MemberStartupException">The directory is not writable, or another process uses it.</exception>
+    public void Claim() => _lock ??= TakeLock(Path, FileMode.CreateNew);
+
+    /// <summary>Makes the names durable that a start has found. Call it before the member relies on them.</summary>
+    /// <remarks>
+    /// A process may be killed between a rename and the fsync of its directory. Then:
+    /// 1. The next process finds the new snapshot, journal file or identity, because the page cache has survived.
+    /// 2. It votes into that journal file, or truncates the log up to that snapshot.
+    /// 3. The power fails, and the name is gone, with the votes or the state.
+    /// The content of these files needs no fsync here, because it is durable before they get their names.
+    /// </remarks>
+    /// <exception cref="IOException">The disk has failed.</exception>
+    public void FlushNames()
+    {
+        foreach (var name in new[] { Journal, Snapshots, ValuesName, History }.Where(Has))
+        {
+            Durable.FlushDirectory(PathOf(name));
+        }
+
+        Durable.FlushDirectory(Path);
+        try
+        {
+            Durable.FlushDirectory(System.IO.Path.GetFullPath(PathOf("..")));
+        }
+        catch (IOException e) when (Durable.IsRefusal(e))
+        {
+            // This user may not be allowed to read the parent, which must not prevent a start. The fsync above only
+            // covers a member that was killed between creating the data directory and flushing the parent. Under an
+            // unreadable parent, that creation reports an error, so assume that the operator made the directory.
+        }
+    }
+
+    /// <summary>The path of an entry of the directory.</summary>
+    public string PathOf(string name) => System.IO.Path.Combine(Path, name);
+
+    /// <summary>Whether the directory has an entry.</summary>
+    public bool Has(string name) => System.IO.Path.Exists(PathOf(name));
+
+    /// <summary>Reads the identity file. Returns null if it is missing or damaged.</summary>
+    /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
+    public DirectoryIdentity? ReadIdentity()
+    {
+        _identity = Has(IdentityName) ? IdentityFile.Decode(File.ReadAllText(PathOf(IdentityName))) : null;
+        return _identity;
+    }
+
+    /// <summary>Reads the file <see cref="DataFileNames.Joining"/>. Returns null if it is missing or damaged.</summary>
+    /// <exception cref="FormatException">The checksum is valid, but the format is unsupported.</exception>
+    public JoiningDirectory? ReadJoining() =>
+        Has(DataFileNames.Joining) ? IdentityFile.DecodeJoining(File.ReadAllText(PathOf(DataFileNames.Joining))) : null;
+
+    /// <summary>Replaces the file <see cref="DataFileNames.Joining"/> durably.</summary>
+    public void WriteJoining(JoiningDirectory joining) =>
+        WriteMarkerFile(DataFileNames.Joining, IdentityFile.Encode(joining));
+
+    /// <summary>Durably records that the next start must replace the member.</summary>
+    public void MarkAsLost() => WriteJoining(new JoiningDirectory(MemberIdentity.CreateRandomId(), IsOutdated: true));
+
+    /// <summary>Reads the file <see cref="DataFileNames.Fenced"/>. Returns null if it is missing.</summary>
+    public string? ReadFence() =>
+        Has(DataFileNames.Fenced) ? File.ReadAllText(PathOf(DataFileNames.Fenced)).Trim() : null;
+
+    /// <summary>Durably records why the member must not start again.</summary>
+    public void WriteFence(string reason) => WriteMarkerFile(DataFileNames.Fenced, reason + "\n");
+
+    /// <summary>Replaces a small file durably.</summary>
+    public void WriteMarkerFile(string name, string text)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_lock is null, this);
+            Durable.WriteFile(PathOf(name), text);
+        }
+    }
+
+    /// <summary>Replaces the identity file durably, unless it holds this identity already.</summary>
+    public void WriteIdentity(DirectoryIdentity identity)
+    {
+        lock (_gate)
+        {
+            if (identity == _identity)
+            {
+                return;
+            }
+
+            ObjectDisposedException.ThrowIf(_lock is null, this);
+            Durable.WriteFile(PathOf(IdentityName), IdentityFile.Encode(identity));
+            _identity = identity;
+        }
+    }
+
+    /// <summary>Raises <see cref="FeatureLevel"/> durably. Thread-safe; the level never decreases.</summary>
+    public void RequireFeatureLevel(int level)
+    {
+        if (level <= FeatureLevel)
+        {
+            return;
+        }
+
+        lock (_gate)
+        {
+            WriteIdentity(Identity with { FeatureLevel = Math.Max(level, FeatureLevel) });
+        }
+    }
+
+    /// <summary>Durably records the extent that the journal must have at the next start.</summary>
+    public void UpdateExtent(Func<JournalExtent, JournalExtent> update)
+    {
+        lock (_gate)
+        {
+            WriteIdentity(Identity with { Extent = update(Identity.Extent) });
+        }
+    }
+
+    /// <summary>Durably records that the journal contains the given write.</summary>
+    public void RecordLastJournalWrite(long number) =>
+        UpdateExtent(extent => extent with { LastWrite = Math.Max(extent.LastWrite, number) });
+
+    /// <summary>
+    /// Moves a journal or a snapshot to a name that the member never deletes, and returns the new path.
+    /// </summary>
+    public string SetAside(string path)
+    {
+        var target = FindFreePath(System.IO.Path.GetFileName(path) + Damaged);
+        Directory.Move(path, target);
+        Durable.FlushDirectory(Path);
+        return target;
+    }
+
+    /// <summary>Moves value files into a directory that the member never deletes, and returns its path.</summary>
+    public string SetAside(IEnumerable<ValueFile> files)
+    {
+        var target = FindFreePath(ValuesName + Damaged);
+        Durable.CreateDirectory(target);
+        foreach (var file in files)
+        {
+            Values.Forget(file);
+            if (!file.IsMissing)
+            {
+                var source = System.IO.Path.Combine(GetValuePath(Path), file.Name);
+                File.Move(source, System.IO.Path.Combine(target, file.Name));
+            }
+        }
+
+        Durable.FlushDirectory(target);
+        return target;
+    }
+
+    /// <summary>
+    /// Moves a former member's files into a subdirectory that the member never deletes, and returns its path. The
+    /// offline commands accept it as a data directory.
+    /// </summary>
+    public string SetAsideMember()
+    {
+        var target = FindFreePath($"member{Damaged}");
+        Durable.CreateDirectory(target);
+        foreach (var file in Values.All)
+        {
+            Values.Forget(file);
+        }
+
+        foreach (var name in new[] { History, Journal, Snapshots, ValuesName, IdentityName }.Where(Has))
+        {
+            Directory.Move(PathOf(name), System.IO.Path.Combine(target, name));
+            Durable.FlushDirectory(target);
+            Durable.FlushDirectory(Path);
+        }
+
+        _identity = null;
+        return target;
+    }
+
+    /// <summary>
+    /// Sets a journal in a database aside: a file stands for its rows, which stay until the operator deletes the file.
+    /// Returns the path of that file.
+    /// </summary>
+    public string SetAsideRows(string persistenceId)
+    {
+        var path = PathOf(GetRowsName(persistenceId));
+        Durable.WriteFile(
+            path,
+            $"The database still holds the former journal {persistenceId}.\n"
+                + "If you delete this file, the member deletes the rows of that journal.\n"
+        );
+        return path;
+    }
+
+    /// <summary>
+    /// Returns whether files that were set aside keep a journal in a database. A former member's files without a
+    /// readable identity may need any journal.
+    /// </summary>
+    public bool KeepsRows(string persistenceId) =>
+        Has(GetRowsName(persistenceId))
+        || Directory
+            .EnumerateDirectories(Path, $"member{Damaged}*")
+            .Select(member => System.IO.Path.Combine(member, IdentityName))
+            .Select(file => File.Exists(file) ? IdentityFile.Decode(File.ReadAllText(file)) : null)
+            .Any(identity => identity is null || identity.Owner.PersistenceId == persistenceId);
+
+    /// <summary>Durably records that a former journal is no longer this directory's concern.</summary>
+    public void ForgetRows(string persistenceId)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_lock is null, this);
+            WriteIdentity(Identity with { FormerJournals = Identity.FormerJournals.Remove(persistenceId) });
+            DeleteMarkerFiles(GetRowsName(persistenceId));
+        }
+    }
+
+    /// <summary>Durably deletes processed marker files, so that no request runs twice.</summary>
+    public void DeleteMarkerFiles(params string[] names)
+    {
+        foreach (var name in names.Where(Has))
+        {
+            File.Delete(PathOf(name));
+            Durable.FlushDirectory(Path);
+        }
+    }
+
+    public void Dispose()
+    {
+        Values.Dispose();
+        lock (_gate)
+        {
+            _lock?.Dispose();
+            _lock = null;
+        }
+    }
+
+    private static string GetRowsName(string persistenceId) => $"{Journal}{Replaced}{persistenceId}";
+
+    private string FindFreePath(string prefix)
+    {
+        var number = 1;
+        while (Has($"{prefix}{number}"))
+        {
+            number++;
+        }
+
+        return PathOf($"{prefix}{number}");
+    }
+
+    private bool HasMatch(string pattern) =>
+        Directory.Exists(Path) && Directory.EnumerateFileSystemEntries(Path, pattern).Any();
+
+    /// <summary>
+    /// Sums the file sizes during enumeration. <see cref="FileInfo.Length"/> would throw for a concurrently deleted
+    /// file.
+    /// </summary>
+    private static long GetSize(string directory) =>
+        Directory.Exists(directory)
+            ? new FileSystemEnumerable<long>(directory, (ref FileSystemEntry entry) => entry.Length).Sum()
+            : 0;
+
+    private static FileStream TakeLock(string path, FileMode mode)
+    {
+        try
+        {
+            Durable.CreateDirectory(path);
+            return Durable.OpenPrivate(System.IO.Path.Combine(path, DataFileNames.Lock), mode, FileShare.None);
+        }
+        catch (UnauthorizedAccessException e)
+        {
+            throw new MemberStartupException(
+                $"data directory {path} is not writable ({e.Message}): make the member's user the owner of it and "
+                    + "of its files"
+            );
+        }
+        catch (IOException e)
+        {
+            throw new MemberStartupException(
+                $"data directory {path} is in use by another process or can't be opened ({e.Message}): stop "
+                    + "that process or choose another with --data-dir"
+            );
+        }
+    }
+}

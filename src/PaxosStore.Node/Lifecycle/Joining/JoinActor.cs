@@ -1,0 +1,69 @@
+using Akka.Actor;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Network.Wire;
+
+namespace PaxosStore.Node.Lifecycle.Joining;
+
+/// <summary>Drives a <see cref="JoinAttempt"/>, sends its last step to the parent, and stops.</summary>
+internal sealed class JoinActor(MemberContext context, JoinAttempt attempt, ILogger log) : UntypedActor, IWithTimers
+{
+    // The minimum time before each log line about the join. A normal first start finishes sooner, and logs none.
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(2);
+
+    private TimeSpan _reportAt;
+    private string _reported = "";
+
+    public ITimerScheduler Timers { get; set; } = null!;
+
+    protected override void PreStart()
+    {
+        _reportAt = context.Elapsed + ReportInterval;
+        Timers.StartPeriodicTimer("tick", Tick.Instance, TimeSpan.Zero, context.Settings.HeartbeatInterval);
+    }
+
+    protected override void OnReceive(object message)
+    {
+        switch (message)
+        {
+            case Tick:
+                OnTick(context.Elapsed);
+                break;
+            case JoinRequest m:
+                Sender.Tell(attempt.Answer(m, context.Elapsed), ActorRefs.NoSender);
+                break;
+            case JoinAnswer m:
+                attempt.OnAnswer(m, context.Elapsed);
+                break;
+        }
+    }
+
+    private void OnTick(TimeSpan now)
+    {
+        foreach (var caller in context.Routes.Links?.Callers ?? [])
+        {
+            attempt.AddPeer(caller, now);
+        }
+
+        var step = attempt.Tick(now);
+        if (step is not JoinStep.Ask ask)
+        {
+            Context.Parent.Tell(step);
+            Context.Stop(Self);
+            return;
+        }
+
+        foreach (var peer in ask.Peers)
+        {
+            context.Routes.RootAt(new Uri(peer)).Tell(ask.Request, Self);
+        }
+
+        if (now >= _reportAt && attempt.Describe(now) is { Length: > 0 } status && status != _reported)
+        {
+            _reportAt = now + ReportInterval;
+            _reported = status;
+            log.Joining(status);
+            context.Facts.Update(facts => facts with { JoinProgress = status });
+        }
+    }
+}

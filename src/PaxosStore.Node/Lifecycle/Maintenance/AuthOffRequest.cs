@@ -1,0 +1,82 @@
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Users;
+using PaxosStore.Node.Runtime;
+
+namespace PaxosStore.Node.Lifecycle.Maintenance;
+
+/// <summary>
+/// Disables authentication once a majority of the voters asks for it. Write access to those directories can
+/// replace the data anyway. A request lives only in memory and only briefly, so that it can't add up with a later one.
+/// </summary>
+internal sealed class AuthOffRequest(MemberContext context, IKvStore store, ILogger log)
+{
+    /// <summary>The time in which the requests of the other members arrive.</summary>
+    public static readonly TimeSpan ReportAge = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(10);
+
+    private string? _reported;
+
+    /// <summary>Runs until the users or their switch change, or until the request expires.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        var revision = store.View.Auth.Revision;
+        var end = context.Elapsed + Lifetime;
+        context.Facts.Update(facts => facts with { RequestsAuthOff = true });
+        while (store.View.Auth is { Enabled: true } auth && auth.Revision == revision && context.Elapsed < end)
+        {
+            await TrySwitchAsync(stopping).ConfigureAwait(false);
+            await Task.Delay(context.Settings.HeartbeatInterval, stopping).ConfigureAwait(false);
+        }
+
+        context.Facts.Update(facts => facts with { RequestsAuthOff = false });
+        if (store.View.Auth.Enabled)
+        {
+            log.AuthOffEnded();
+        }
+        else
+        {
+            log.AuthSwitchedOff();
+        }
+    }
+
+    private async Task TrySwitchAsync(CancellationToken stopping)
+    {
+        var members = context.Newest;
+        var missing = members.Voters.Where(voter => !Requests(voter)).ToList();
+        var needed = members.QuorumSize - (members.Voters.Length - missing.Count);
+        if (needed > 0)
+        {
+            var names = missing.Select(voter => store.View.Members.GetValueOrDefault(voter.Value)?.Name ?? $"{voter}");
+            Report($"run it on {needed} more of the voters {string.Join(", ", names.Order(StringComparer.Ordinal))}");
+            return;
+        }
+
+        try
+        {
+            var command = new AuthSwitchCommand(Enable: false) { Caller = Caller.Member };
+            await store.ExecuteAsync(command, stopping).ConfigureAwait(false);
+        }
+        catch (KvException e)
+        {
+            Report(e.Message);
+        }
+    }
+
+    private bool Requests(MemberId voter) =>
+        voter == context.Self
+        || context.Facts.Value.GetPeer(voter).FindStatus(context.Elapsed, ReportAge) is { RequestsAuthOff: true };
+
+    private void Report(string obstacle)
+    {
+        if (obstacle != _reported)
+        {
+            _reported = obstacle;
+            log.AuthOffWaits(obstacle);
+        }
+    }
+}

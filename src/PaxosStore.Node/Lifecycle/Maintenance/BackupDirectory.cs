@@ -1,0 +1,173 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using PaxosStore.Formats.Age;
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv;
+
+namespace PaxosStore.Node.Lifecycle.Maintenance;
+
+/// <summary>A backup, the time at which its state was current, and the revision of that state.</summary>
+internal readonly record struct BackupFile(string Path, DateTimeOffset Time, long Revision);
+
+/// <summary>Writes, verifies and deletes one member's files in a directory that others may share.</summary>
+/// <remarks>
+/// File names contain the random ID of the data directory. A member that starts again without its
+/// data therefore never replaces the backups of that data with empty ones.
+/// </remarks>
+internal sealed class BackupDirectory(string path, string memberName, ulong directoryId, Func<long> availableBytes)
+{
+    private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
+    private const string Partial = ".part";
+    private const string Encrypted = ".age";
+    private const long JournalRoomBytes = 64 << 20;
+
+    // A large flush would delay the journal's flushes if both share a disk.
+    private const long FlushBytes = 4 << 20;
+
+    private readonly string _prefix = $"{Uri.EscapeDataString(memberName)}-";
+    private readonly string _suffix = $"-{directoryId:x16}.snapshot";
+
+    /// <summary>Gets the keys to which new backups are encrypted.</summary>
+    public IReadOnlyList<AgeRecipient> Recipients { get; init; } = [];
+
+    /// <summary>Lists this member's backups, newest first.</summary>
+    public List<BackupFile> List() => Find("");
+
+    /// <summary>Writes a backup. The file gets its final name only when it is durable and verified.</summary>
+    /// <exception cref="IOException">The disk is full or failed.</exception>
+    /// <exception cref="FormatException">The written file is unreadable.</exception>
+    public BackupFile Write(IStoreBackup backup, long revision, DateTimeOffset time, CancellationToken cancellation)
+    {
+        Durable.CreateDirectory(path);
+        DeletePartialFiles();
+        RequireRoom(backup.Length);
+        var stamp = time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture);
+        var name = $"{_prefix}{stamp}-r{revision}{_suffix}";
+        var encryption = Recipients.Count > 0 ? new AgeWriter(Recipients) : null;
+        var target = Path.Combine(path, encryption is null ? name : name + Encrypted);
+        try
+        {
+            Copy(encryption?.Encrypt(backup.Chunks()) ?? backup.Chunks(), target + Partial, cancellation);
+            Verify(target + Partial, encryption, cancellation);
+            Durable.Rename(target + Partial, target);
+            return new BackupFile(target, time, revision);
+        }
+        finally
+        {
+            File.Delete(target + Partial);
+        }
+    }
+
+    /// <summary>
+    /// Deletes the oldest backups. The latest always stays, even if the clock went back and others seem newer.
+    /// </summary>
+    public void Prune(BackupFile latest, int keep)
+    {
+        var old = List().Where(file => file.Path != latest.Path).Skip(keep - 1);
+        if (Cleanup.ForEach(old, file => File.Delete(file.Path)) is { } error)
+        {
+            throw new IOException(error.Message, error);
+        }
+    }
+
+    /// <summary>Checks a backup of an earlier run, unless it is encrypted: the member has no key for that.</summary>
+    /// <exception cref="FormatException">The file is damaged.</exception>
+    public static void Verify(string file, CancellationToken cancellation)
+    {
+        if (!IsEncrypted(file))
+        {
+            Verify(file, encryption: null, cancellation);
+        }
+    }
+
+    public static bool IsEncrypted(string file) => file.EndsWith(Encrypted, StringComparison.Ordinal);
+
+    /// <summary>Checks a backup's hash and decodes all its records.</summary>
+    private static void Verify(string file, AgeWriter? encryption, CancellationToken cancellation)
+    {
+        using var stream = new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 0);
+        using var content = encryption?.Reopen(ReadAt, stream.Length);
+        ReadAt read = content is null ? ReadAt : content.ReadAt;
+        var length = content?.Length ?? stream.Length;
+        KvBackupReader.CheckHash(read, length);
+        new KvBackupReader(read, length - SHA256.HashSizeInBytes).Verify();
+
+        void ReadAt(long offset, Span<byte> into)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            stream.Position = offset;
+            stream.ReadExactly(into);
+        }
+    }
+
+    private static void Copy(IEnumerable<ReadOnlyMemory<byte>> chunks, string target, CancellationToken cancellation)
+    {
+        using var file = Durable.Create(target);
+        var flushed = 0L;
+        foreach (var chunk in chunks)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            file.Write(chunk.Span);
+            if (file.Position - flushed >= FlushBytes)
+            {
+                Durable.Flush(file);
+                flushed = file.Position;
+            }
+        }
+
+        Durable.Flush(file);
+    }
+
+    /// <summary>Leaves room for a snapshot and the journal, because the data directory may share the disk.</summary>
+    private void RequireRoom(long backupBytes)
+    {
+        var needed = (2 * backupBytes) + JournalRoomBytes;
+        var available = availableBytes();
+        if (available < needed)
+        {
+            throw new IOException(
+                $"the disk has {available} bytes free, but the backup needs {needed} with its reserve: free space, "
+                    + "or delete old backups and lower --backup-keep"
+            );
+        }
+    }
+
+    private void DeletePartialFiles()
+    {
+        foreach (var file in Find(Partial))
+        {
+            File.Delete(file.Path);
+        }
+    }
+
+    private List<BackupFile> Find(string ending) =>
+        [
+            .. FindBySuffix(_suffix + ending)
+                .Concat(FindBySuffix(_suffix + Encrypted + ending))
+                .OrderByDescending(file => (file.Time, file.Revision)),
+        ];
+
+    private List<BackupFile> FindBySuffix(string suffix)
+    {
+        var found = new List<BackupFile>();
+        foreach (var file in Directory.Exists(path) ? Directory.GetFiles(path, $"{_prefix}*{suffix}") : [])
+        {
+            if (
+                Path.GetFileName(file)[_prefix.Length..^suffix.Length].Split("-r") is [var text, var number]
+                && long.TryParse(number, CultureInfo.InvariantCulture, out var revision)
+                && DateTimeOffset.TryParseExact(
+                    text,
+                    TimeFormat,
+                    CultureInfo.InvariantCulture,
+                    DateTimeStyles.AssumeUniversal,
+                    out var time
+                )
+            )
+            {
+                found.Add(new BackupFile(file, time, revision));
+            }
+        }
+
+        return found;
+    }
+}

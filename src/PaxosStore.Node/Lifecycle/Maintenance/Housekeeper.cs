@@ -1,0 +1,389 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Lifecycle.Joining;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Disk.Storage;
+
+namespace PaxosStore.Node.Lifecycle.Maintenance;
+
+/// <summary>
+/// Proposes background commands that publish this member, update the cluster settings and compact the history.
+/// </summary>
+/// <remarks>
+/// Only the settings of the voters count. Any other member publishes its own for <see cref="Promotion"/>.
+/// <para>
+/// The feature level rises in two phases. Each voter first records in its data directory the level that all voters
+/// support. The cluster then moves to the level that all voters have recorded. An older version of a voter therefore
+/// either starts and prevents the increase, or rejects the directory.
+/// </para>
+/// </remarks>
+internal sealed partial class Housekeeper(MemberContext context, IKvStore store, DataDirectory directory, ILogger log)
+{
+    private const long MinHistoryBytes = 2 << 20;
+
+    private static readonly TimeSpan EarlyCompactionLogInterval = TimeSpan.FromMinutes(10);
+
+    private readonly CompactionSchedule _compaction = new();
+    private long _quotaBytes = FitQuota(context.Settings, log);
+    private long _memoryBytes = store.Memory.MaxStateBytes;
+    private bool _hasSeenData;
+    private bool _wasNonVoting;
+    private ClusterSettings _loggedSettings;
+    private bool _hasLoggedFull;
+    private string? _loggedRemedy;
+    private PromotionObstacle? _loggedObstacle;
+    private long _loggedEarlyCompaction;
+    private TimeSpan _nextEarlyCompactionLog;
+
+    /// <summary>Proposes commands until the state holds this member's settings and they are in effect.</summary>
+    /// <exception cref="KvException">The cluster did not decide a command.</exception>
+    public async Task SynchronizeAsync(CancellationToken cancellation)
+    {
+        while (true)
+        {
+            var view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
+            CoverStoredData(view);
+            _wasNonVoting |= store.Status.IsNonVoting;
+            directory.RequireFeatureLevel(GetOwnSettings(view).StoredLevel);
+            if (GetNextCommand(view) is not { } command)
+            {
+                return;
+            }
+
+            await store.ExecuteAsync(command with { Caller = Caller.Member }, cancellation);
+        }
+    }
+
+    /// <summary>Runs until the member stops.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        using var timer = context.CreatePeriodicTimer(context.Settings.ElectionTimeout);
+        while (await timer.WaitForNextTickAsync(stopping))
+        {
+            var view = context.View;
+            LogChanges(view);
+            CheckFounders();
+            LogObstacle(view);
+            try
+            {
+                if (GetNextCommand(view) is not null)
+                {
+                    await SynchronizeAsync(stopping);
+                }
+
+                await RecordPromotionAsync(stopping);
+                await CompactAsync(view, stopping);
+
+                // An erasure of the history needs one more slot before it can truncate the journal. An idle cluster
+                // would never choose one, so propose a command without effect.
+                if (context.Facts.Value.Snapshots.ErasureNeedsSlot)
+                {
+                    await store.ExecuteAsync(new LeaseKeepAliveCommand([]) { Caller = Caller.Member }, stopping);
+                }
+            }
+            catch (KvException e)
+            {
+                LogRetry(log, e.Code);
+            }
+        }
+    }
+
+    private void CheckFounders()
+    {
+        var peers = context
+            .Newest.Members.Where(member => member.Id != context.Self && !member.IsReplica)
+            .Select(member => member.Address);
+        var remedy = Founders.FindRemedy(context.Settings.FounderUrls, [.. peers]);
+        if (remedy is not null && remedy != _loggedRemedy)
+        {
+            LogFewFounders(log, remedy);
+        }
+
+        _loggedRemedy = remedy;
+    }
+
+    /// <summary>Lowers the default quota, and an unlimited one, to what the disk can hold.</summary>
+    private static long FitQuota(MemberSettings settings, ILogger log)
+    {
+        // Some file systems report no size.
+        var onDisk = StoragePolicy.GetMaxQuota(new DriveInfo(settings.DataDirectory).TotalSize) is > 0 and var bytes
+            ? bytes
+            : long.MaxValue / 8;
+        var isDerived = settings.QuotaBytes is MemberSettings.DefaultQuotaBytes or <= 0;
+        var quotaBytes = isDerived ? Math.Min(GetRequestedQuota(settings), onDisk) : settings.QuotaBytes;
+        if (settings.QuotaBytes > onDisk)
+        {
+            LogSmallDisk(log, onDisk, quotaBytes);
+        }
+
+        return quotaBytes;
+    }
+
+    private static long GetRequestedQuota(MemberSettings settings) =>
+        settings.QuotaBytes > 0 ? settings.QuotaBytes : long.MaxValue;
+
+    /// <summary>
+    /// Adjusts the derived limits to the data that a voter finds at its start. Any other member reports what it can
+    /// hold.
+    /// </summary>
+    private void CoverStoredData(KvView view)
+    {
+        var isDue = !_hasSeenData && context.Newest.IsVoter(context.Self);
+        _hasSeenData = true;
+        if (!isDue)
+        {
+            return;
+        }
+
+        var (stored, cluster) = (view.Charged, view.Cluster.Settings);
+        var quotaBytes = Math.Min(
+            MemoryLimit.CoverStoredData(_quotaBytes, stored.Bytes, cluster.QuotaBytes),
+            GetRequestedQuota(context.Settings)
+        );
+        var memoryBytes = MemoryLimit.CoverStoredData(_memoryBytes, stored.MemoryBytes, cluster.MemoryBytes);
+        if (quotaBytes > _quotaBytes || memoryBytes > _memoryBytes)
+        {
+            _quotaBytes = quotaBytes;
+            _memoryBytes = memoryBytes;
+            LogMoreDataThanRoom(log, stored.Bytes, _quotaBytes, _memoryBytes);
+        }
+    }
+
+    private PublishedSettings GetOwnSettings(KvView view)
+    {
+        var settings = context.Settings;
+        var voters = Promotion.GetVoterIds(context.Newest);
+        var common = Math.Min(view.Cluster.SupportedLevel(voters), settings.MaxFeatureLevel);
+        var stored = Math.Max(common, directory.FeatureLevel);
+        return new PublishedSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention)
+        {
+            MemoryBytes = _memoryBytes,
+        };
+    }
+
+    private KvCommand? GetNextCommand(KvView view)
+    {
+        var self = context.Self.Value;
+        var members = context.Newest;
+        if (members.Find(context.Self) is null)
+        {
+            return null;
+        }
+
+        ImmutableArray<string> urls = [.. context.Settings.AdvertiseClientUrls.Select(MemberSettings.FormatUrl)];
+        var peerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
+        if (view.Members.GetValueOrDefault(self) != new MemberAttributes(context.Settings.Name, urls, peerUrl))
+        {
+            return new PublishMemberCommand(self, context.Settings.Name, urls, peerUrl);
+        }
+
+        var settings = GetOwnSettings(view);
+        if (view.Cluster.Published.GetValueOrDefault(self) != settings)
+        {
+            return new PublishSettingsCommand(self, settings);
+        }
+
+        var voters = Promotion.GetVoterIds(members);
+        if (voters.Contains(self) && view.Cluster.Combine(voters) != view.Cluster.Settings)
+        {
+            return new ConfigureCommand(voters);
+        }
+
+        if (view.Cluster.FormerMembers.FirstOrDefault(context.Facts.Value.Fenced.Contains) is { } fenced)
+        {
+            return new ForgetMemberCommand(fenced.Id);
+        }
+
+        if (context.IsLeader)
+        {
+            var removed = view
+                .Members.Keys.Concat(view.Cluster.Published.Keys)
+                .Except(Promotion.GetRememberedIds(members));
+            return removed.Select(id => new ForgetMemberCommand(id)).FirstOrDefault();
+        }
+
+        return null;
+    }
+
+    private async Task RecordPromotionAsync(CancellationToken cancellation)
+    {
+        if (_wasNonVoting && store.Status.Members.Any(member => member.Id == context.Self.Value && !member.IsNonVoting))
+        {
+            await store.ExecuteAsync(
+                new RecordPromotionCommand(context.Self.Value) { Caller = Caller.Member },
+                cancellation
+            );
+            _wasNonVoting = false;
+        }
+    }
+
+    private async Task CompactAsync(KvView view, CancellationToken cancellation)
+    {
+        // Every member keeps the schedule, so that a new leader continues where the last one stopped.
+        var target = _compaction.Target(view.Cluster.Settings.Retention, context.Elapsed, view.Revision);
+        if (
+            context.Facts.Value.QuorumDiskLevel >= DiskLevel.Short
+            && (view.Used - view.Charged).Bytes > MinHistoryBytes
+        )
+        {
+            // The disks are short of space, and old revisions take space in the snapshots and the value files. Compact
+            // the older half, regardless of the retention. The newer half stays, so that most watchers can still
+            // resume.
+            target = Math.Max(target, view.Revision - ((view.Revision - view.CompactRevision) / 2));
+        }
+
+        var isFrozen = view.Cluster.IsSuspended || view.HasAlarm(AlarmKind.Corrupt);
+        if (context.IsLeader && target > Math.Max(0, view.CompactRevision) && !isFrozen)
+        {
+            await store.ExecuteAsync(new CompactCommand(target) { Caller = Caller.Member }, cancellation);
+        }
+    }
+
+    private void LogChanges(KvView view)
+    {
+        var settings = view.Cluster.Settings with { QuotaMember = 0, MemoryMember = 0 };
+        if (settings != _loggedSettings)
+        {
+            _loggedSettings = settings;
+            LogSettings(log, settings.FeatureLevel, settings.QuotaBytes, settings.Retention, settings.MemoryBytes);
+            if (settings.QuotaBytes != _quotaBytes || settings.Retention != context.Settings.Retention)
+            {
+                LogSettingsDiffer(log, _quotaBytes, context.Settings.Retention);
+            }
+        }
+
+        var isFull = view.HasAlarm(AlarmKind.NoSpace);
+        if (isFull && !_hasLoggedFull && view.Cluster.LacksMemory)
+        {
+            LogMemoryFull(log, view.Charged.MemoryBytes, settings.MemoryBytes);
+        }
+        else if (isFull && !_hasLoggedFull)
+        {
+            LogFull(log, view.Charged.Bytes, settings.QuotaBytes);
+        }
+        else if (_hasLoggedFull && !isFull)
+        {
+            LogNoLongerFull(log);
+        }
+
+        _hasLoggedFull = isFull;
+        if (view.EarlyCompactRevision > _loggedEarlyCompaction && context.Elapsed >= _nextEarlyCompactionLog)
+        {
+            _loggedEarlyCompaction = view.EarlyCompactRevision;
+            _nextEarlyCompactionLog = context.Elapsed + EarlyCompactionLogInterval;
+            LogEarlyCompaction(
+                log,
+                view.EarlyCompactRevision,
+                view.Charged.Bytes,
+                settings.QuotaBytes,
+                settings.MemoryBytes
+            );
+        }
+    }
+
+    private void LogObstacle(KvView view)
+    {
+        var members = context.Newest;
+        var obstacle = members.Find(context.Self)?.Kind is MemberKind.Candidate or MemberKind.NonVoting
+            ? Promotion.FindObstacle(view, members, context.Self)
+            : null;
+        if (obstacle is not null && obstacle != _loggedObstacle)
+        {
+            LogNotPromoted(log, obstacle.Advice);
+        }
+
+        _loggedObstacle = obstacle;
+    }
+
+    [LoggerMessage(119, LogLevel.Warning, "this member gets no vote, because {Advice}")]
+    private static partial void LogNotPromoted(ILogger log, string advice);
+
+    [LoggerMessage(
+        110,
+        LogLevel.Information,
+        "cluster settings feature-level={Level} quota={QuotaBytes} retention={Retention} memory={MemoryBytes}"
+    )]
+    private static partial void LogSettings(
+        ILogger log,
+        int level,
+        long quotaBytes,
+        Retention retention,
+        long memoryBytes
+    );
+
+    [LoggerMessage(
+        111,
+        LogLevel.Warning,
+        "this member's quota={QuotaBytes} retention={Retention} differ from the cluster's, which uses the smallest "
+            + "quota and the longest retention that its voters set: give all members the same options"
+    )]
+    private static partial void LogSettingsDiffer(ILogger log, long quotaBytes, Retention retention);
+
+    [LoggerMessage(
+        112,
+        LogLevel.Warning,
+        "alarm NOSPACE: the store refuses new data used={UsedBytes} quota={QuotaBytes}; delete data and compact, "
+            + "or raise --quota-backend-bytes on all members"
+    )]
+    private static partial void LogFull(ILogger log, long usedBytes, long quotaBytes);
+
+    [LoggerMessage(
+        118,
+        LogLevel.Information,
+        "the history gave way to newer data before its retention ended: compacted to revision={Revision} "
+            + "data={DataBytes} quota={QuotaBytes} memory={MemoryBytes}; undo now depends on the history files. To "
+            + "let watches reach further back, raise --quota-backend-bytes or the memory limit on all members"
+    )]
+    private static partial void LogEarlyCompaction(
+        ILogger log,
+        long revision,
+        long dataBytes,
+        long quotaBytes,
+        long memoryBytes
+    );
+
+    [LoggerMessage(
+        115,
+        LogLevel.Warning,
+        "the disk has room for only {MaxBytes} bytes of data with snapshots and log; using quota={QuotaBytes}. "
+            + "To store more, use a disk six times the size of the quota"
+    )]
+    private static partial void LogSmallDisk(ILogger log, long maxBytes, long quotaBytes);
+
+    [LoggerMessage(
+        116,
+        LogLevel.Warning,
+        "alarm NOSPACE: the memory holds no more keys used={UsedBytes} memory={MemoryBytes}; delete keys, or raise "
+            + "the memory limit of all members"
+    )]
+    private static partial void LogMemoryFull(ILogger log, long usedBytes, long memoryBytes);
+
+    [LoggerMessage(
+        117,
+        LogLevel.Warning,
+        "the store already holds {StoredBytes} bytes, more than this member's memory or disk is sure to hold; using "
+            + "quota={QuotaBytes} memory={MemoryBytes}. Give the member more of both, or delete data"
+    )]
+    private static partial void LogMoreDataThanRoom(ILogger log, long storedBytes, long quotaBytes, long memoryBytes);
+
+    [LoggerMessage(113, LogLevel.Information, "alarm NOSPACE ended: the store accepts new data")]
+    private static partial void LogNoLongerFull(ILogger log);
+
+    [LoggerMessage(114, LogLevel.Debug, "a housekeeping command failed ({Code}); the member retries it")]
+    private static partial void LogRetry(ILogger log, KvErrorCode code);
+
+    [LoggerMessage(
+        123,
+        LogLevel.Warning,
+        "this member could found a second cluster if it loses its disk, because its flags name too few of the "
+            + "members: restart it with {Flag} once the new members vote"
+    )]
+    private static partial void LogFewFounders(ILogger log, string flag);
+}

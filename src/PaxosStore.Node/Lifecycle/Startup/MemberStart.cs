@@ -1,0 +1,581 @@
+using System.Diagnostics;
+using Akka.Actor;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.History;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Node.Lifecycle.Fencing;
+using PaxosStore.Node.Disk.History;
+using PaxosStore.Node.Lifecycle.Joining;
+using PaxosStore.Node.Disk.Journal;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Disk.Snapshots;
+using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Network.Wire;
+
+namespace PaxosStore.Node.Lifecycle.Startup;
+
+/// <summary>The loaded state from which the actors start.</summary>
+/// <param name="Roles">The roles, built from the journal and the snapshot.</param>
+/// <param name="State">The initial state machine, or null if it is empty.</param>
+/// <param name="Snapshot">The snapshot from which the state was loaded, or null.</param>
+internal sealed record StartupState(Roles Roles, KvStateMachine? State, SnapshotManifest? Snapshot)
+    : INoSerializationVerificationNeeded
+{
+    /// <summary>The size of the log that <see cref="State"/> has applied after the newest snapshot.</summary>
+    public long ReplayedBytes { get; init; }
+
+    /// <summary>The slot at which the journal began at the start.</summary>
+    public Slot JournalBase { get; } = Roles.Acceptor.Base;
+
+    /// <inheritdoc cref="JournalSummary.Oldest"/>
+    public Slot? OldestSlot { get; init; }
+}
+
+/// <summary>
+/// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the member crashes before that
+/// write, the next start makes the same decision. If it crashes afterward, the next start completes the plan.
+/// </summary>
+/// <remarks>
+/// A start has three stages, because the network needs the settings from the directory, and a new member needs the
+/// network to learn its identity:
+/// <list type="number">
+/// <item><see cref="Begin"/> reads the directory, and makes the plan or refuses. No actor runs yet.</item>
+/// <item>A member without a cluster runs the attempt from <see cref="CreateJoinAttempt"/> with its peers.</item>
+/// <item><see cref="RunAsync"/> commits the plan, and loads the state.</item>
+/// </list>
+/// </remarks>
+internal sealed class MemberStart
+{
+    private const string EmptyDirectory =
+        "the data directory is empty and --auto-found is off, so this member waits for a running cluster. If its "
+        + "cluster runs, check the network, and name a running member in --join unless --initial-cluster does. If the "
+        + "cluster is lost, restore a backup (paxosctl offline restore --replace). Only for a new, empty cluster, run "
+        + "'paxosctl init' and 'paxosctl deploy', or stop each founder and run 'paxosctl offline found'";
+
+    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
+
+    private readonly DataDirectory _directory;
+    private readonly ILogger _log;
+
+    // Cleared by RunAsync, so that the journal's records and a replaced state do not stay in memory.
+    private (StartPlan Plan, DirectorySurvey Survey)? _pending;
+
+    /// <summary>Reads the directory and creates the plan without modifying any file.</summary>
+    /// <exception cref="MemberStartupException">The member cannot start. The message gives the remedy.</exception>
+    private MemberStart(MemberSettings settings, DataDirectory directory, ILogger log)
+    {
+        _directory = directory;
+        _log = log;
+        var flags = GetFlags(settings);
+        var survey = Survey(settings, flags);
+        var outcome = StartDecision.Decide(survey.Facts, flags);
+        if (outcome is StartRefusal refusal)
+        {
+            throw new MemberStartupException(refusal.Reason);
+        }
+
+        var plan = (StartPlan)outcome;
+        if (plan.Warning is { } warning)
+        {
+            log.FlagsDiffer(warning);
+        }
+
+        if (plan.Damage is { } damage)
+        {
+            log.DirectoryDamaged(flags.Directory, damage);
+        }
+        else if (survey.Facts.Journal.HasUnreadableTail)
+        {
+            log.LastWriteUnreadable();
+        }
+
+        if (plan.LacksFoundingRequest)
+        {
+            WaitReason = EmptyDirectory;
+            log.Joining(WaitReason);
+        }
+
+        if (plan.LostDirectory is { } lost)
+        {
+            WaitReason = lost;
+            log.DirectoryLost(lost);
+        }
+
+        _pending = (plan, survey);
+        Identity = plan.Identity.Owner;
+        Settings = Override(settings, flags, plan);
+        Files = new SnapshotFiles(directory.SnapshotPath, directory.Values, log) { DirectoryId = Identity.DirectoryId };
+    }
+
+    /// <summary>The member's identity. A joiner receives its cluster ID and member ID later.</summary>
+    public MemberIdentity Identity { get; }
+
+    /// <summary>The effective settings. Values stored in the directory override the bootstrap flags.</summary>
+    public MemberSettings Settings { get; }
+
+    /// <summary>Tells the operator why an empty directory bootstraps no cluster; null for any other start.</summary>
+    public string? WaitReason { get; }
+
+    /// <summary>The member's snapshots.</summary>
+    public SnapshotFiles Files { get; }
+
+    /// <summary>Makes the plan, and only then claims the directory, so that a refusal changes no file.</summary>
+    /// <exception cref="MemberStartupException">The member cannot start. The message gives the remedy.</exception>
+    public static MemberStart Begin(MemberSettings settings, DataDirectory directory, ILogger log)
+    {
+        var start = new MemberStart(settings, directory, log);
+        directory.Claim();
+        start.AdoptDirectory();
+        return start;
+    }
+
+    /// <summary>
+    /// Makes durable what the survey has found, and the ID of a directory that no cluster names yet. The member must
+    /// own the directory.
+    /// </summary>
+    /// <exception cref="MemberStartupException">The directory can't be written.</exception>
+    private void AdoptDirectory()
+    {
+        try
+        {
+            _directory.FlushNames();
+            if (_pending is ({ Joining: { } joining }, var survey) && joining != survey.Facts.Joining)
+            {
+                _directory.WriteJoining(joining);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new MemberStartupException(
+                $"data directory {_directory.Path} can't be written ({e.Message}): check the disk, then start the "
+                    + "member again"
+            );
+        }
+    }
+
+    /// <summary>Returns the attempt that must end before <see cref="RunAsync"/>, or null if none is needed.</summary>
+    public JoinAttempt? CreateJoinAttempt()
+    {
+        if (_pending?.Plan is not { Joining: { } joining } plan)
+        {
+            return null;
+        }
+
+        var run = MemberIdentity.CreateRandomId();
+        var request = new JoinRequest(Settings.ClusterToken, Settings.Name, plan.PeerUrl, joining.DirectoryId, run)
+        {
+            Founding = joining.Founding,
+            AllowsChange = Settings.AutoJoin,
+            WantsToBeAdded = Settings.JoinUrls.Count > 0,
+        };
+        var named = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(MemberSettings.FormatUrl);
+        var peers = plan.Backup?.Request.RecoveredFrom is null ? named : [];
+        return new JoinAttempt(request, peers.Concat(plan.FormerPeers), Settings.Paxos)
+        {
+            ListenTime = Settings.ListenTime,
+            Restores = plan.Backup is not null,
+        };
+    }
+
+    /// <summary>Makes the plan durable and builds the roles.</summary>
+    /// <param name="context">The context, which receives the final identity.</param>
+    /// <param name="system">The member's ActorSystem, which reads a journal in a database.</param>
+    /// <param name="joined">The last step of the member's <see cref="JoinAttempt"/>, or null if it needed none.</param>
+    /// <param name="guard">Asks the members of a cluster that this one replaces.</param>
+    /// <param name="history">Gets the history that the replay compacts.</param>
+    /// <param name="values">Gets the large values of the replay.</param>
+    /// <param name="repair">Repairs the damaged values that the replay needs.</param>
+    /// <param name="cancellation">Ends the start.</param>
+    public async Task<StartupState> RunAsync(
+        MemberContext context,
+        ActorSystem system,
+        JoinStep? joined,
+        SplitBrainGuard guard,
+        HistoryThread? history,
+        ValueWorker? values,
+        RepairWorker? repair,
+        CancellationToken cancellation
+    )
+    {
+        var (plan, survey) = _pending ?? throw new InvalidOperationException("The member has started before.");
+        _pending = null;
+        using var backupFile = survey.BackupFile;
+
+        var rows = survey.Facts.Rows;
+        plan = CompletePlan(plan, joined, survey.Facts);
+        if (plan.Damage is not null)
+        {
+            var aside = _directory.SetAsideMember();
+            _log.SetAside(aside);
+            survey = new DirectorySurvey(new DiskFacts(), SnapshotSurvey.None);
+        }
+
+        var snapshots = survey.Snapshots;
+        var source = survey.Facts.Journal is { Segments.Count: 0, Owners: [var owner] }
+            ? JournalReader.Open(system, owner)
+            : JournalContents.OpenFiles(DataDirectory.GetJournalPath(_directory.Path));
+        Files.DeleteUnfinished();
+        if (survey.Backup is { } backup)
+        {
+            snapshots = await SaveBackupAsync(backup, plan, survey, cancellation).ConfigureAwait(false);
+        }
+
+        // A recovery or a restore must not replace a cluster that still works. Ask its members as late as possible,
+        // just before the identity file commits the new cluster. Saving a large backup takes long, and the old cluster
+        // could return meanwhile.
+        if (joined is JoinStep.Found)
+        {
+            var generation = await CreateGenerationAsync(plan, guard, context).ConfigureAwait(false);
+            plan = plan with { Identity = plan.Identity with { Generation = generation } };
+        }
+
+        cancellation.ThrowIfCancellationRequested();
+        _directory.WriteIdentity(plan.Identity);
+        LogEntry(plan, snapshots, hasEntered: joined is JoinStep.Found or JoinStep.Enter);
+        SetAsideUnused(plan, survey.Facts, snapshots);
+        FormerJournals.SetAside(plan, rows, _directory, _log);
+        DeleteMarkerFiles();
+
+        context.SetIdentity(plan.Identity.Owner);
+        context.Facts.Update(facts => facts with { Generation = plan.Identity.Generation });
+        var startup = BuildRoles(plan, snapshots, source, context.Routes);
+        history?.Start(cancellation);
+
+        // Set up the routes to the peers and the repair before the replay. A replayed command may read a value that is
+        // damaged on this disk, and can go on only with a peer's copy.
+        context.SetConfigurations(startup.Roles.Acceptor.Configurations);
+        repair?.Start(startup.State, OpenJournal(context, system, plan.Journal?.LastWrite ?? 0), cancellation);
+        values?.BeginReplay();
+        startup = Replay(startup, source, history?.Worker, cancellation);
+        values?.Start(cancellation);
+        repair?.EndReplay();
+        return startup;
+    }
+
+    /// <summary>Adds the identity that a new member has got by bootstrapping or joining a cluster.</summary>
+    private static StartPlan CompletePlan(StartPlan plan, JoinStep? joined, DiskFacts facts)
+    {
+        if (joined is JoinStep.Found founding)
+        {
+            // The member that leads a bootstrap draws the cluster's ID; the others get it from the cluster that they
+            // join. The generation is only a placeholder until CreateGenerationAsync.
+            var placeholder = Generation.First(MemberIdentity.CreateRandomId(), unixMs: 0);
+            plan = StartDecision.Enter(plan, StartDecision.Found(plan, founding, placeholder));
+        }
+        else if (joined is JoinStep.Enter entry)
+        {
+            plan = StartDecision.Enter(plan, entry);
+        }
+
+        return plan.Action == StartAction.Resume ? plan : FormerJournals.TakeOver(plan, facts);
+    }
+
+    /// <summary>
+    /// Returns the generation of the cluster that this member bootstraps. A restored cluster needs a later generation
+    /// than the cluster that it replaces, in order to fence the old members, so they are asked for theirs.
+    /// </summary>
+    private async Task<Generation> CreateGenerationAsync(StartPlan plan, SplitBrainGuard guard, MemberContext context)
+    {
+        var answers = await AskOldMembersAsync(plan.Backup, guard).ConfigureAwait(false);
+        var replaced = plan.Backup?.Replaced?.Generation;
+        var clusterId = plan.Identity.Owner.ClusterId;
+        return new SplitBrainRules().CreateGeneration(replaced, answers, clusterId, context.Now.WallClock);
+    }
+
+    /// <summary>
+    /// Deletes the files that apply to one start only. That must follow the write of the identity file, or a crash in
+    /// between would lose the operator's request.
+    /// </summary>
+    private void DeleteMarkerFiles() =>
+        _directory.DeleteMarkerFiles(
+            DataFileNames.Restore,
+            DataFileNames.Backup,
+            DataFileNames.WithoutStandby,
+            DataFileNames.Found,
+            DataFileNames.Joining
+        );
+
+    /// <summary>Builds the roles from the journal and the snapshot, and redirects the routes to moved peers.</summary>
+    private StartupState BuildRoles(StartPlan plan, SnapshotSurvey snapshots, JournalSource source, Routes routes)
+    {
+        var start = plan.ToRolesStart(snapshots.LatestSnapshot?.Base) with
+        {
+            UsedRound = (long)(snapshots.State?.View.Term ?? 0),
+            Run = MemberIdentity.CreateRandomId(),
+            Seed = MemberIdentity.CreateRandomId(),
+        };
+        if (Settings.MembersMoved)
+        {
+            var log = new LogOutline(plan.Identity.Start, plan.Journal, start.Snapshot);
+            var published = (snapshots.State ?? new KvStateMachine()).View.Members;
+            routes.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log, source);
+        }
+
+        return new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.LatestSnapshot)
+        {
+            OldestSlot = plan.Journal?.Oldest,
+        };
+    }
+
+    /// <summary>Returns the reader of the running member's journal, which must not keep the survey in memory.</summary>
+    private Func<IEnumerable<JournalWrite>> OpenJournal(
+        MemberContext context,
+        ActorSystem system,
+        long writesAtStart
+    ) =>
+        () =>
+            Settings.Sql is null
+                ? JournalContents.SalvageFiles(DataDirectory.GetJournalPath(_directory.Path))
+                : JournalContents.ReadBackwards(
+                    JournalReader.Open(system, context.Identity),
+                    Math.Max(writesAtStart, context.Facts.Value.LastWrite)
+                );
+
+    /// <summary>Applies the part of the log that is too long for the memory. The learner applies the rest.</summary>
+    private StartupState Replay(
+        StartupState startup,
+        JournalSource source,
+        IHistoryStore? history,
+        CancellationToken cancellation
+    )
+    {
+        var state = startup.State;
+        Files.Values.Appender.SetErasure(state?.View.Cluster.ErasedAtSlot ?? 0);
+        state?.Files = Files.Values.Appender;
+        Files.BeginReplay(startup.Snapshot);
+        state?.ResumeRestore();
+        var bytes = 0L;
+        var loggedAt = Stopwatch.GetTimestamp();
+        foreach (var chosen in startup.Roles.Replay(source).SelectMany(output => output.ValuesToApply))
+        {
+            cancellation.ThrowIfCancellationRequested();
+            state ??= new KvStateMachine { Files = Files.Values.Appender };
+            state.HistoryStore = history;
+            ApplyFailedException.TryApply(state, chosen.ToBatch());
+            bytes += chosen.Value.Size;
+            if (Stopwatch.GetElapsedTime(loggedAt) >= ProgressInterval)
+            {
+                loggedAt = Stopwatch.GetTimestamp();
+                _log.Replaying(chosen.Slot.Number, startup.Roles.Acceptor.Chosen.Number);
+            }
+        }
+
+        return startup with
+        {
+            State = state,
+            ReplayedBytes = bytes,
+        };
+    }
+
+    private static StartFlags GetFlags(MemberSettings settings)
+    {
+        var owner = new MemberIdentity(
+            ClusterId: 0,
+            new MemberId(settings.FounderId),
+            MemberIdentity.CreateRandomId(),
+            AddressId: settings.FounderId
+        );
+        var founder = new DirectoryIdentity(
+            owner,
+            settings.Name,
+            LogBase.Initial(MemberIdentity.FirstConfiguration(settings))
+        )
+        {
+            Storage = settings.Sql is null ? JournalKind.Files : JournalKind.Sql,
+            Token = settings.ClusterToken,
+            InitialCluster = settings.InitialCluster,
+        };
+        return new StartFlags(Path.TrimEndingDirectorySeparator(settings.DataDirectory), founder)
+        {
+            Founding = settings.Founding,
+            AutoFound = settings.AutoFound,
+            JoinsByUrl = settings.JoinUrls.Any(url => url != settings.AdvertisePeerUrl),
+            Joins = settings.ClusterState == ClusterState.Existing || settings.JoinUrls.Count > 0,
+            IsMarkedExisting = settings.ClusterState == ClusterState.Existing,
+            HasPeers = settings.InitialCluster.Count > 1 || settings.JoinUrls.Any(u => u != settings.AdvertisePeerUrl),
+            MembersMoved = settings.MembersMoved,
+            MaxFeatureLevel = settings.MaxFeatureLevel,
+            PeerUrl = MemberSettings.FormatUrl(settings.AdvertisePeerUrl),
+            PeerUrlIsGiven = !settings.AdvertisePeerUrlIsDefault,
+        };
+    }
+
+    private static MemberSettings Override(MemberSettings settings, StartFlags flags, StartPlan plan)
+    {
+        var identity = plan.Identity;
+        var peerUrl = new Uri(plan.PeerUrl);
+        var flagsOmitPeers = settings.InitialCluster.Count == 1 && identity.InitialCluster.Count > 1;
+        var listensAtPeerUrl = settings.ListenPeerUrlIsDefault && peerUrl != settings.AdvertisePeerUrl;
+        var wouldFound = flags.AutoFound && !flags.Joins;
+        var overridden = settings with
+        {
+            FounderUrls = wouldFound ? [.. settings.InitialCluster.Values.Select(MemberSettings.FormatUrl)] : [],
+            ClusterToken = identity.Token,
+            InitialCluster =
+                flagsOmitPeers && !settings.MembersMoved ? identity.InitialCluster : settings.InitialCluster,
+            AdvertisePeerUrl = peerUrl,
+            ListenPeerUrl = listensAtPeerUrl ? peerUrl : settings.ListenPeerUrl,
+        };
+        if (peerUrl != settings.AdvertisePeerUrl)
+        {
+            overridden.CheckSchemes();
+        }
+
+        return overridden;
+    }
+
+    /// <summary>
+    /// Returns what the members of a replaced cluster answer. A refusal stays in the request file. Otherwise a service
+    /// manager would keep restarting this member, and it would take over in the next outage with its outdated data.
+    /// </summary>
+    /// <exception cref="MemberStartupException">They object.</exception>
+    private async Task<IEnumerable<Greeting>> AskOldMembersAsync(PendingRestore? restore, SplitBrainGuard guard)
+    {
+        if (restore is not { Replaced: { } origin, Request: var request })
+        {
+            return [];
+        }
+
+        var old = await guard.AskOldMembersAsync(origin).ConfigureAwait(false);
+        if (!request.IsForced && old.FindObjection(request) is { } objection)
+        {
+            var reason = Refusals.StillRuns(_directory.Path, request, objection).Reason;
+            _directory.WriteMarkerFile(DataFileNames.Restore, (request with { Refusal = reason }).ToJson());
+            throw new MemberStartupException(reason);
+        }
+
+        return old.TrustedAnswers;
+    }
+
+    private void LogEntry(StartPlan plan, SnapshotSurvey snapshots, bool hasEntered)
+    {
+        var (owner, generation) = (plan.Identity.Owner, plan.Identity.Generation);
+        if (hasEntered)
+        {
+            _log.Joining($"this is the new member {owner.Self} of cluster {owner.ClusterId:x}");
+        }
+
+        if (plan.Backup is { } backup)
+        {
+            var what = backup.Request.RecoveredFrom is null
+                ? "starting a new cluster from a backup"
+                : "recovered as a new single-member cluster";
+            _log.NewCluster(
+                $"{what}: id={owner.ClusterId:x} store={generation.StoreId:x} generation={generation.Number} "
+                    + $"slot={backup.Slot.Number} revision={snapshots.State!.View.Revision}"
+            );
+        }
+    }
+
+    /// <summary>
+    /// Writes the state of a backup as the first snapshot. A failed attempt must leave its space on the disk to the
+    /// next one.
+    /// </summary>
+    private async Task<SnapshotSurvey> SaveBackupAsync(
+        KvStateMachine backup,
+        StartPlan plan,
+        DirectorySurvey survey,
+        CancellationToken cancellation
+    )
+    {
+        // Delete the value files that no snapshot uses, such as those of an interrupted attempt. Skip that if some
+        // snapshot is unusable: it may need these files, and SetAsideUnused keeps them with it.
+        var kept = GetValueFiles(survey.Snapshots);
+        if (Files.PathsExcept(survey.Snapshots.Usable).Count == 0)
+        {
+            Files.Values.Discard(Files.Values.All.Where(file => !kept.Contains(file.Number)));
+        }
+
+        KvStateMachine state;
+        try
+        {
+            state = CopyValues(backup);
+        }
+        finally
+        {
+            Files.Values.DeleteUnused(kept);
+        }
+
+        survey.BackupFile?.Dispose();
+        var manifest = await OwnThread
+            .RunAsync(() => Files.Write(state.View, plan.Identity.Start, _directory.Space, cancellation), cancellation)
+            .ConfigureAwait(false);
+        return new SnapshotSurvey(state, [manifest]);
+    }
+
+    private static HashSet<int> GetValueFiles(SnapshotSurvey snapshots) =>
+        [.. snapshots.Usable.SelectMany(snapshot => snapshot.Locations.Files)];
+
+    /// <summary>Returns a state whose large values are durable in new files, so that it needs no older ones.</summary>
+    private KvStateMachine CopyValues(KvStateMachine state)
+    {
+        var appender = Files.Values.CreateAppender(erasedAtSlot: 0);
+        try
+        {
+            using var reader = new KvSnapshotReader { Files = appender };
+            foreach (var chunk in KvSnapshot.Write(state.View))
+            {
+                reader.Add(chunk.Span);
+            }
+
+            appender.Flush();
+            appender.Close();
+            return reader.Complete();
+        }
+        finally
+        {
+            appender.Discard();
+        }
+    }
+
+    private DirectorySurvey Survey(MemberSettings settings, StartFlags flags)
+    {
+        try
+        {
+            return DirectorySurvey.Read(_directory, settings, flags, _log);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new MemberStartupException(
+                $"data directory {_directory.Path} can't be read ({e.Message}): check the disk, and that "
+                    + "the member's user owns the directory and its files"
+            );
+        }
+    }
+
+    /// <summary>
+    /// Moves unused journal, snapshot and value files to names that truncation and cleanup never delete.
+    /// </summary>
+    private void SetAsideUnused(StartPlan plan, DiskFacts facts, SnapshotSurvey snapshots)
+    {
+        if (plan.Journal is null && facts.Journal.Segments.Count > 0)
+        {
+            var aside = _directory.SetAside(DataDirectory.GetJournalPath(_directory.Path));
+            _log.SetAside(aside);
+        }
+
+        var unusedSnapshots = Files.PathsExcept(snapshots.Usable);
+        var kept = GetValueFiles(snapshots);
+        Files.Values.DeleteUnused(kept);
+        var unusedValues = Files.Values.All.Where(file => !kept.Contains(file.Number)).ToList();
+        if (unusedSnapshots.Count > 0 && unusedValues.Count > 0)
+        {
+            _log.SetAside(_directory.SetAside(unusedValues));
+        }
+        else if (plan.Journal is null)
+        {
+            // No snapshot refers to these files, and no journal will be replayed that could, so they are garbage.
+            Files.Values.Discard(unusedValues);
+        }
+
+        foreach (var file in unusedSnapshots)
+        {
+            var aside = _directory.SetAside(file);
+            _log.SetAside(aside);
+        }
+    }
+}

@@ -1,0 +1,137 @@
+using PaxosStore.Node.Disk.Storage;
+
+namespace PaxosStore.Node.Lifecycle.Startup;
+
+/// <summary>Creates the error messages for a refused start. Each includes the remedy.</summary>
+internal static class Refusals
+{
+    private const string Replace =
+        "If the other members are a majority, move the directory away and start this member again: it replaces itself.";
+
+    private const string Restore = "restore a backup into an empty directory (paxosctl offline restore --replace)";
+    private const string ReplaceOrRestore = $"{Replace} Otherwise {Restore}";
+
+    public static StartRefusal NoPeerToJoin { get; } =
+        new("this member must join a running cluster, but knows no other member: set --join to the peer URL of one");
+
+    public static StartRefusal RestoreWhileJoining(StartFlags flags) =>
+        new(
+            $"{flags.Directory} holds a backup, so this member would restore a cluster of its own instead of joining "
+                + "one. To restore, list all members in --initial-cluster, and remove --join and "
+                + "--initial-cluster-state. To join, empty the directory"
+        );
+
+    public static StartRefusal FoundWhileJoining(StartFlags flags) =>
+        new(
+            $"'paxosctl offline found' has marked {flags.Directory}, but the flags make this member join a running "
+                + "cluster. To found one, remove --join and --initial-cluster-state. To join, delete found.json there"
+        );
+
+    public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>
+        new(
+            $"{flags.Directory} needs feature level {identity.FeatureLevel}, but this program understands only level "
+                + $"{flags.MaxFeatureLevel}: start the version that wrote it, or a newer one. No file was changed"
+        );
+
+    public static StartRefusal UnsupportedFormat(StartFlags flags, string what) =>
+        new(
+            $"{flags.Directory} holds data with a valid checksum that this program does not understand "
+                + $"({what}): start the version that wrote it, or a newer one. No file was changed"
+        );
+
+    public static StartRefusal Fenced(StartFlags flags, string reason) =>
+        new($"the file '{DataFileNames.Fenced}' in {flags.Directory} keeps this member stopped: {reason}");
+
+    /// <summary>The text stays in the request file, so it must still be true on a later day.</summary>
+    public static StartRefusal StillRuns(string directory, RestoreRequest request, string objection) =>
+        new(
+            $"this member has refused to replace its cluster, and has changed no data. When it asked, it found that "
+                + $"{objection}. "
+                + (
+                    request.RecoveredFrom is { } old
+                        ? $"Stop the member, delete {directory}, and put {old} back in its place. Then start the "
+                            + "member to rejoin that cluster, or run 'paxosctl offline recover' again if it is lost"
+                        : $"Stop the member and empty {directory}. Then start the member to rejoin that cluster, or "
+                            + "run 'paxosctl offline restore' again if it is lost"
+                )
+        );
+
+    public static StartRefusal OtherStorage(StartFlags flags, DirectoryIdentity identity) =>
+        new(
+            $"the member in {flags.Directory} keeps its journal in another kind of storage: start it "
+                + $"{(identity.Storage == JournalKind.Sql ? "with" : "without")} --storage-connection. To change the "
+                + $"storage, replace the member or {Restore}"
+        );
+
+    public static StartRefusal OtherMember(StartFlags flags, DirectoryIdentity identity, string address) =>
+        new(
+            $"{flags.Directory} belongs to member {identity.Owner.Self} ('{identity.Name}') at {address}, but "
+                + $"this one is '{flags.Founder.Name}' at {flags.PeerUrl}: start it with that --name and peer URL, "
+                + "or with another --data-dir. If the member has moved, keep its name and add --members-moved"
+        );
+
+    public static StartRefusal IdentityLost(StartFlags flags) =>
+        new(
+            $"{flags.Directory} holds data, but its file 'identity' is missing or damaged. {Replace} "
+                + $"Otherwise make a new cluster from the data (paxosctl offline recover --data-dir "
+                + $"{flags.Directory}), or {Restore}"
+        );
+
+    public static StartRefusal JournalMissing(DirectoryIdentity identity) =>
+        new(
+            $"member {identity.Owner.Self} ('{identity.Name}') has voted before, but the database of "
+                + "--storage-connection does not contain the member's journal, so the member must not vote again. "
+                + $"Check that option, and restore the journal if you can. {ReplaceOrRestore}"
+        );
+
+    public static StartRefusal ForeignJournal(StartFlags flags, DirectoryIdentity identity, MemberIdentity owner) =>
+        new(
+            $"{flags.Directory} belongs to member {identity.Owner.Self} ('{identity.Name}'), but the journal "
+                + $"holds records of another directory (member {owner.Self} of cluster {owner.ClusterId:x}). "
+                + $"Restore the original files if you can. {ReplaceOrRestore}"
+        );
+
+    public static StartRefusal Damaged(StartFlags flags, string damage) =>
+        new(
+            $"{flags.Directory} is damaged ({damage}), and no other member is known to have the lost data: {Restore}. "
+                + $"'paxosctl offline export' creates a backup of the data before the damage. {Replace}"
+        );
+
+    public static StartRefusal DirectoryLost(StartFlags flags, StoredJournal journal) =>
+        new(
+            $"the database holds this member's journal ({journal.PersistenceId}), but its data directory is missing: "
+                + $"{flags.Directory} is empty. The journal is only the end of the log; the snapshots and the large "
+                + "values were in the directory. If the directory still exists, mount it or name it in --data-dir, and "
+                + "start the member again. If it is lost, the member replaces itself once it reaches a majority that "
+                + "still has its data. Without such a majority, stop all members, and run 'paxosctl offline recover' "
+                + "on one that has its directory, or else restore a backup on each (paxosctl offline restore). A new, "
+                + "empty cluster needs another database or another --initial-cluster-token"
+        );
+
+    public static StartRefusal BackupUnusable(StartFlags flags, string error) =>
+        new(
+            $"the backup in {flags.Directory} can't be used ({error}): "
+                + "run 'paxosctl offline restore' again into an empty directory"
+        );
+
+    public static StartRefusal BackupInUsedDirectory(StartFlags flags) =>
+        new(
+            $"{flags.Directory} holds both a member's data and a backup to restore: move restore.json and "
+                + $"restore.snapshot away to keep the data, or {Restore}"
+        );
+
+    public static StartRefusal NestedStore(StartFlags flags, string nested) =>
+        new(
+            $"{flags.Directory} holds no store, but its subdirectory does: start with --data-dir {nested}, "
+                + "or use an empty directory for a new cluster"
+        );
+
+    public static StartRefusal ForeignData(StartFlags flags, ForeignStore store) =>
+        new(
+            store == ForeignStore.Etcd
+                ? $"{flags.Directory} holds the data of etcd. Import it with 'paxosctl offline restore "
+                    + $"{flags.Directory} --data-dir {flags.Directory}.paxosstore', then start with that --data-dir"
+                : $"{flags.Directory} holds the data of {store}, whose files PaxosStore can't read: start with "
+                    + $"an empty --data-dir, then copy the data from the running {store}"
+        );
+}

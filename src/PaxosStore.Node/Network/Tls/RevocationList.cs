@@ -1,0 +1,139 @@
+using System.Formats.Asn1;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+
+namespace PaxosStore.Node.Network.Tls;
+
+/// <summary>Certificates revoked by their issuers (RFC 5280, section 5), by issuer and serial number.</summary>
+public sealed class RevocationList
+{
+    private const string Label = "X509 CRL";
+    private const int DigestBytes = 8;
+
+    private readonly HashSet<string> _revoked;
+
+    private RevocationList(HashSet<string> revoked)
+    {
+        _revoked = revoked;
+        var digest = SHA256.HashData(Encoding.UTF8.GetBytes(string.Join(',', revoked.Order(StringComparer.Ordinal))));
+        Status = new RevocationStatus(revoked.Count, Convert.ToHexStringLower(digest.AsSpan(0, DigestBytes)));
+    }
+
+    /// <summary>Gets the list of a member without the file.</summary>
+    public static RevocationList Empty { get; } = new([]);
+
+    /// <summary>Gets a summary that is equal for lists of the same certificates.</summary>
+    public RevocationStatus Status { get; }
+
+    /// <summary>Returns the issuer and the serial number of a certificate.</summary>
+    public static string KeyOf(X509Certificate2 certificate) =>
+        Key(certificate.IssuerName, certificate.SerialNumberBytes.Span);
+
+    /// <summary>Whether the issuer has revoked the certificate with this result of <see cref="KeyOf"/>.</summary>
+    public bool Contains(string key) => _revoked.Contains(key);
+
+    /// <summary>Reads lists in PEM form, or one in DER.</summary>
+    /// <exception cref="MemberStartupException">The file holds no revocation list.</exception>
+    public static RevocationList Parse(string flag, string path, byte[] content)
+    {
+        var revoked = new HashSet<string>(StringComparer.Ordinal);
+        try
+        {
+            var lists = Split(content);
+            if (lists.Count == 0)
+            {
+                throw new MemberStartupException(
+                    $"{flag}: {path} holds no revocation list; expected -----BEGIN {Label}-----"
+                );
+            }
+
+            foreach (var list in lists)
+            {
+                Read(list, revoked);
+            }
+
+            return new RevocationList(revoked);
+        }
+        catch (Exception e) when (e is AsnContentException or CryptographicException or FormatException)
+        {
+            throw new MemberStartupException(
+                $"{flag}: a revocation list in {path} can't be read ({e.Message}): regenerate it with openssl "
+                    + "ca -gencrl, or convert it with openssl crl -inform DER"
+            );
+        }
+    }
+
+    /// <summary>Returns the lists of a file, in DER. A part that it skipped would leave certificates valid.</summary>
+    /// <exception cref="FormatException">A part of the file can't be read.</exception>
+    public static List<byte[]> Split(byte[] content)
+    {
+        // Tell the binary DER format from PEM text: DER always contains bytes from 0 to 8 as tags, and text never does.
+        if (content.AsSpan().ContainsAnyInRange((byte)0, (byte)8))
+        {
+            return
+                AsnDecoder.TryReadEncodedValue(content, AsnEncodingRules.DER, out _, out _, out _, out var length)
+                && length == content.Length
+                ? [content]
+                : throw new FormatException("a list in DER must be alone in its file");
+        }
+
+        var text = Encoding.Latin1.GetString(content);
+        var lists = new List<byte[]>();
+        for (var rest = text; PemEncoding.TryFind(rest, out var fields); rest = rest[fields.Location.End..])
+        {
+            if (rest[fields.Label] == Label)
+            {
+                lists.Add(Convert.FromBase64String(rest[fields.Base64Data]));
+            }
+        }
+
+        return lists.Count == text.AsSpan().Count($"-----BEGIN {Label}-----")
+            ? lists
+            : throw new FormatException("a PEM block is malformed");
+    }
+
+    /// <summary>Returns the issuer of a list in DER.</summary>
+    public static X500DistinguishedName GetIssuer(byte[] list) => new(SkipToIssuer(list).ReadEncodedValue().Span);
+
+    private static AsnReader SkipToIssuer(byte[] list)
+    {
+        var body = new AsnReader(list, AsnEncodingRules.DER).ReadSequence().ReadSequence();
+        if (body.PeekTag().HasSameClassAndValue(Asn1Tag.Integer))
+        {
+            body.ReadInteger();
+        }
+
+        body.ReadSequence();
+        return body;
+    }
+
+    private static void Read(byte[] list, HashSet<string> revoked)
+    {
+        var body = SkipToIssuer(list);
+        var issuer = new X500DistinguishedName(body.ReadEncodedValue().Span);
+        body.ReadEncodedValue();
+        if (body.HasData && IsTime(body.PeekTag()))
+        {
+            body.ReadEncodedValue();
+        }
+
+        if (!body.HasData || !body.PeekTag().HasSameClassAndValue(Asn1Tag.Sequence))
+        {
+            return;
+        }
+
+        for (var entries = body.ReadSequence(); entries.HasData; )
+        {
+            revoked.Add(Key(issuer, entries.ReadSequence().ReadIntegerBytes().Span));
+        }
+    }
+
+    private static bool IsTime(Asn1Tag tag) =>
+        tag.HasSameClassAndValue(Asn1Tag.UtcTime) || tag.HasSameClassAndValue(Asn1Tag.GeneralizedTime);
+
+    // Normalize both parts. A list may spell its issuer in another case or ASN.1 string type than the certificate does
+    // (RFC 5280, 7.1), or pad the serial number with zeros. Comparing raw bytes would then miss the revocation.
+    private static string Key(X500DistinguishedName issuer, ReadOnlySpan<byte> serial) =>
+        $"{issuer.Name.ToUpperInvariant()}/{Convert.ToHexString(serial.TrimStart((byte)0))}";
+}
