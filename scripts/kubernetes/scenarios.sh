@@ -64,7 +64,7 @@ lose_volumes() {
 }
 
 # waits_empty ORDINAL...
-# A member reports this after five seconds, and would have founded a cluster after one.
+# A member reports this after five seconds, and would have bootstrapped a cluster after one.
 waits_empty() {
   local ordinal
   for ordinal; do
@@ -112,7 +112,7 @@ scenario_install() {
   eventually has_size 3
   stop_writer "a killed leader"
 
-  # Pod 0 is the one that a chart would most likely let found a cluster.
+  # Pod 0 is the one that a chart would most likely let bootstrap a cluster.
   start_writer
   before=$(member_id 0)
   page replace-volume 's/paxosstore-2/paxosstore-0/'
@@ -204,7 +204,7 @@ scenario_template() {
   expect "the Secrets" "$(kubectl get secrets --output json | jq '.items[].data')" "$secrets"
 }
 
-scenario_found_once() {
+scenario_bootstrap_once() {
   install members=1,backups.enabled=false
   lose_volumes 0
   waits_empty 0
@@ -212,15 +212,15 @@ scenario_found_once() {
   helm rollback paxosstore 1 --no-hooks
   kubectl delete pod paxosstore-0
   waits_empty 0
-  ok "a sole pod without its volume founds nothing, also after an upgrade and a rollback"
+  ok "a sole pod without its volume bootstraps nothing, also after an upgrade and a rollback"
 
-  page found-again
+  page bootstrap-again
   eventually ctl 0 put /key value
   page scale s/members=5/members=3/
   page replace-volume 's/paxosstore-2/paxosstore-0/'
   eventually has_size 3
   expect "the key" "$(ctl 0 get /key)" value
-  ok "it founds again on request, grows, and replaces itself"
+  ok "it bootstraps again on request, grows, and replaces itself"
 
   lose_volumes 0 1 2
   waits_empty 0 1 2
@@ -228,9 +228,9 @@ scenario_found_once() {
   kubectl wait pod/paxosstore-{0,1,2} --for delete --timeout 2m
   render backups.enabled=false | kubectl apply --filename -
   waits_empty 0 1 2
-  page found-again
+  page bootstrap-again
   eventually has_size 3
-  ok "three pods without their volumes found nothing, also in a new installation"
+  ok "three pods without their volumes bootstrap nothing, also in a new installation"
 }
 
 scenario_lost_majority() {
@@ -305,7 +305,7 @@ scenario_restore() {
   lose_volumes 0 1 2
   waits_empty 0 1 2
   refused 'backup' kubectl exec -i paxosstore-0 -- /chart/member restore <<<'no backup'
-  page found
+  page bootstrap
   expect "the keys" "$(ctl 1 $count)" 58
   start_writer
   stop_writer "all data volumes lost: no empty cluster, and a new one from the backup"
@@ -315,7 +315,7 @@ scenario_restore() {
   kubectl create secret generic paxosstore-root --from-file password
   page install-from-backup 's/^helm install.*/& --set size=64Mi/'
   waits_empty 0 1 2
-  page found
+  page bootstrap
   expect "the keys" "$(ctl 1 $count)" 58
   ok "a new installation from the backup"
 }
@@ -356,7 +356,7 @@ scenario_bucket() {
   page install-from-backup
   waits_empty 0 1 2
   paxosctl snapshot fetch "$bucket" today.snapshot --identity backup.key
-  page found
+  page bootstrap
   expect "the key" "$(ctl 1 get /key)" value
   ok "a new installation from the bucket and the key"
 }

@@ -90,7 +90,7 @@ install_members() {
     cp -r "hosts/$member" "${address[$member]}" && mkdir -p "$logs/data/$member" &&
       sed -i -E "s#/etc/paxosstore#$PWD#; s#/var/(lib|backups)/paxosstore#$logs/data/$member/\1#" \
         "${address[$member]}/paxosstore.conf" &&
-      ctl offline found --config-file "${address[$member]}/paxosstore.conf" && start_member "$member" || return 1
+      ctl offline bootstrap --config-file "${address[$member]}/paxosstore.conf" && start_member "$member" || return 1
   done
 }
 

@@ -19,7 +19,7 @@ public sealed class Diagnosis
         ("lag", AgreementChecks.CheckLag),
         ("versions", AgreementChecks.CheckVersions),
         ("options", AgreementChecks.CheckOptions),
-        ("founding", AgreementChecks.CheckFounding),
+        ("bootstrap", AgreementChecks.CheckBootstrap),
         ("flush", StorageChecks.CheckFlushes),
         ("space", StorageChecks.CheckSpace),
         ("alarms", StorageChecks.CheckAlarms),

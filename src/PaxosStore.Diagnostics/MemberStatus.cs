@@ -83,10 +83,10 @@ public sealed record MemberStatus
     }
 
     /// <summary>
-    /// Gets the peer URLs, including its own, with which the member's flags would found a cluster from an empty
-    /// directory. Empty if they found none.
+    /// Gets the peer URLs, including its own, with which the member's flags would bootstrap a cluster from an empty
+    /// directory. Empty if they bootstrap none.
     /// </summary>
-    public IReadOnlyList<string> FounderUrls
+    public IReadOnlyList<string> InitialMemberUrls
     {
         get => field ?? [];
         init;
@@ -123,7 +123,7 @@ public sealed record MemberStatus
     /// <summary>Gets the APIs, or null until they run.</summary>
     public ServingStatus? Apis { get; init; }
 
-    /// <summary>Gets whether the member has its place in a cluster, and its roles run.</summary>
+    /// <summary>Gets whether the member has joined a cluster, and its roles run.</summary>
     public bool HasStarted => WaitReason is null;
 
     /// <summary>Reads what <see cref="Encode"/> has written. Returns null if the bytes are malformed.</summary>

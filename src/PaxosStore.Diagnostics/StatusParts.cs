@@ -50,7 +50,7 @@ public enum DiskLevel
     [SuppressMessage("Naming", "CA1720", Justification = "It describes a disk, not a number.")]
     Short,
 
-    /// <summary>New data. The rest of the room is for deletes and renewals.</summary>
+    /// <summary>New data. The rest of the space is for deletes and renewals.</summary>
     RefusesData,
 
     /// <summary>Its vote.</summary>
@@ -75,7 +75,7 @@ public readonly record struct StorageStatus
     /// <summary>Gets what the member gives up for lack of space.</summary>
     public DiskLevel Level { get; init; }
 
-    /// <summary>Gets whether the member refuses new data, because too few reachable voters have room.</summary>
+    /// <summary>Gets whether the member refuses new data, because too few reachable voters have free space.</summary>
     public bool RefusesData { get; init; }
 
     /// <summary>Gets whether the database of the journal refuses writes.</summary>

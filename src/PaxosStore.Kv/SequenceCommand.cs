@@ -52,7 +52,7 @@ public sealed record SequenceCommand(ImmutableArray<KvCommand> Commands) : KvCom
 
         // Stop when the caller has used up its share of the batch's work, but always run the first command. The
         // overhead of the sequence itself may have used the rest of the share, and it would then make no progress.
-        while (results.Count < Commands.Length && (results.Count == 0 || state.BatchBudget.HasRoom))
+        while (results.Count < Commands.Length && (results.Count == 0 || state.BatchBudget.HasCapacity))
         {
             results.Add(state.Run(Commands[results.Count] with { Caller = Caller }));
         }

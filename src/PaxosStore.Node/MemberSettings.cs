@@ -77,14 +77,14 @@ public sealed record MemberSettings
     /// <summary>Whether members without a journal may replace or add a member by themselves.</summary>
     public bool AutoJoin { get; init; } = true;
 
-    /// <summary>Whether an empty directory may bootstrap a cluster without <c>paxosctl offline found</c>.</summary>
-    public bool AutoFound { get; init; } = true;
+    /// <summary>Whether an empty directory may bootstrap a cluster without <c>paxosctl offline bootstrap</c>.</summary>
+    public bool AutoBootstrap { get; init; } = true;
 
     /// <summary>
-    /// <see cref="MemberStatus.FounderUrls"/>. Startup sets them before the directory overrides
+    /// <see cref="MemberStatus.InitialMemberUrls"/>. Startup sets them before the directory overrides
     /// <see cref="InitialCluster"/>.
     /// </summary>
-    internal IReadOnlyList<string> FounderUrls { get; init; } = [];
+    internal IReadOnlyList<string> InitialMemberUrls { get; init; } = [];
 
     /// <inheritdoc cref="Joining.JoinAttempt.ListenTime"/>
     internal TimeSpan ListenTime { get; init; } = DefaultListenTime;
@@ -138,13 +138,13 @@ public sealed record MemberSettings
     public IReadOnlyDictionary<string, string> PublicOptions { get; init; } = new Dictionary<string, string>();
 
     /// <summary>The ID that this member has if it is an initial member: a digest of token and peer URL.</summary>
-    public ulong FounderId => MemberIdOf(AdvertisePeerUrl);
+    public ulong InitialMemberId => MemberIdOf(AdvertisePeerUrl);
 
     /// <summary>Whether a caller of the peer port needs a certificate.</summary>
     public bool AuthenticatesPeers => IsTls(ListenPeerUrl) && PeerTls.IsMutual;
 
     /// <summary>A digest of the token and the member IDs, on which all initial members must agree.</summary>
-    public ulong Founding =>
+    public ulong BootstrapDigest =>
         ComputeDigest(
             string.Join(',', InitialCluster.Values.Select(MemberIdOf).Order().Select(id => id.ToString("x")))
         );
@@ -232,7 +232,7 @@ public sealed record MemberSettings
                 values.Get<string>("initial-cluster-state") == "new" ? ClusterState.New : ClusterState.Existing,
             JoinUrls = values.Get(OptionKeys.Join),
             AutoJoin = values.Get<bool>("auto-join"),
-            AutoFound = values.Get<bool>("auto-found"),
+            AutoBootstrap = values.Get<bool>("auto-bootstrap"),
             MembersMoved = values.Get<bool>("members-moved"),
             MaxNonVoting = values.Get<int>("max-learners"),
             QuotaBytes = ReadQuota(values.Get<long>("quota-backend-bytes")),
@@ -256,7 +256,7 @@ public sealed record MemberSettings
     }
 
     /// <summary>Returns the member's name and IDs, without any secrets.</summary>
-    public override string ToString() => $"{Name} ({FounderId:x})";
+    public override string ToString() => $"{Name} ({InitialMemberId:x})";
 
     private static IJournalDatabase? ReadStorage(OptionValues values, JournalDatabaseFactory? databases)
     {

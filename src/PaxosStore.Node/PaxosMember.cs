@@ -6,21 +6,21 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Replication.Actors;
-using PaxosStore.Node.Replication.Facade;
-using PaxosStore.Node.Lifecycle.Fencing;
 using PaxosStore.Node.Disk.History;
-using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Disk.Journal;
+using PaxosStore.Node.Disk.Snapshots;
+using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Lifecycle.Fencing;
 using PaxosStore.Node.Lifecycle.Maintenance;
 using PaxosStore.Node.Lifecycle.Reporting;
-using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Lifecycle.Startup;
-using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Network.Tls;
 using PaxosStore.Node.Network.Transport;
-using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Replication.Actors;
+using PaxosStore.Node.Replication.Facade;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node;
 
@@ -87,7 +87,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _guard = new SplitBrainGuard(_context, directory, _tls, log, Fail, _stopping.Token);
         _status = new StatusBuilder(_context, _store, directory.Space, _history.Worker, _values, _repair, _tls)
         {
-            FoundingAdvice = start.WaitReason,
+            BootstrapAdvice = start.WaitReason,
         };
         _system = CreateSystem();
         _ = FailOnTerminationAsync(_system);
@@ -124,7 +124,7 @@ public sealed class PaxosMember : IAsyncDisposable
     /// The cause and the remedies while the member waits with an empty directory that must not bootstrap a cluster;
     /// otherwise null.
     /// </summary>
-    public string? WaitReason => _context.Facts.Value.HasStarted ? null : _status.FoundingAdvice;
+    public string? WaitReason => _context.Facts.Value.HasStarted ? null : _status.BootstrapAdvice;
 
     /// <summary>Completes, with the reason, when the member must stop.</summary>
     public Task<string> Failed => _failed.Task;

@@ -23,8 +23,8 @@ public static class DataFileNames
     /// <summary>The request file of <c>paxosctl start-without-standby</c>. The running member deletes it.</summary>
     public const string WithoutStandby = "start-without-standby";
 
-    /// <summary>The request file written by <c>paxosctl offline found</c>.</summary>
-    public const string Found = "found.json";
+    /// <summary>The request file written by <c>paxosctl offline bootstrap</c>.</summary>
+    public const string Bootstrap = "bootstrap.json";
 
     /// <summary>The request file written by <c>paxosctl offline auth-off</c>.</summary>
     public const string AuthOff = "auth-off.json";

@@ -15,7 +15,7 @@ internal static class Dialer
     /// <summary>The head start of each attempt over the next one.</summary>
     public static readonly TimeSpan AttemptDelay = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The sockets that one dial may hold. The oldest attempt gives way to a further one.</summary>
+    /// <summary>The sockets that one dial may hold. The oldest attempt is cancelled for a further one.</summary>
     public const int MaxOpenAttempts = 4;
 
     private static readonly Resolver SystemResolver = new(Dns.GetHostAddressesAsync, TimeProvider.System);

@@ -1,35 +1,35 @@
 /*
- * A vote belongs to a directory: founding, entering a cluster, and the replacement of a wiped member.
+ * A vote belongs to a directory: bootstrap, entering a cluster, and the replacement of a wiped member.
  *
- * The first founder collects the directory IDs of the others. Then it sends them the whole list, and founds when all
- * have answered again, as empty and with the listed ID. An empty directory that first answers such a list discards
- * the answers to its own earlier requests. It enters a cluster whose chosen configuration names its ID.
+ * The first initial member collects the directory IDs of the others. Then it sends them the whole list, and bootstraps
+ * when all have answered again, as empty and with the listed ID. An empty directory that first answers such a list
+ * discards the answers to its own earlier requests. It enters a cluster whose chosen configuration names its ID.
  *
  * Whatever is wiped, no member votes again with an empty journal, and no two clusters have members at the same time.
  * While only a minority is wiped, at most one cluster chooses a value, and every member's cluster can get a quorum.
  *
- * The founder gets an answer at once or never, but may act on it at any later time. A restart only loses answers, and
- * a set-aside is a wipe that allows less, so neither is a step. A replacement is one step.
+ * The initial member gets an answer at once or never, but may act on it at any later time. A restart only loses
+ * answers, and a set-aside is a wipe that allows less, so neither is a step. A replacement is one step.
  *
- * WEAK_MAJORITY_FOUNDS    the answers of a majority are enough to found
- * WEAK_ENTERS_BY_ADDRESS  a directory enters a cluster that names its address, with any directory ID
- * WEAK_OLD_ANSWERS        the founder counts answers to an earlier process at its address
- * WEAK_KEEPS_ANSWERS      an empty directory does not discard the answers to its earlier requests
- * WEAK_ONE_ROUND          the founder founds as soon as it has all IDs
+ * WEAK_MAJORITY_BOOTSTRAPS  the answers of a majority are enough to bootstrap
+ * WEAK_ENTERS_BY_ADDRESS    a directory enters a cluster that names its address, with any directory ID
+ * WEAK_OLD_ANSWERS          the initial member counts answers to an earlier process at its address
+ * WEAK_KEEPS_ANSWERS        an empty directory does not discard the answers to its earlier requests
+ * WEAK_ONE_ROUND            the initial member bootstraps as soon as it has all IDs
  */
-#ifndef FOUNDERS
-#define FOUNDERS 5 /* at most 5 */
+#ifndef INITIAL_MEMBERS
+#define INITIAL_MEMBERS 5 /* at most 5 */
 #endif
 #ifndef WIPES
 #define WIPES 3
 #endif
 
-/* A set of addresses or of clusters is a bit mask. The first founder has address 0. */
+/* A set of addresses or of clusters is a bit mask. The first initial member has address 0. */
 #define BIT(i) (1 << (i))
 #define HAS(set, i) (((set) >> (i)) & 1)
 #define COUNT(set) (HAS(set, 0) + HAS(set, 1) + HAS(set, 2) + HAS(set, 3) + HAS(set, 4))
-#define IS_MAJORITY(set) (2 * COUNT(set) > FOUNDERS)
-#define ALL (BIT(FOUNDERS) - 1)
+#define IS_MAJORITY(set) (2 * COUNT(set) > INITIAL_MEMBERS)
+#define ALL (BIT(INITIAL_MEMBERS) - 1)
 #define CLUSTERS (WIPES + 1)
 #define IS_EMPTY(a) (!HAS(entered, a))
 
@@ -42,9 +42,9 @@ typedef Cluster {
 };
 
 Cluster clusters[CLUSTERS];
-byte founded, served, entered, wipes;
+byte bootstrapped, served, entered, wipes;
 
-/* The first founder: who has answered each round, and whose present ID it has. It counts itself. */
+/* The first initial member: who has answered each round, and whose present ID it has. It counts itself. */
 byte collected = 1, confirmed = 1, listed = 1;
 
 #ifdef WEAK_ONE_ROUND
@@ -53,7 +53,7 @@ byte collected = 1, confirmed = 1, listed = 1;
 #define ANSWERED confirmed
 #endif
 
-#ifdef WEAK_MAJORITY_FOUNDS
+#ifdef WEAK_MAJORITY_BOOTSTRAPS
 #define IS_ENOUGH(set) IS_MAJORITY(set)
 #else
 #define IS_ENOUGH(set) ((set) == ALL)
@@ -131,7 +131,7 @@ end:
     od
 }
 
-/* The directory at address `a` answers the first founder, or is wiped. A new ID makes a new list. */
+/* The directory at address `a` answers the first initial member, or is wiped. A new ID makes a new list. */
 proctype Directory(byte a)
 {
 end:
@@ -150,14 +150,14 @@ end:
     od
 }
 
-active proctype Founder()
+active proctype InitialMember()
 {
 end:
     do
     :: d_step { IS_EMPTY(0) && IS_ENOUGH(ANSWERED) ->
-        clusters[founded].named = listed;
-        enter(founded, 0);
-        founded++;
+        clusters[bootstrapped].named = listed;
+        enter(bootstrapped, 0);
+        bootstrapped++;
         forgetAnswers() }
     od
 }
@@ -170,10 +170,10 @@ end:
     :: d_step {
         for (k : 0 .. CLUSTERS - 1) {
             assert(clusters[k].members == 0 || clusters[k].members == entered);
-            assert(2 * wipes >= FOUNDERS || clusters[k].members == 0
+            assert(2 * wipes >= INITIAL_MEMBERS || clusters[k].members == 0
                 || IS_MAJORITY(clusters[k].members | (clusters[k].named & ~entered)))
         }
-        assert(2 * wipes >= FOUNDERS || (served & (served - 1)) == 0) }
+        assert(2 * wipes >= INITIAL_MEMBERS || (served & (served - 1)) == 0) }
     od
 }
 
@@ -182,7 +182,7 @@ init
     byte i, j;
 
     atomic {
-        for (i : 0 .. FOUNDERS - 1) {
+        for (i : 0 .. INITIAL_MEMBERS - 1) {
             run Directory(i);
             for (j : 0 .. CLUSTERS - 1) {
                 run Joiner(i, j)

@@ -13,7 +13,7 @@
 #define SLOTS 3
 
 /* A set of acceptors is a bit mask. A value holds its first ballot and the next voters; 0 is no value. */
-#define FOUNDERS 7
+#define INITIAL_MEMBERS 7
 #define ALL 15
 #define HAS(set, a) (((set) >> (a)) & 1)
 #define COUNT(set) (HAS(set, 0) + HAS(set, 1) + HAS(set, 2) + HAS(set, 3))
@@ -125,7 +125,7 @@ active [BALLOTS] proctype Leader()
 {
     byte ballot = _pid + 1;
     byte slot;
-    byte voters = FOUNDERS;
+    byte voters = INITIAL_MEMBERS;
     byte proposals[SLOTS];
     byte reached, next;
     bit leads;

@@ -75,7 +75,7 @@ public sealed class EmbeddedDoctorTests : IDisposable
     }
 
     [Fact]
-    public async Task Doctor_follows_a_cluster_from_its_founding_to_the_loss_of_its_quorum()
+    public async Task Doctor_follows_a_cluster_from_its_bootstrap_to_the_loss_of_its_quorum()
     {
         await StartAsync("a", Names);
         await StartAsync("b", Names);

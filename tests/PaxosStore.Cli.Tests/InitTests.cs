@@ -34,10 +34,10 @@ public sealed class InitTests : IDisposable
         (await InitAsync("n1=10.0.0.1")).AssertSuccess();
         (await InitAsync("db.r1=10.0.0.2", "--add=standby")).AssertSuccess();
 
-        Assert.Equal("false", ReadConfig("n1").Get("auto-found"));
+        Assert.Equal("false", ReadConfig("n1").Get("auto-bootstrap"));
         Assert.Equal("n1=https://10.0.0.1:2380", ReadConfig("n1").Get("initial-cluster"));
-        var found = await Run.Async("offline", "found", "--config-file", ReadConfig("db.r1").Path);
-        found.AssertFailure(Ctl.Failure, "joins a running cluster");
+        var bootstrap = await Run.Async("offline", "bootstrap", "--config-file", ReadConfig("db.r1").Path);
+        bootstrap.AssertFailure(Ctl.Failure, "joins a running cluster");
     }
 
     [Theory]
@@ -45,7 +45,7 @@ public sealed class InitTests : IDisposable
     [InlineData("paxosstore.backup-keep = many", "backup-keep")]
     [InlineData("paxosstore.backup-bucket = s3://b", "quotation marks")]
     [InlineData("backup-keep = 1", "options belong in paxosstore")]
-    [InlineData("paxosstore.auto-found = true", "which deploy sets itself")]
+    [InlineData("paxosstore.auto-bootstrap = true", "which deploy sets itself")]
     [InlineData("members.n2.ui = true", "n2 needs one address")]
     [InlineData("members.n2.host = db2", "n2 needs /")]
     [InlineData("members.n1.role = agent", "the role of n1 must be")]
@@ -84,18 +84,18 @@ public sealed class InitTests : IDisposable
     [Theory]
     [InlineData("LOCK", true)]
     [InlineData("joining", true)]
-    [InlineData("found.json.part", true)]
+    [InlineData("bootstrap.json.part", true)]
     [InlineData("identity", false)]
     [InlineData("journal", false)]
     [InlineData("restore.json", false)]
     [InlineData("member.damaged-1", false)]
-    public async Task Only_a_directory_without_data_is_marked_for_founding(string entry, bool isMarked)
+    public async Task Only_a_directory_without_data_is_marked_for_bootstrap(string entry, bool isMarked)
     {
         await File.WriteAllTextAsync(_folder.At(entry), "");
 
-        var run = await Run.Async("offline", "found", "--data-dir", _folder.Path);
+        var run = await Run.Async("offline", "bootstrap", "--data-dir", _folder.Path);
 
-        Assert.Equal((isMarked, isMarked), (run.Code == Ctl.Success, File.Exists(_folder.At("found.json"))));
+        Assert.Equal((isMarked, isMarked), (run.Code == Ctl.Success, File.Exists(_folder.At("bootstrap.json"))));
     }
 
     [Theory]

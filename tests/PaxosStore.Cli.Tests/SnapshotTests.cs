@@ -175,7 +175,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
         const string Members = """["a=http://a:1", "b=http://b:1"]""";
         var settings = $"paxosstore {{ data-dir = {dataDirectory}, initial-cluster = {Members} }}";
         await File.WriteAllTextAsync(config, $"{settings}\npaxosstore.join = \"http://c:1\"");
-        (await Run.Async(restore)).AssertFailure(Ctl.Failure, "but a restore founds a cluster");
+        (await Run.Async(restore)).AssertFailure(Ctl.Failure, "but a restore bootstraps a cluster");
         Assert.False(Directory.Exists(_folder.At("data")));
 
         await File.WriteAllTextAsync(config, settings);

@@ -17,13 +17,13 @@ internal sealed class PureCluster
     public PureCluster(int size, PaxosOptions? options = null)
     {
         _options = options ?? new PaxosOptions();
-        int[] founders = [.. Enumerable.Range(1, size)];
-        foreach (var id in founders)
+        int[] initialMembers = [.. Enumerable.Range(1, size)];
+        foreach (var id in initialMembers)
         {
-            _hosts[id] = new Host(Id(id), LogBase.Initial(new Configuration(founders.Select(Id))), Send);
+            _hosts[id] = new Host(Id(id), LogBase.Initial(new Configuration(initialMembers.Select(Id))), Send);
         }
 
-        Start(founders);
+        Start(initialMembers);
     }
 
     /// <summary>Gets or sets which messages between members get lost.</summary>

@@ -176,7 +176,7 @@ public class RolesTests
     /// itself and depose the real leader.
     /// </summary>
     [Fact]
-    public void A_restarted_founder_contacts_the_members_that_joined_later()
+    public void A_restarted_initial_member_contacts_the_members_that_joined_later()
     {
         var alone = LogBase.Initial(new Configuration([Self]));
         var later = new MemberId(7);
@@ -207,15 +207,15 @@ public class RolesTests
                 new ChosenRecord(new Slot(Configuration.DefaultAlpha + 1)),
             ]
         );
-        var founder = new Roles(
+        var initialMember = new Roles(
             new RolesStart(Self, alone) { Journal = JournalSummary.From([journal]) },
             new PaxosOptions()
         );
 
-        Assert.Empty(founder.Tick(Role.Proposer, At(1)).MessagesToSend);
+        Assert.Empty(initialMember.Tick(Role.Proposer, At(1)).MessagesToSend);
         Assert.Equal(
             [Self, later],
-            founder.Tick(Role.Proposer, At(9)).MessagesToSend.Where(o => o.Message is Probe).Select(o => o.To)
+            initialMember.Tick(Role.Proposer, At(9)).MessagesToSend.Where(o => o.Message is Probe).Select(o => o.To)
         );
     }
 

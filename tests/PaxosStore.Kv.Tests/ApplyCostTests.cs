@@ -192,7 +192,7 @@ public partial class ApplyCostTests
             _machine.Tick(10);
             Assert.InRange(_machine.View.Work - before, 1, 2 * BatchBudget.DefaultShare);
 
-            // History that fills the quota gives way at the start of the next batch.
+            // History that fills the quota is compacted at the start of the next batch.
             var batchBytes = (_machine.View.Work - before) * Mvcc.MvccStore.WrittenBytesPerUnit;
             Assert.InRange(
                 _machine.View.Used.Bytes,

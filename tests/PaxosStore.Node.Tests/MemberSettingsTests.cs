@@ -18,15 +18,15 @@ public sealed class MemberSettingsTests
     }
 
     [Fact]
-    public void All_founders_derive_the_same_founding_digest_and_member_ids()
+    public void All_initial_members_derive_the_same_bootstrap_digest_and_member_ids()
     {
         var a = Read(Member("a", 1));
         var b = Read(Member("b", 2));
-        Assert.Equal(a.Founding, b.Founding);
-        Assert.NotEqual(a.FounderId, b.FounderId);
-        Assert.Equal(b.FounderId, a.MemberIdOf(b.AdvertisePeerUrl));
-        Assert.NotEqual(a.Founding, Read(Member("a", 1) + "\ninitial-cluster-token = other").Founding);
-        Assert.InRange(a.FounderId, 1UL, (ulong)long.MaxValue);
+        Assert.Equal(a.BootstrapDigest, b.BootstrapDigest);
+        Assert.NotEqual(a.InitialMemberId, b.InitialMemberId);
+        Assert.Equal(b.InitialMemberId, a.MemberIdOf(b.AdvertisePeerUrl));
+        Assert.NotEqual(a.BootstrapDigest, Read(Member("a", 1) + "\ninitial-cluster-token = other").BootstrapDigest);
+        Assert.InRange(a.InitialMemberId, 1UL, (ulong)long.MaxValue);
     }
 
     [Theory]

@@ -1,7 +1,7 @@
 using Akka.Configuration;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Sql;
 
 namespace PaxosStore.Node.Tests;

@@ -74,7 +74,9 @@ public class SimulatorTests
         Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));
         var totals = batch.Totals();
         Assert.True(
-            totals.WritesWithoutRoom > totals.Seeds && totals.SnapshotsFailed > totals.Seeds && totals.Installed > 0,
+            totals.WritesWithoutFreeSpace > totals.Seeds
+                && totals.SnapshotsFailed > totals.Seeds
+                && totals.Installed > 0,
             $"too tame a run:\n{totals}"
         );
     }

@@ -126,19 +126,25 @@ public class SplitBrainTests(ITestOutputHelper output)
         protected override Fence? FindLaterGeneration(SplitBrainFacts member, Greeting heard) =>
             defect == Defect.IgnoresLaterGeneration ? null : base.FindLaterGeneration(member, heard);
 
-        protected override Fence? FindOwnPlace(SplitBrainFacts member, Greeting heard) =>
+        protected override Fence? FindOwnMemberEntry(SplitBrainFacts member, Greeting heard) =>
             defect switch
             {
                 Defect.SecondBootstrapStays => null,
-                Defect.ClusterWithoutLeaderStopsBootstrap => base.FindOwnPlace(member, heard with { HasLeader = true }),
-                Defect.AnyMemberStopsForAnotherStore => base.FindOwnPlace(
+                Defect.ClusterWithoutLeaderStopsBootstrap => base.FindOwnMemberEntry(
+                    member,
+                    heard with
+                    {
+                        HasLeader = true,
+                    }
+                ),
+                Defect.AnyMemberStopsForAnotherStore => base.FindOwnMemberEntry(
                     member with
                     {
-                        IsAutoBootstrapped = true,
+                        IsBootstrappedByFlags = true,
                     },
                     heard
                 ),
-                _ => base.FindOwnPlace(member, heard),
+                _ => base.FindOwnMemberEntry(member, heard),
             };
 
         protected override IEnumerable<string> GetCalledPeers(SplitBrainFacts member) =>

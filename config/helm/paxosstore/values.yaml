@@ -17,7 +17,7 @@ members: 3
 # values are small; a store of large ones needs less (docs/operate/sizing.md).
 size: 256Mi
 
-# The pods found no empty cluster, and wait until you give them a backup.
+# The pods bootstrap no empty cluster, and wait until you give them a backup.
 waitForBackup: false
 
 persistence:

@@ -43,7 +43,7 @@ internal static partial class Log
         Message = "closed the connection of {Client} for another one: all {Count} places are taken, and this caller "
             + "has not signed in or holds the most; give the clients credentials, or raise the open file limit"
     )]
-    internal static partial void ConnectionDisplaced(this ILogger logger, EndPoint? client, int count);
+    internal static partial void ConnectionEvicted(this ILogger logger, EndPoint? client, int count);
 
     [LoggerMessage(
         EventId = 2032,

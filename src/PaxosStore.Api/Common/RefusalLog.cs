@@ -73,7 +73,7 @@ internal sealed class RefusalLog : ILogger
         {
             nameof(Common.Log.RequestRefusedForMemory) => RefusalCause.Memory,
             nameof(Common.Log.ConnectionClosedForMemory) => RefusalCause.Memory,
-            nameof(Common.Log.ConnectionDisplaced) => RefusalCause.Connections,
+            nameof(Common.Log.ConnectionEvicted) => RefusalCause.Connections,
             nameof(Common.Log.ConnectionLimitReached) => RefusalCause.Connections,
             nameof(ZooKeeper.Log.TooManyClientConnections) => RefusalCause.Connections,
             nameof(Common.Log.TableFull) => RefusalCause.Capacity,

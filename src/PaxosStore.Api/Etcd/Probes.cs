@@ -144,7 +144,7 @@ internal static class Probes
     ) =>
         Task.FromResult(
             store.Status.LacksVote
-                ? "this member's vote does not count yet: it waits for a place in the cluster, or for its promotion"
+                ? "this member's vote does not count yet: it waits to join the cluster, or for its promotion"
                 : store.Status.DiskProblem
         );
 

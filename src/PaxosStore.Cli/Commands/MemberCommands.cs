@@ -124,18 +124,18 @@ internal static class MemberCommands
             """,
             new JsonObject { ["id"] = $"{added.Id:x}", ["peer_url"] = url }
         );
-        await WarnOfFoundersAsync(context);
+        await WarnOfInitialMembersAsync(context);
         return Ctl.Success;
     }
 
     /// <summary>The member has been added, so a missing report is no failure. etcd has none.</summary>
-    private static async Task WarnOfFoundersAsync(CommandContext context)
+    private static async Task WarnOfInitialMembersAsync(CommandContext context)
     {
         var (seen, _) = await HealthAnswer.ReadAsync(context.Client, withNames: false, context.Cancellation).TryAsync();
         var diagnosis = seen is null ? null : new Diagnosis([seen], ports: [], TimeProvider.System.GetUtcNow());
         foreach (var finding in diagnosis?.Problems ?? [])
         {
-            if (finding.Check == "founding")
+            if (finding.Check == "bootstrap")
             {
                 context.Output.Warn($"warning: {finding.Message}. {finding.Advice}");
             }

@@ -25,7 +25,7 @@ internal static class SnapshotCommands
     );
     private static readonly Argument<string> Backup = Symbols.Operand("BACKUP", $"The backup: {BackupSource.Kinds}.");
     private static readonly Argument<string> Copy = Symbols.Operand("FILE", "The new file.");
-    private static readonly Argument<string> Place = Symbols.Operand("FOLDER", "A directory, or an s3:// address.");
+    private static readonly Argument<string> Location = Symbols.Operand("FOLDER", "A directory, or an s3:// address.");
     private static readonly Argument<string> KeyFile = Symbols.Operand("FILE", "The new file for the private key.");
 
     internal static Command Create() =>
@@ -52,7 +52,7 @@ internal static class SnapshotCommands
                 "list",
                 "List the backups in a directory or a bucket, newest first.",
                 ListAsync,
-                [Place, BackupSource.Identity],
+                [Location, BackupSource.Identity],
                 "Example: paxosctl snapshot list 's3://backups/production?endpoint=https://s3.example.com'\n\n"
                     + "The credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from ~/.aws."
             ),
@@ -200,10 +200,10 @@ internal static class SnapshotCommands
     private static async Task<int> ListAsync(CommandContext context)
     {
         var identities = BackupSource.ReadIdentities(context);
-        ListedBackup[] backups = [.. await BackupListing.ListAsync(context, context.Get(Place), identities)];
+        ListedBackup[] backups = [.. await BackupListing.ListAsync(context, context.Get(Location), identities)];
         if (backups.Length == 0)
         {
-            context.Output.Warn($"{context.Get(Place)} has no backups");
+            context.Output.Warn($"{context.Get(Location)} has no backups");
         }
 
         context.Output.Table(

@@ -69,7 +69,7 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
     private async Task BootstrapAsync(HostDifference[] hosts)
     {
         await UpdateAsync(hosts);
-        await Task.WhenAll(hosts.Select(host => Connect(host.Wanted).RunOfflineAsync(["found"])));
+        await Task.WhenAll(hosts.Select(host => Connect(host.Wanted).RunOfflineAsync(["bootstrap"])));
 
         // This precedes the first start, so no run can bootstrap again after the cluster has taken a write.
         directory.Phase = BootstrapPhase.Marked;

@@ -37,7 +37,7 @@ describe_data() {
   elif [ -e "$1/restore.json" ] && ls -d "$1".before-recovery-* >/dev/null 2>&1; then
     # "offline recover" has prepared the survivor's data, which is newer than any backup.
     echo present
-  elif [ -e "$1/found.json" ] || [ -e "$1/restore.json" ]; then
+  elif [ -e "$1/bootstrap.json" ] || [ -e "$1/restore.json" ]; then
     echo prepared
   else
     echo empty

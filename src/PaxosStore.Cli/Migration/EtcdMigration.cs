@@ -141,7 +141,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
         var image = await etcd.CopyAsync(members[0]);
         var copy = image.View;
         RequireUnused(status, summary, copy.Revision);
-        RestoreCalls.RequireRoom(image, summary);
+        RestoreCalls.RequireCapacity(image, summary);
         await AccessChange.CheckAsync(context, _cluster, summary, copy);
 
         // The comparison reads the same data as the snapshot, from both sides.

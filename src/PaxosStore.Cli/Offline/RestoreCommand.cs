@@ -31,7 +31,7 @@ internal static class RestoreCommand
 
     internal static readonly Option<bool> Replace = Symbols.Switch(
         "--replace",
-        "Take the place of the cluster that wrote the backup. Its members are fenced when they meet the new ones."
+        "Take the place of the cluster that wrote the backup. Its members are fenced when they reach the new ones."
     );
     internal static readonly Option<bool> Copy = Symbols.Switch(
         "--copy",
@@ -74,8 +74,8 @@ internal static class RestoreCommand
         if (directory.Config is { } config && config.Get("join") is not null)
         {
             throw new CtlException(
-                $"{config.Path} has 'join', but a restore founds a cluster: remove that key, and list all members in "
-                    + "'initial-cluster' on every host"
+                $"{config.Path} has 'join', but a restore bootstraps a cluster: remove that key, and list all "
+                    + "members in 'initial-cluster' on every host"
             );
         }
 

@@ -102,7 +102,7 @@ internal static class CommandTree
                     CtlCommand.Group(
                         "offline",
                         "Work on the data directory of a stopped member.",
-                        FoundCommand.Create(),
+                        BootstrapCommand.Create(),
                         RestoreCommand.Create(),
                         RecoverCommand.Create(),
                         AuthOffCommand.Create(),

@@ -74,7 +74,7 @@ internal static class OnlineRestoreCommand
                     .Select(row => $"{row.Item1, -18}{row.Item2, -18}{row.Item3}")
             )
         );
-        RestoreCalls.RequireRoom(image, present);
+        RestoreCalls.RequireCapacity(image, present);
         WarnOfLocks(context, present);
         if (present.PatroniReplicas.Count > 0 && !context.Get(IgnoreReplicas))
         {
@@ -105,10 +105,10 @@ internal static class OnlineRestoreCommand
         );
         if (savedFile is not null)
         {
-            // This backup lets the operator undo the restore, so it must not come from a lagging member. GetStatusAsync
-            // is a linearizable read: the member catches up first, or the command fails.
+            // This backup lets the operator undo the restore, so it must not come from a lagging member. The summary
+            // is a linearizable read on that member, so it catches up first, or the command fails.
             var saved = await SnapshotCommands.SaveAsync(context, savedFile, member =>
-                new RestoreCalls(context, member).GetStatusAsync(context.Cancellation)
+                new RestoreCalls(context, member).GetSummaryAsync()
             );
             context.Output.Warn($"saved revision {saved.Revision}; to go back, restore {Format.Quote(savedFile)}");
             result["saved_to"] = savedFile;

@@ -12,7 +12,7 @@ namespace PaxosStore.Cli.Restores;
 /// <summary>Sends restores and the steps of a migration. Each step is retried through all endpoints.</summary>
 internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient client)
 {
-    /// <summary>Reads the status without signing in, because a restore may have replaced the user.</summary>
+    /// <summary>Reads the status from any endpoint. It does not sign in: a restore may replace the user.</summary>
     internal Task<RestoreStatus> GetStatusAsync(CancellationToken cancellation) =>
         context
             .Cluster.ConnectAnonymously(context.Cluster.Endpoints)
@@ -56,7 +56,7 @@ internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient clie
     internal Task RetireAsync() => SendAsync(new Step { Retire = new() }, CancellationToken.None);
 
     /// <exception cref="CtlException">The data exceeds the quota or the memory.</exception>
-    internal static void RequireRoom(RestoreImage image, RestoreSummary cluster)
+    internal static void RequireCapacity(RestoreImage image, RestoreSummary cluster)
     {
         var size = image.Offer.Size;
         if (size.Bytes > cluster.MaxBytes)

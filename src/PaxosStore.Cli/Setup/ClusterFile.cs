@@ -20,7 +20,7 @@ internal sealed record ClusterFile(string SshUser, List<HostSpec> Hosts)
         "initial-advertise-peer-urls",
         "advertise-client-urls",
     ];
-    private static readonly string[] DerivedOptions = ["name", "initial-cluster", "join", "auto-found"];
+    private static readonly string[] DerivedOptions = ["name", "initial-cluster", "join", "auto-bootstrap"];
 
     /// <summary>Gets the names of the roles of members.</summary>
     internal static string[] Roles { get; } =
@@ -172,11 +172,11 @@ internal sealed record ClusterFile(string SshUser, List<HostSpec> Hosts)
 
     private static HostSpec AddDerivedOptions(HostSpec member, List<HostSpec> voters)
     {
-        // With auto-found, hosts that have lost their disks would bootstrap a second, empty cluster.
+        // With auto-bootstrap, hosts that have lost their disks would bootstrap a second, empty cluster.
         var options = new Dictionary<string, string>(member.Options)
         {
             ["name"] = member.Name,
-            ["auto-found"] = "false",
+            ["auto-bootstrap"] = "false",
         };
         if (member.Role == HostRole.Voter)
         {

@@ -20,7 +20,7 @@ internal sealed record MemberDirectory(string Path, ConfigFile? Config)
         DataFileNames.Lock,
         DataFileNames.Joining,
         "fixtures",
-        DataFileNames.Found,
+        DataFileNames.Bootstrap,
     ];
 
     private static readonly string[] OfflineOptions =

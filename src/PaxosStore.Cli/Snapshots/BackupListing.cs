@@ -28,17 +28,19 @@ internal static partial class BackupListing
     /// </summary>
     internal static async Task<List<ListedBackup>> ListAsync(
         CommandContext context,
-        string place,
+        string location,
         IReadOnlyList<AgeIdentity> identities,
         params IReadOnlyCollection<string> forged
     )
     {
-        if (!BucketAddress.HasScheme(place))
+        if (!BucketAddress.HasScheme(location))
         {
-            return Directory.Exists(place) ? ListDirectory(place) : throw new CtlException($"{place} is no directory");
+            return Directory.Exists(location)
+                ? ListDirectory(location)
+                : throw new CtlException($"{location} is no directory");
         }
 
-        var folder = ParseAddress(place);
+        var folder = ParseAddress(location);
         using var bucket = new BackupBucket(folder);
         var found = await bucket.ListAsync(folder, context.Cancellation);
 

@@ -164,7 +164,7 @@ internal sealed partial class Leadership
         }
 
         StartStopwatchIfDue(now.Elapsed);
-        if (HasRoom)
+        if (HasCapacity)
         {
             Propose(CreateValue([], now), now, effects);
         }
@@ -574,15 +574,15 @@ internal sealed partial class Leadership
 
     private Slot NextSlot => _chosenSlot + _inFlight.Count + 1;
 
-    private bool HasRoom =>
+    private bool HasCapacity =>
         _waitingChange is null
         && _inFlight.Count < _options.PipelineWindow
         && _inFlightBytes < _options.PipelineBytes
         && _rules.KnowsVoters(NextSlot, _chosenSlot, LatestConfiguration.Alpha);
 
     /// <summary>
-    /// Proposes queued commands while the pipeline window has room. Commands that arrive while slots are in flight, or
-    /// shortly afterward, form one batch.
+    /// Proposes queued commands while the pipeline window has capacity. Commands that arrive while slots are in flight,
+    /// or shortly afterward, form one batch.
     /// </summary>
     private void Flush(Instant now, Effects effects)
     {
@@ -597,7 +597,7 @@ internal sealed partial class Leadership
             }
         }
 
-        while (HasRoom && (NextSlot <= _fillThrough || (HasPendingWork && IsBatchReady(now.Elapsed))))
+        while (HasCapacity && (NextSlot <= _fillThrough || (HasPendingWork && IsBatchReady(now.Elapsed))))
         {
             _isNoOpRequested = false;
             Propose(CreateValue(_queue.Take(), now), now, effects);
@@ -679,7 +679,7 @@ internal sealed partial class Leadership
     /// <param name="newest">The message for the last slot, which all members share that need only this slot.</param>
     private void Replicate(MemberId member, TimeSpan now, Effects effects, Accept? newest = null)
     {
-        while (_windows.GetValueOrDefault(member) is { HasRoom: true } window)
+        while (_windows.GetValueOrDefault(member) is { HasCapacity: true } window)
         {
             var (first, last) = window.TakeLost(_chosenSlot)
                 ?? (Slot.Max(window.Last, _chosenSlot).Next, NextSlot.Previous);

@@ -2,7 +2,7 @@ namespace PaxosStore.Consensus;
 
 /// <summary>
 /// Tracks the values that a leader has sent to one member and that the member has not answered. The window holds no
-/// values, so a slow member costs the leader no memory: it skips the slots chosen while its window has no room.
+/// values, so a slow member costs the leader no memory: it skips the slots chosen while its window has no capacity.
 /// </summary>
 /// <param name="maxBytes">The number of unanswered bytes at which the window is full.</param>
 internal sealed class SendWindow(int maxBytes)
@@ -19,7 +19,7 @@ internal sealed class SendWindow(int maxBytes)
     /// <summary>Gets or sets whether the member gets no values, because it has to fetch older ones first.</summary>
     public bool IsPaused { get; set; }
 
-    public bool HasRoom => !IsPaused && _bytes < maxBytes;
+    public bool HasCapacity => !IsPaused && _bytes < maxBytes;
 
     /// <summary>Gets the highest slot sent.</summary>
     public Slot Last { get; private set; }

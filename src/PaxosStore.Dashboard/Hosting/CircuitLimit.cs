@@ -14,7 +14,7 @@ internal sealed class CircuitLimit
     private readonly List<string> _callers = [];
 
     /// <param name="caller">The user, or else the client's address.</param>
-    public bool HasRoom(string caller)
+    public bool HasCapacity(string caller)
     {
         lock (_lock)
         {
@@ -26,7 +26,7 @@ internal sealed class CircuitLimit
     {
         lock (_lock)
         {
-            if (!HasRoom(caller))
+            if (!HasCapacity(caller))
             {
                 return false;
             }

@@ -86,7 +86,7 @@ internal sealed class RequestHandler(
         {
             await Assets.WritePageAsync(http, "sign-in.html", StatusCodes.Status200OK);
         }
-        else if (!circuits.HasRoom(GetCaller(http, state)))
+        else if (!circuits.HasCapacity(GetCaller(http, state)))
         {
             var connection = RequestAccount.Of(http).Connection;
             connection.Refusals.TableFull(connection.Remote, "dashboard pages");

@@ -49,13 +49,13 @@ internal static class AgreementChecks
         return problems.Concat(cluster.NotChecked()).DefaultIfEmpty(Ok("the options that members must share agree"));
     }
 
-    public static IEnumerable<Finding> CheckFounding(Diagnosis cluster) =>
+    public static IEnumerable<Finding> CheckBootstrap(Diagnosis cluster) =>
         cluster
             .Reporting.Where(found => found.Status.HasStarted)
-            .Select(found => CheckFounders(cluster, found.Member, found.Status))
+            .Select(found => CheckInitialMembers(cluster, found.Member, found.Status))
             .OfType<Finding>()
             .Concat(cluster.NotChecked())
-            .DefaultIfEmpty(Ok("no minority of the members would found a second cluster"));
+            .DefaultIfEmpty(Ok("no minority of the members would bootstrap a second cluster"));
 
     /// <summary>The options of an API begin with its name, and matter only where it is served.</summary>
     private static bool Uses(MemberStatus status, string option) =>
@@ -72,15 +72,15 @@ internal static class AgreementChecks
         return groups.Count > 1 ? string.Join("; ", groups.Select(same => $"{same.Key} on {Names(same)}")) : null;
     }
 
-    private static Finding? CheckFounders(Diagnosis cluster, MemberCondition member, MemberStatus status)
+    private static Finding? CheckInitialMembers(Diagnosis cluster, MemberCondition member, MemberStatus status)
     {
         var peers = cluster
             .Members.Where(peer => peer.Id != member.Id && !peer.Info.IsReplica)
             .SelectMany(peer => peer.Info.PeerUrls);
-        return Founders.FindRemedy(status.FounderUrls, [.. peers]) is { } flag
+        return InitialMembers.FindRemedy(status.InitialMemberUrls, [.. peers]) is { } flag
             ? Problem(
-                $"member {member.Name} could found a second cluster if it loses its disk, because its flags name too "
-                    + "few of the members",
+                $"member {member.Name} could bootstrap a second cluster if it loses its disk, because its flags "
+                    + "name too few of the members",
                 $"Restart it with {flag} once the new members vote.",
                 member
             )

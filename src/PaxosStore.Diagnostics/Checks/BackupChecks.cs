@@ -84,7 +84,7 @@ internal static class BackupChecks
                     + Units.Duration(interval.TotalSeconds)
                 : $"member {member.Name} has no backup yet",
             "Its log gives the reason after 'a scheduled backup failed'. Check that --backup-dir is writable and has "
-                + "room. Until then, save one yourself.",
+                + "free space. Until then, save one yourself.",
             member
         );
         return cluster.NeedsQuorum(problem with { Command = "paxosctl snapshot save FILE" });

@@ -51,7 +51,7 @@ internal static class StorageChecks
         if (cluster.Reachable.Any(member => member.Status is { Storage.RefusesData: true }))
         {
             var problem = Problem(
-                "the store refuses new data, because too few members have room for it",
+                "the store refuses new data, because too few members have free space for it",
                 "Free space on their disks, or mend their snapshots. Deletes keep working."
             );
             findings = findings.Prepend(problem with { StopsWrites = true });
@@ -213,7 +213,7 @@ internal static class StorageChecks
             alarm.Kind == AlarmKind.NoSpace
                 ? Problem(
                     NoSpace,
-                    "The quota has room, so a client raised the alarm or one large write did not fit. Disarm it."
+                    "The quota has free space, so a client raised the alarm or one large write did not fit. Disarm it."
                 )
                 : Problem(
                     $"alarm CORRUPT: the state of {named.FirstOrDefault()?.Name ?? "a member"} differs from the others",

@@ -3,7 +3,7 @@ using PaxosStore.Formats.Etcd;
 
 namespace PaxosStore.Formats.Age;
 
-/// <summary>Decrypts any part of a file, so that no disk gets its content in clear. It is thread-safe.</summary>
+/// <summary>Decrypts any part of a file, so that no disk gets its content in plaintext. It is thread-safe.</summary>
 public sealed class AgeReader : IDisposable
 {
     private const string Armor = "-----BEGIN AGE";

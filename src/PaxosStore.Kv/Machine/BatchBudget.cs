@@ -28,7 +28,7 @@ internal sealed class BatchBudget(KvState state)
     private long _endsAtWrittenUnits;
 
     /// <summary>Whether the current caller may start another command.</summary>
-    public bool HasRoom => state.Work - _startedAt < _left && (_isRenewal || WrittenUnits < _endsAtWrittenUnits);
+    public bool HasCapacity => state.Work - _startedAt < _left && (_isRenewal || WrittenUnits < _endsAtWrittenUnits);
 
     /// <summary>The name of the current command's caller.</summary>
     public string Caller => _caller.Name;
@@ -55,7 +55,7 @@ internal sealed class BatchBudget(KvState state)
         _isRenewal = command.IsRenewal();
         _left = Current.GetLeft(_caller);
         _startedAt = state.Work;
-        return HasRoom;
+        return HasCapacity;
     }
 
     /// <summary>Charges the current command. Its excess over the share takes nothing from other callers.</summary>

@@ -82,7 +82,7 @@ public sealed class MemoryAccount
         )
         {
             _checkedAtBytes = _discardedBytes;
-            MakeRoom(requester: null);
+            FreeMemory(requester: null);
         }
     }
 
@@ -112,7 +112,7 @@ public sealed class MemoryAccount
     /// </summary>
     internal bool Admit(MemoryHolder requester) =>
         !OutrunsItsEvictions(requester)
-        && (HeldBytes <= CapacityBytes || MakeRoom(requester))
+        && (HeldBytes <= CapacityBytes || FreeMemory(requester))
         && (requester.Bytes <= CapacityBytes / 32 || HeldBytes + Volatile.Read(ref _closingBytes) <= UsableBytes / 2);
 
     /// <summary>
@@ -133,7 +133,7 @@ public sealed class MemoryAccount
     }
 
     /// <summary>Cancels holders until the others fit. Returns false if the requester is next in line.</summary>
-    private bool MakeRoom(MemoryHolder? requester)
+    private bool FreeMemory(MemoryHolder? requester)
     {
         var cancelled = new List<MemoryHolder>();
         bool fits;

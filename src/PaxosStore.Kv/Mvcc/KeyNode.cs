@@ -33,7 +33,7 @@ internal sealed class KeyNode : KeyEntry
     /// <summary>A node splits when it reaches this number of entries.</summary>
     public const int Capacity = 32;
 
-    // A node with fewer entries merges with a neighbour that has room for them.
+    // A node with fewer entries merges with a neighbour that has capacity for them.
     private const int MinEntries = Capacity / 4;
 
     private readonly long _edit;

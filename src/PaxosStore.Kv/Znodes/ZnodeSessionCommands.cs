@@ -55,7 +55,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
             return new RefusedResult(KvErrorCode.SessionNotFound);
         }
 
-        if (!Resumes && !HasRoomForSession(state))
+        if (!Resumes && !HasCapacityForSession(state))
         {
             return new RefusedResult(KvErrorCode.NoSpace);
         }
@@ -80,7 +80,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
     /// Returns whether the owner may open another session. Evicting a session would release its locks early, so the
     /// table refuses a large owner before it is full.
     /// </summary>
-    private bool HasRoomForSession(KvState state)
+    private bool HasCapacityForSession(KvState state)
     {
         var reader = state.Store.Reader;
         var capacity = state.Quota.MaxSessionBytes / (SessionBytes + Quota.LeaseBytes);

@@ -5,10 +5,10 @@ using Akka.Event;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Network.Tls;
 using PaxosStore.Node.Network.Transport;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Hosting;
 

@@ -26,7 +26,11 @@ internal sealed class MemberContext
         Settings = settings;
         _time = time;
         _start = time.GetTimestamp();
-        _identity = new MemberIdentity(ClusterId: 0, new MemberId(settings.FounderId), MemberIdentity.CreateRandomId());
+        _identity = new MemberIdentity(
+            ClusterId: 0,
+            new MemberId(settings.InitialMemberId),
+            MemberIdentity.CreateRandomId()
+        );
         _configurations = [new EffectiveConfiguration(Slot.Zero.Next, MemberIdentity.FirstConfiguration(settings))];
         Routes = new Routes(this);
         Facts = new Published<MemberFacts>(new MemberFacts(), time);

@@ -29,7 +29,7 @@ internal sealed class Simulation(int seed)
 
     public SimulatedNode[] Alive => [.. _nodes.Where(node => node.IsAlive)];
 
-    /// <summary>Starts a node that joins a contact's cluster, or founds its own.</summary>
+    /// <summary>Starts a node that joins a contact's cluster, or bootstraps its own.</summary>
     public SimulatedNode Start(SimulatedNode? contact, int? host = null)
     {
         var node = new SimulatedNode(host ?? _lastUid + 1, ++_lastUid, Settings)
@@ -54,8 +54,8 @@ internal sealed class Simulation(int seed)
     /// <summary>Starts a cluster, and returns its nodes in random order.</summary>
     public SimulatedNode[] StartCluster(int size)
     {
-        var founder = Start(contact: null);
-        return Shuffle([founder, .. Enumerable.Range(1, size - 1).Select(_ => Start(founder))]);
+        var initialMember = Start(contact: null);
+        return Shuffle([initialMember, .. Enumerable.Range(1, size - 1).Select(_ => Start(initialMember))]);
     }
 
     public SimulatedNode[] Shuffle(SimulatedNode[] nodes) => [.. nodes.OrderBy(_ => Random.Next())];

@@ -12,7 +12,7 @@ public sealed class ConnectionTableTests
     private readonly List<string> _closed = [];
 
     [Fact]
-    public void Anonymous_callers_give_way_down_to_an_eighth_and_then_the_largest_user()
+    public void Anonymous_callers_are_evicted_down_to_an_eighth_and_then_the_largest_user()
     {
         Connect(20, host: 1, user: null);
         Connect(60, host: 2, user: "large");
@@ -23,7 +23,7 @@ public sealed class ConnectionTableTests
     }
 
     [Fact]
-    public void Without_authentication_an_address_gets_its_part_and_displaces_none_of_its_own()
+    public void Without_authentication_an_address_gets_its_part_and_evicts_none_of_its_own()
     {
         Assert.Equal(Capacity, Connect(100, host: 1, user: null, maySignIn: false));
         Assert.Empty(_closed);

@@ -254,7 +254,7 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
-    public void A_founder_that_waits_names_the_missing_host_and_gets_no_advice_to_recover()
+    public void An_initial_member_that_waits_names_the_missing_host_and_gets_no_advice_to_recover()
     {
         Start(3);
         var waiting = new MemberStatus
@@ -293,14 +293,19 @@ public sealed class DiagnosisTests
     [InlineData(4, 2, true)]
     [InlineData(5, 3, false)]
     [InlineData(7, 3, true)]
-    public void Founders_that_are_no_majority_are_a_problem(int voters, int founders, bool isProblem)
+    public void Initial_members_that_are_no_majority_are_a_problem(int voters, int initialMembers, bool isProblem)
     {
         Start(voters + 1);
         var replica = (ulong)voters + 1;
         _members[replica] = _members[replica] with { PeerUrls = ["replica"], IsNonVoting = true, IsReplica = true };
-        Change(1, status => status with { FounderUrls = [.. Enumerable.Range(1, founders).Select(id => $"url{id}")] });
+        Change(1, status =>
+            status with
+            {
+                InitialMemberUrls = [.. Enumerable.Range(1, initialMembers).Select(id => $"url{id}")],
+            }
+        );
 
-        var problems = Problems("founding");
+        var problems = Problems("bootstrap");
 
         Assert.Equal(isProblem ? [1UL] : [], problems.SelectMany(problem => problem.MemberIds));
         Assert.All(problems, problem => Assert.DoesNotMatch("url1|replica", problem.Advice));

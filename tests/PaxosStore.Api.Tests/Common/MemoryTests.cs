@@ -187,7 +187,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_member_of_512_MB_has_room_for_10000_idle_connections()
+    public async Task A_member_of_512_MB_has_capacity_for_10000_idle_connections()
     {
         const int Connections = 100;
         Memory.LimitBytes = 384 * MiB;
@@ -395,7 +395,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Unfinished_requests_without_credentials_do_not_displace_that_of_a_user()
+    public async Task Unfinished_requests_without_credentials_do_not_evict_that_of_a_user()
     {
         await _etcd.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" });
         await _etcd.Auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });

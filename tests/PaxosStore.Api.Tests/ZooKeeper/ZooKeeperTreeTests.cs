@@ -225,7 +225,9 @@ public sealed class ZooKeeperTreeTests : ZooKeeperTest
         );
     }
 
-    /// <summary>Each setACL copies the data into a new record, so a batch has room for only five of these.</summary>
+    /// <summary>
+    /// Each setACL copies the data into a new record, so a batch has capacity for only five of these.
+    /// </summary>
     [Fact]
     public async Task Pipelined_setACL_requests_on_a_large_node_are_split_into_several_commands()
     {

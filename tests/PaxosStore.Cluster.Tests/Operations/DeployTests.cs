@@ -174,7 +174,7 @@ public sealed class DeployTests
         await AssertFailsAfterKillsAsync(runner, "paxosctl deploy --yes", "run 'paxosctl deploy n1 n2'");
         Assert.Empty(await TakeRestartsAsync(runner, N1, N3));
 
-        // n2 returns first. It may start twice, if a run is killed before it has its place.
+        // n2 returns first. It may start twice, if a run is killed before it has joined.
         await RecordRestartsAsync(runner);
         await runner.ShellAsync($"{Killer}\npaxosctl deploy n1 n2 --yes");
         Assert.Matches("^up( down up)+$", await TakeRestartsAsync(runner, Hosts));

@@ -97,10 +97,10 @@ public sealed class DoctorTests : IDisposable
             third.Kill();
             await ExpectAmongAsync(new Problem("quorum", "the cluster has no quorum", "paxosctl offline recover"));
 
-            // Without a quorum, an empty directory gets no place.
+            // Without a quorum, an empty directory cannot join.
             Directory.Delete(cluster.Members[1].DataDirectory, recursive: true);
             cluster.Members[1].Start();
-            await ExpectAmongAsync(new Problem("quorum", "n2 has not started: it waits for a place", "Stop no"));
+            await ExpectAmongAsync(new Problem("quorum", "n2 has not started: it waits to join", "Stop no"));
         });
     }
 
@@ -164,30 +164,30 @@ public sealed class DoctorTests : IDisposable
     }
 
     [SkippableFact]
-    public async Task Growing_from_a_sole_founder_warns_until_its_flags_name_its_peers()
+    public async Task Growing_from_a_sole_initial_member_warns_until_its_flags_name_its_peers()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd has no health report");
         await using var cluster = await TestCluster.StartAsync("growing", size: 1);
         await cluster.RunAsync(async () =>
         {
-            var founder = cluster.Members[0];
+            var initialMember = cluster.Members[0];
             string[] options = ["--skip", "flush", "access", "backup"];
-            _environment["PAXOSCTL_ENDPOINTS"] = founder.ClientUrl;
+            _environment["PAXOSCTL_ENDPOINTS"] = initialMember.ClientUrl;
             await WaitForReportAsync([], allowsOthers: false, options);
 
             var second = await new Membership(cluster).AddAsync();
-            Problem problem = new("founding", "n1 could found a second cluster", $"--join={second.PeerUrl} ");
+            Problem problem = new("bootstrap", "n1 could bootstrap a second cluster", $"--join={second.PeerUrl} ");
             await WaitForReportAsync([problem], allowsOthers: false, options);
 
-            await founder.StopAsync(Timeout);
-            founder.Introduce([second]);
-            founder.Start();
+            await initialMember.StopAsync(Timeout);
+            initialMember.Introduce([second]);
+            initialMember.Start();
             await WaitForReportAsync([], allowsOthers: false, options);
         });
     }
 
     [SkippableFact]
-    public async Task The_first_member_add_warns_of_a_sole_founder()
+    public async Task The_first_member_add_warns_of_a_sole_initial_member()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd has no health report");
         await using var cluster = await TestCluster.StartAsync("adding", size: 1);

@@ -11,7 +11,7 @@ namespace PaxosStore.Cluster.Tests.Storage;
 public sealed class GeneratedIdTests
 {
     [Fact]
-    public Task No_API_repeats_an_ID_after_a_restore_or_a_new_founding() =>
+    public Task No_API_repeats_an_ID_after_a_restore_or_a_new_bootstrap() =>
         AllApisCluster.RunAsync(1, ["--bcrypt-cost=4"], async member =>
         {
             var backup = member.Process.DataDirectory + ".backup";

@@ -101,7 +101,7 @@ public class AuthorTests
     }
 
     [Fact]
-    public void Ever_new_names_stay_within_the_room_of_the_history()
+    public void Ever_new_names_stay_within_the_capacity_of_the_history()
     {
         const long Quota = 1 << 20;
         _machine.Run(new PublishSettingsCommand(1, new PublishedSettings(1, 1, Quota, Retention.Default)));

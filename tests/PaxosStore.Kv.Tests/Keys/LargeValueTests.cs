@@ -44,7 +44,7 @@ public sealed class LargeValueTests
     }
 
     [Fact]
-    public void The_history_gives_way_when_the_memory_is_short()
+    public void The_history_is_compacted_when_the_memory_is_short()
     {
         _machine.Configure(quotaBytes: 100 * MiB, Retention.Default, memoryBytes: 10_000);
 

@@ -8,7 +8,9 @@ using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, str
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>A restored or newly founded store shares no generated ID, lease or session with an earlier one.</summary>
+/// <summary>
+/// A restored or newly bootstrapped store shares no generated ID, lease or session with an earlier one.
+/// </summary>
 public class IncarnationTests
 {
     private const ulong OtherClient = StateMachineHarness.Client + 1;

@@ -145,7 +145,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void History_uses_the_free_quota_and_gives_way_to_live_data_oldest_first()
+    public void History_uses_the_free_quota_and_is_compacted_for_live_data_oldest_first()
     {
         Configure(Retention.Default);
         for (var i = 0; i < 20; i++)
@@ -165,7 +165,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void The_tombstones_at_the_compact_revision_give_way_to_new_data_too()
+    public void The_tombstones_at_the_compact_revision_are_deleted_for_new_data_too()
     {
         Configure(Retention.Default);
         Fill(i => i + Large);

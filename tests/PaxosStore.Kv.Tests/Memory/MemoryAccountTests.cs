@@ -5,7 +5,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Tests;
 
-/// <summary>Tests which holder gives way when the clients of a member need more memory than it has.</summary>
+/// <summary>Tests which holder is evicted when the clients of a member need more memory than it has.</summary>
 public sealed class MemoryAccountTests
 {
     private const long MiB = 1 << 20;
@@ -77,7 +77,7 @@ public sealed class MemoryAccountTests
     }
 
     [Fact]
-    public void Many_small_connections_of_one_user_do_not_displace_a_large_one_of_another()
+    public void Many_small_connections_of_one_user_do_not_evict_a_large_one_of_another()
     {
         using var watches = Open(30 * MiB, "kubernetes");
 

@@ -25,7 +25,7 @@ public sealed class CatchUpScenarios
         await cluster.StopAsync("c");
         await cluster.FillAsync("a", "missed/", 200);
 
-        // After its restart, "b" knows the places of the values only from reading its journal.
+        // After its restart, "b" knows the locations of the values only from reading its journal.
         await cluster.StopAsync("b");
         Start("b");
         await cluster.ReadyAsync("b");
@@ -56,7 +56,7 @@ public sealed class CatchUpScenarios
     /// </summary>
     [Fact]
     [Trait("Suite", "Long")]
-    public async Task Members_found_catch_up_and_heal_with_serialize_messages_on()
+    public async Task Members_bootstrap_catch_up_and_heal_with_serialize_messages_on()
     {
         await using var cluster = new InProcessCluster("snapshot-count = 40");
         foreach (var name in Names)

@@ -53,7 +53,7 @@ public sealed class HealingScenarios
     }
 
     [Fact]
-    public async Task Neither_a_twin_nor_a_copy_displaces_a_running_member()
+    public async Task Neither_a_twin_nor_a_copy_evicts_a_running_member()
     {
         await using var cluster = await InProcessCluster.FormAsync("", Three);
         await cluster.StopAsync("c");
@@ -123,9 +123,9 @@ public sealed class HealingScenarios
         Assert.Equal(("add", new Author(ChangeSource.Member, "pod-1")), (change.Operation, change.Author));
     }
 
-    /// <summary>The founder's flags name no other member, so it must learn of them from their calls.</summary>
+    /// <summary>The initial member's flags name no other member, so it must learn of them from their calls.</summary>
     [Fact]
-    public async Task Members_that_were_promoted_heal_their_sole_founder()
+    public async Task Members_that_were_promoted_heal_their_sole_initial_member()
     {
         await using var cluster = await InProcessCluster.FormAsync("", "a");
         await cluster.PutAsync("a", "k", "v");
@@ -203,7 +203,9 @@ public sealed class HealingScenarios
         await cluster.VotesAsync("c", voters: 3);
     }
 
-    /// <summary>Two members swap their addresses, and the third is no founder, so only the log names it.</summary>
+    /// <summary>
+    /// Two members swap their addresses, and the third is not an initial member, so only the log names it.
+    /// </summary>
     [Fact]
     public async Task Members_that_all_have_new_addresses_meet_again()
     {

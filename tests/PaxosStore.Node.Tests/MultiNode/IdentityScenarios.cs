@@ -7,7 +7,7 @@ namespace PaxosStore.Node.Tests.MultiNode;
 public sealed class IdentityScenarios
 {
     [Fact]
-    public async Task A_cluster_that_is_founded_again_has_another_ID_and_incarnation()
+    public async Task A_cluster_that_is_bootstrapped_again_has_another_ID_and_incarnation()
     {
         await using var cluster = await InProcessCluster.FormAsync("", "a");
         await cluster.PutAsync("a", "k", "v");
@@ -52,15 +52,15 @@ public sealed class IdentityScenarios
         await cluster.StopAsync("a");
         cluster.Wipe("a");
 
-        var founder = cluster.Start("a", ["a"], adjust: InProcessCluster.ListenUntilCalled);
+        var initialMember = cluster.Start("a", ["a"], adjust: InProcessCluster.ListenUntilCalled);
 
         await cluster.LogsAsync("a", "'b' has no leader");
-        Assert.False(founder.Ready.IsCompletedSuccessfully);
+        Assert.False(initialMember.Ready.IsCompletedSuccessfully);
         Assert.False(cluster["b"].Failed.IsCompleted);
     }
 
     [Fact]
-    public async Task A_member_add_in_another_cluster_does_not_stop_a_new_sole_founder()
+    public async Task A_member_add_in_another_cluster_does_not_stop_a_new_sole_initial_member()
     {
         await using var other = await InProcessCluster.FormAsync("", "a");
         await using var single = new InProcessCluster("initial-cluster-token = single");

@@ -41,10 +41,10 @@ internal sealed class InProcessCluster : IAsyncDisposable
 
     /// <summary>Forms a cluster of these members, and waits until all of them serve and vote.</summary>
     public static Task<InProcessCluster> FormAsync(string common, params string[] names) =>
-        new InProcessCluster(common).FoundAsync(names);
+        new InProcessCluster(common).BootstrapAsync(names);
 
     /// <summary>Starts the initial members, and waits until all of them serve and vote.</summary>
-    public async Task<InProcessCluster> FoundAsync(string[] names)
+    public async Task<InProcessCluster> BootstrapAsync(string[] names)
     {
         foreach (var name in names)
         {
@@ -168,11 +168,11 @@ internal sealed class InProcessCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Marks a member's directory as <c>paxosctl offline found</c> does.</summary>
-    public void RequestFounding(string name)
+    /// <summary>Marks a member's directory as <c>paxosctl offline bootstrap</c> does.</summary>
+    public void RequestBootstrap(string name)
     {
         Directory.CreateDirectory(DirectoryOf(name));
-        File.WriteAllText(Path.Combine(DirectoryOf(name), DataFileNames.Found), "{}");
+        File.WriteAllText(Path.Combine(DirectoryOf(name), DataFileNames.Bootstrap), "{}");
     }
 
     public void Wipe(string name) => Directory.Delete(DirectoryOf(name), recursive: true);
@@ -209,7 +209,9 @@ internal sealed class InProcessCluster : IAsyncDisposable
             maxWait
         );
 
-    /// <summary>Keeps a member from founding a cluster before its peers call, however slow the machine is.</summary>
+    /// <summary>
+    /// Keeps a member from bootstrapping a cluster before its peers call, however slow the machine is.
+    /// </summary>
     public static MemberSettings ListenUntilCalled(MemberSettings settings) =>
         settings with
         {

@@ -62,11 +62,11 @@ public sealed class MemberScenarios
     [Fact]
     public async Task A_new_member_of_an_old_cluster_catches_up_from_a_snapshot_while_the_leader_moves()
     {
-        string[] founders = ["a", "b"];
+        string[] initialMembers = ["a", "b"];
         await using var cluster = new InProcessCluster(FrequentSnapshots);
-        OldBackup.RestoreInto(founders.Select(cluster.DirectoryOf));
-        Array.ForEach(founders, name => cluster.Start(name, founders));
-        await Task.WhenAll(founders.Select(cluster.ReadyAsync));
+        OldBackup.RestoreInto(initialMembers.Select(cluster.DirectoryOf));
+        Array.ForEach(initialMembers, name => cluster.Start(name, initialMembers));
+        await Task.WhenAll(initialMembers.Select(cluster.ReadyAsync));
         var count = await cluster.FillUntilTruncatedAsync("a");
         var leader = await cluster.LeaderAsync();
 
@@ -209,14 +209,14 @@ public sealed class MemberScenarios
     }
 
     /// <summary>
-    /// No remaining founding member knows this member. Two founding members with empty data directories could otherwise
+    /// No remaining initial member knows this member. Two initial members with empty data directories could otherwise
     /// form a second cluster.
     /// </summary>
     [Fact]
-    public async Task Newer_members_replace_a_founding_member_that_lost_its_directory()
+    public async Task Newer_members_replace_an_initial_member_that_lost_its_directory()
     {
-        string[] founders = ["a", "b"];
-        await using var cluster = await InProcessCluster.FormAsync("", founders);
+        string[] initialMembers = ["a", "b"];
+        await using var cluster = await InProcessCluster.FormAsync("", initialMembers);
         foreach (var name in (string[])["c", "d"])
         {
             await cluster.JoinAsync(name, "b");
@@ -229,7 +229,7 @@ public sealed class MemberScenarios
         await cluster.StopAsync("a");
         await cluster.StopAsync("b");
         cluster.Wipe("b");
-        cluster.Start("b", founders);
+        cluster.Start("b", initialMembers);
         await cluster.PutAsync("c", "after", "1");
         await cluster.ReadyAsync("b");
         await cluster.EventuallyAsync("b has the write", () => cluster.Local("b", "after") == "1");

@@ -3,10 +3,10 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Tests.Lifecycle.Startup;
 using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Lifecycle.Startup;
+using PaxosStore.Node.Tests.Lifecycle.Startup;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 

@@ -12,7 +12,7 @@ public sealed class SecondHistoryScenarios
     private static readonly string[] Three = ["a", "b", "c"];
 
     [Fact]
-    public async Task A_wiped_founder_stops_when_its_peers_reach_it_late()
+    public async Task A_wiped_initial_member_stops_when_its_peers_reach_it_late()
     {
         await using var cluster = await InProcessCluster.FormAsync("", "a");
         await GrowAndStopAsync(cluster);
@@ -66,9 +66,9 @@ public sealed class SecondHistoryScenarios
     }
 
     [Fact]
-    public async Task An_image_of_the_founder_from_when_it_was_alone_replaces_itself_without_an_alarm()
+    public async Task An_image_of_the_initial_member_from_when_it_was_alone_replaces_itself_without_an_alarm()
     {
-        await using var cluster = await StartFromImageOfFounderAsync(writes: 1);
+        await using var cluster = await StartFromImageOfInitialMemberAsync(writes: 1);
 
         Assert.Contains(
             "older than another member remembers",
@@ -84,15 +84,15 @@ public sealed class SecondHistoryScenarios
     }
 
     [Fact]
-    public async Task An_image_of_the_founder_that_has_outgrown_its_position_stops_for_its_log()
+    public async Task An_image_of_the_initial_member_that_has_outgrown_its_position_stops_for_its_log()
     {
-        await using var cluster = await StartFromImageOfFounderAsync(writes: 600);
+        await using var cluster = await StartFromImageOfInitialMemberAsync(writes: 600);
 
         Assert.Contains("differs from that of the other", await cluster.FailureAsync("a"), StringComparison.Ordinal);
     }
 
     /// <summary>Starts a from an old image, lets it write alone and restart, and then starts its peers.</summary>
-    private static async Task<InProcessCluster> StartFromImageOfFounderAsync(int writes)
+    private static async Task<InProcessCluster> StartFromImageOfInitialMemberAsync(int writes)
     {
         var cluster = await InProcessCluster.FormAsync("", "a");
         await cluster.StopAsync("a");

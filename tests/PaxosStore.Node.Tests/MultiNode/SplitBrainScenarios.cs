@@ -384,7 +384,7 @@ public sealed class SplitBrainScenarios
     /// <summary>Leaves three stopped members with the color "old", and returns a backup.</summary>
     private static async Task<byte[]> LoseAllAsync(InProcessCluster cluster)
     {
-        await cluster.FoundAsync(Three);
+        await cluster.BootstrapAsync(Three);
         await cluster.PutAsync("c", "color", "old");
         await cluster.EqualDigestsAsync();
         var backup = cluster.Backup("c");

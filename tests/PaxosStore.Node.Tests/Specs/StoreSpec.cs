@@ -29,7 +29,7 @@ public abstract class StoreSpec(ITestOutputHelper output, string commonConfig = 
 
     private string[] InitialNames => [.. InitialParticipants.Select(role => role.Name)];
 
-    public Task InitializeAsync() => Cluster.FoundAsync(InitialNames);
+    public Task InitializeAsync() => Cluster.BootstrapAsync(InitialNames);
 
     public async ValueTask DisposeAsync()
     {

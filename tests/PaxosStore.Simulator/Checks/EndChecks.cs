@@ -149,8 +149,8 @@ internal sealed class EndChecks(
     // Liveness checks.
 
     /// <summary>
-    /// Sometimes stops the voters that the guarantees don't need for good, and restarts the others. The founders must
-    /// all have entered, and an old image must be noticed first.
+    /// Sometimes stops the voters that the guarantees don't need for good, and restarts the others. The initial members
+    /// must all have entered, and an old image must be noticed first.
     /// </summary>
     private void KeepOnlyMajorityOfHosts()
     {

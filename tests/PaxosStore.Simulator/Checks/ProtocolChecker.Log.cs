@@ -26,7 +26,7 @@ internal sealed partial class ProtocolChecker
     private int _alpha => Newest.Alpha;
 
     /// <summary>Sets the first configuration. Nothing is chosen yet.</summary>
-    public void OnFounded(Configuration first)
+    public void OnBootstrapped(Configuration first)
     {
         _governing.Clear();
         _governing.Add(new EffectiveConfiguration(_origin.Next, first));

@@ -50,7 +50,7 @@ internal sealed partial class ProtocolChecker
     /// <summary>Returns whether a node has ever been the only member.</summary>
     public bool WasSoleMember(MemberId node) => _governing.Any(g => g.Configuration.MemberIds.SequenceEqual([node]));
 
-    /// <summary>Returns whether a node has been a voter since the cluster was founded.</summary>
+    /// <summary>Returns whether a node has been a voter since the cluster was bootstrapped.</summary>
     public bool WasAlwaysVoter(MemberId node) => _governing.All(g => g.Configuration.IsVoter(node));
 
     /// <summary>Returns whether a node was a member in any configuration up to a version.</summary>

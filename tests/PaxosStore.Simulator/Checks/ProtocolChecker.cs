@@ -21,7 +21,7 @@ internal sealed partial class ProtocolChecker
     private readonly List<SlotFacts> _slots = [];
     private readonly MemberFacts[] _nodes;
 
-    // The slot of the state from which the cluster was founded.
+    // The slot of the state from which the cluster was bootstrapped.
     private readonly Slot _origin;
 
     public ProtocolChecker(Plan plan, Configuration first)
@@ -29,7 +29,7 @@ internal sealed partial class ProtocolChecker
         _clock = new ClockCheck(plan);
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(_ => new MemberFacts())];
         _origin = _watermark = _announcedSlot = new Slot(plan.Extras.Origin);
-        OnFounded(first);
+        OnBootstrapped(first);
     }
 
     /// <summary>Slots chosen so far.</summary>

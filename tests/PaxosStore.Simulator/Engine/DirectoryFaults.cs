@@ -2,8 +2,8 @@ using System.Numerics;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Restore;
 using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Lifecycle.Startup;
 
 namespace PaxosStore.Simulator;
 
@@ -99,7 +99,7 @@ internal sealed class DirectoryFaults(
 
         // A journal that is damaged in its first write has never voted, and simply begins again.
         if (
-            outcome is StartPlan { Joining: not { Founding: null } }
+            outcome is StartPlan { Joining: not { BootstrapDigest: null } }
             && checker[node.Index].DurablePromise > Ballot.None
         )
         {

@@ -67,7 +67,7 @@ internal sealed class Counters
     public long Refused { get; set; }
     public long Snapshots { get; set; }
     public long SnapshotsFailed { get; set; }
-    public long WritesWithoutRoom { get; set; }
+    public long WritesWithoutFreeSpace { get; set; }
     public long Installed { get; set; }
     public long Cuts { get; set; }
     public long JournalReads { get; set; }
@@ -111,7 +111,7 @@ internal sealed class Counters
         Refused = Refused + o.Refused;
         Snapshots = Snapshots + o.Snapshots;
         SnapshotsFailed = SnapshotsFailed + o.SnapshotsFailed;
-        WritesWithoutRoom = WritesWithoutRoom + o.WritesWithoutRoom;
+        WritesWithoutFreeSpace = WritesWithoutFreeSpace + o.WritesWithoutFreeSpace;
         Installed = Installed + o.Installed;
         Cuts = Cuts + o.Cuts;
         JournalReads = JournalReads + o.JournalReads;
@@ -142,7 +142,7 @@ internal sealed class Counters
             )}
             faults: crashes {Crashes:N0} (records lost {RecordsLost:N0}), pauses {Pauses:N0}, partitions {Partitions:N0}, disk {DiskFaults:N0}, clock {ClockFaults:N0}
             snapshots: taken {Snapshots:N0}, installed {Installed:N0}, log cut {Cuts:N0}, journal reads {JournalReads:N0}; storage: damaged {Damaged:N0}, torn {TornWrites:N0}, old images {OldImages:N0} (noticed {Outdated:N0}, voted unnoticed {OldImagesUsed:N0}), wiped {Wiped:N0}, quorums lost {QuorumsLost:N0}
-            sized disks: snapshots failed {SnapshotsFailed:N0}, writes without room {WritesWithoutRoom:N0}
+            sized disks: snapshots failed {SnapshotsFailed:N0}, writes without free space {WritesWithoutFreeSpace:N0}
             files: failed reads {FailedReads:N0}, failed deletes {FailedDeletes:N0}, slow calls {SlowCalls:N0}
             values: back pressure {BackPressure:N0}, repairs {Repairs:N0}
             members: changes {Changes:N0}, joined {Joined:N0}, removed {Removed:N0}

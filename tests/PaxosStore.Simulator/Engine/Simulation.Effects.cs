@@ -326,7 +326,7 @@ internal sealed partial class Simulation
         }
 
         Span<long> delays = stackalloc long[2];
-        var copies = Network.Route(Hosts.PlaceOf(from), Hosts.PlaceOf(to), delays);
+        var copies = Network.Route(Hosts.HostIndexOf(from), Hosts.HostIndexOf(to), delays);
         if (Network.HasBandwidth)
         {
             if (copies > 0 && _nodes[to].Up)

@@ -12,10 +12,10 @@ internal sealed partial class Simulation
     /// <summary>
     /// Starts a member of the first configuration. In an old cluster it has a snapshot, as after a restore.
     /// </summary>
-    public void StartFoundingMember(SimMember node)
+    public void StartInitialMember(SimMember node)
     {
         var origin = new Slot(_plan.Extras.Origin);
-        var start = new LogBase(origin, default, [new EffectiveConfiguration(origin.Next, _founders)]);
+        var start = new LogBase(origin, default, [new EffectiveConfiguration(origin.Next, _initialMembers)]);
         node.Identity = new Identity(node.Id.Value, start);
         if (origin > Slot.Zero)
         {

@@ -1,7 +1,7 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Memory;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Simulator.Files;
 
 namespace PaxosStore.Simulator;
@@ -28,7 +28,7 @@ internal sealed partial class Simulation : IRun
     private readonly SplitMix _localRandom;
     private readonly SplitMix _faultRandom;
     private readonly SplitMix _storageRandom;
-    private readonly Configuration _founders;
+    private readonly Configuration _initialMembers;
 
     private long _now;
     private long _tenures;
@@ -43,7 +43,7 @@ internal sealed partial class Simulation : IRun
         _faultRandom = new SplitMix(Plan.Mix(plan.Seed, 5));
         _storageRandom = new SplitMix(Plan.Mix(plan.Seed, 8));
         Network = new Network(plan, Counters);
-        var founders = Enumerable
+        var initialMembers = Enumerable
             .Range(0, plan.FirstNodes)
             .Select(i =>
                 Operator.CreateMember(
@@ -52,16 +52,16 @@ internal sealed partial class Simulation : IRun
                 )
             )
             .Select((member, i) => HasHosts ? member with { Address = Host.AddressOf(i) } : member);
-        _founders = new Configuration(0, plan.Extras.Alpha, founders);
+        _initialMembers = new Configuration(0, plan.Extras.Alpha, initialMembers);
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimMember(i, plan, defects))];
-        _checker = new ProtocolChecker(plan, _founders) { ChecksDisksWhenDone = !defects.HidesUntilOutage };
+        _checker = new ProtocolChecker(plan, _initialMembers) { ChecksDisksWhenDone = !defects.HidesUntilOutage };
         _guarantees = new Guarantees(_checker, () => _now);
         _loadChecker = plan.Load == Load.None ? null : new LoadChecker(plan);
         Storage = new Storage(this, plan, _checker, _loadChecker, _storageRandom);
         Disks = plan.Disks is null ? null : new SizedDisks(this, plan);
         Files = plan.FileDisks is null ? null : new FileChecks(this, plan, _nodes, _checker);
         _fileFaults = Files is null ? null : new FileFaults(this, plan, Files);
-        Hosts = new Hosts(this, plan, _nodes, _founders, _checker, _guarantees, _storageRandom);
+        Hosts = new Hosts(this, plan, _nodes, _initialMembers, _checker, _guarantees, _storageRandom);
         Directories = new DirectoryFaults(this, _nodes, _checker, _guarantees, _storageRandom);
         End = new EndChecks(this, plan, _nodes, _checker, _guarantees, _faultRandom);
         Workload = plan.Steps is null
@@ -113,7 +113,7 @@ internal sealed partial class Simulation : IRun
         Hosts.Start();
         foreach (var node in _nodes.Take(HasHosts ? 0 : _plan.FirstNodes))
         {
-            StartFoundingMember(node);
+            StartInitialMember(node);
         }
 
         for (var i = 0; i < _plan.Faults.Count; i++)

@@ -224,7 +224,7 @@ internal sealed partial class MemberFiles : IDisposable
         var mayWrite = StoragePolicy.MayWrite(usage, _unwritten.Sum(record => record.Size), roles.IsTruncating);
         if (!mayWrite && Defect != FileDefect.VotesOnFullDisk)
         {
-            _sim.Counters.WritesWithoutRoom += _unwritten.IsEmpty ? 0 : 1;
+            _sim.Counters.WritesWithoutFreeSpace += _unwritten.IsEmpty ? 0 : 1;
             if (roles.TakeReplacedWrites() is > 0 and var through)
             {
                 _sim.Storage.DeleteWrites(_node, through);

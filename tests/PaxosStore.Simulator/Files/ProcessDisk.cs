@@ -182,7 +182,7 @@ internal sealed partial class ProcessDisk(Simulation sim, SimMember node, Member
         file.Write(offset, bytes[..(int)Math.Clamp(bytes.Length - lacking, 0, bytes.Length)]);
         if (lacking > 0)
         {
-            sim.Counters.WritesWithoutRoom++;
+            sim.Counters.WritesWithoutFreeSpace++;
             throw new IOException("no space left");
         }
     }

@@ -201,7 +201,7 @@ internal static class Steps
     }
 
     /// <summary>
-    /// Adds a ZooKeeper step after a step. Shortens both pauses, so that few reads and watches are displaced.
+    /// Adds a ZooKeeper step after a step. Shortens both pauses, so that few reads and watches are evicted.
     /// </summary>
     private static Step[] WithZnodeStep(Step step, int id, SplitMix r) =>
         [

@@ -1,7 +1,7 @@
 using PaxosStore.Consensus;
 using PaxosStore.Node.Lifecycle.Joining;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Simulator;
 
@@ -14,13 +14,13 @@ internal sealed class Hosts(
     Simulation sim,
     Plan plan,
     SimMember[] nodes,
-    Configuration founders,
+    Configuration initialMembers,
     ProtocolChecker checker,
     Guarantees guarantees,
     SplitMix random
 )
 {
-    private const ulong Founding = 1;
+    private const ulong BootstrapDigest = 1;
     private const long MinSilence = 2 * Plan.ElectionTimeout;
 
     private readonly List<Host> _hosts = [];
@@ -29,7 +29,7 @@ internal sealed class Hosts(
 
     // The slot in which each member has published its name.
     private readonly Dictionary<MemberId, long> _publishedAt = [];
-    private readonly HashSet<Host> _wipedBeforeFounding = [];
+    private readonly HashSet<Host> _wipedBeforeBootstrap = [];
     private ulong _clusterId;
     private ulong _lastDirectory = Extras.MaxNodes;
     private ulong _runs;
@@ -44,7 +44,7 @@ internal sealed class Hosts(
     private IEnumerable<SimMember> UnusedNodes =>
         nodes.Where(n => n.Identity is null && !checker.WasMember(n.Id, long.MaxValue));
 
-    public int PlaceOf(int node) => sim.HasHosts && _hostOf.TryGetValue(node, out var host) ? host.Index : node;
+    public int HostIndexOf(int node) => sim.HasHosts && _hostOf.TryGetValue(node, out var host) ? host.Index : node;
 
     private TimeSpan HostClock => TimeSpan.FromMicroseconds(sim.Now);
 
@@ -82,7 +82,7 @@ internal sealed class Hosts(
             {
                 host.Member = nodes[i];
                 _publishedAt[nodes[i].Id] = 0;
-                sim.StartFoundingMember(nodes[i]);
+                sim.StartInitialMember(nodes[i]);
             }
         }
     }
@@ -109,7 +109,7 @@ internal sealed class Hosts(
     }
 
     /// <summary>
-    /// Gives the hosts that are no founders their votes: it adds one in advance, and promotes the other.
+    /// Gives the hosts that are not initial members their votes: it adds one in advance, and promotes the other.
     /// </summary>
     private void Administer(Host host)
     {
@@ -175,15 +175,15 @@ internal sealed class Hosts(
 
     private JoinAttempt CreateAttempt(Host host)
     {
-        var isFounder = host.Index < plan.Voters;
+        var isInitialMember = host.Index < plan.Voters;
 
-        // A sole founder is an installed one, which founds once. SplitBrainModel wipes one with plain flags.
-        var mayFound = isFounder && host.FormerPeers is null && (plan.Voters > 1 || _clusterId == 0);
+        // A sole initial member is an installed one, which bootstraps once. SplitBrainModel wipes one with plain flags.
+        var mayBootstrap = isInitialMember && host.FormerPeers is null && (plan.Voters > 1 || _clusterId == 0);
         var request = new JoinRequest("token", host.Name, host.Address, host.Directory, ++_runs)
         {
-            Founding = mayFound ? Founding : null,
+            BootstrapDigest = mayBootstrap ? BootstrapDigest : null,
             AllowsChange = true,
-            WantsToBeAdded = !isFounder && JoinsByItself(host),
+            WantsToBeAdded = !isInitialMember && JoinsByItself(host),
         };
         var peers = _hosts.Take(plan.Voters).Select(peer => peer.Address).Concat(host.FormerPeers ?? []);
         return new JoinAttempt(request, peers, plan.Options) { ListenTime = 3 * plan.Options.HeartbeatInterval };
@@ -200,14 +200,14 @@ internal sealed class Hosts(
                 }
 
                 break;
-            case JoinStep.Found founding:
-                Found(host, founding);
+            case JoinStep.Bootstrap bootstrap:
+                Bootstrap(host, bootstrap);
                 break;
-            case JoinStep.Enter place when place.Cluster.Id != _clusterId:
+            case JoinStep.Enter enter when enter.Cluster.Id != _clusterId:
                 throw new ViolationException("two clusters", $"{host.Address} enters one that another has replaced");
-            case JoinStep.Enter place:
+            case JoinStep.Enter enter:
                 sim.Counters.Joined++;
-                StartOn(host, sim.Node(place.Member), place.Cluster.Start);
+                StartOn(host, sim.Node(enter.Member), enter.Cluster.Start);
                 break;
             case JoinStep.GiveUp refusal:
                 sim.Trace.Note(sim.Now, -1, $"{host.Address} gives up: {refusal.Reason}");
@@ -217,28 +217,31 @@ internal sealed class Hosts(
     }
 
     /// <summary>
-    /// A second founding is allowed only if every directory that has entered the first cluster is lost.
+    /// A second bootstrap is allowed only if every directory that has entered the first cluster is lost.
     /// </summary>
-    private void Found(Host host, JoinStep.Found founding)
+    private void Bootstrap(Host host, JoinStep.Bootstrap bootstrap)
     {
         if (nodes.Any(n => n.Identity is not null && !n.Retired) || checker.Chosen > 0)
         {
-            throw new ViolationException("two clusters", $"{host.Address} founds one although the first has members");
+            throw new ViolationException(
+                "two clusters",
+                $"{host.Address} bootstraps one although the first has members"
+            );
         }
 
-        // The simulator has no cluster IDs in its messages, so a founder that has run gets a new member ID.
+        // The simulator has no cluster IDs in its messages, so an initial member that has run gets a new member ID.
         var self = nodes[host.Index].Identity is null ? nodes[host.Index] : UnusedNodes.First();
         _hostOf[self.Index] = host;
-        var members = founders.Members.Select(m =>
+        var members = initialMembers.Members.Select(m =>
             m with
             {
                 Id = m.Address == host.Address ? self.Id : m.Id,
-                Directory = founding.Directories[m.Address],
+                Directory = bootstrap.Directories[m.Address],
             }
         );
-        var first = new Configuration(0, founders.Alpha, members);
+        var first = new Configuration(0, initialMembers.Alpha, members);
         _clusterId++;
-        checker.OnFounded(first);
+        checker.OnBootstrapped(first);
         StartOn(host, self, LogBase.Initial(first));
     }
 
@@ -354,7 +357,7 @@ internal sealed class Hosts(
             && sim.Now - host.TroubledAt > MinSilence
         )
         {
-            throw new ViolationException("living member displaced", $"a late request replaces n{living.Index + 1}");
+            throw new ViolationException("living member evicted", $"a late request replaces n{living.Index + 1}");
         }
 
         Request(leader, next);
@@ -382,7 +385,7 @@ internal sealed class Hosts(
                 StopAttempt(host, fault.For);
                 return true;
             case FaultKind.JournalDamage or FaultKind.SnapshotDamage or FaultKind.OldImage:
-                // Founders that have not entered count as lost, so the only one that has must stay intact.
+                // Initial members that have not entered count as lost, so the only one that has must stay intact.
                 return host.Member is null
                     || !HasSpareNode
                     || nodes.Count(n => n is { Identity: not null, Retired: false }) < 2;
@@ -397,7 +400,7 @@ internal sealed class Hosts(
     {
         var isTolerated =
             _clusterId == 0
-                ? 2 * _wipedBeforeFounding.Append(host).Distinct().Count() < plan.Voters
+                ? 2 * _wipedBeforeBootstrap.Append(host).Distinct().Count() < plan.Voters
                 : sim.Directories.MayLose(host.Directory);
         return isTolerated && HasSpareNode;
     }
@@ -410,7 +413,7 @@ internal sealed class Hosts(
             sim.Directories.Retire(node);
         }
 
-        _wipedBeforeFounding.Add(host);
+        _wipedBeforeBootstrap.Add(host);
         ReplaceDirectory(host, downFor, formerPeers: null);
     }
 

@@ -2,9 +2,9 @@ using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Node;
 using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Lifecycle.Startup;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Simulator.Files;
 
 namespace PaxosStore.Simulator;

@@ -32,14 +32,14 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
 
     // The journal.
 
-    /// <summary>Takes the acceptor's next write, which begins when it has room.</summary>
+    /// <summary>Takes the acceptor's next write, which begins when it has free space.</summary>
     public void Submit(SimMember node, ImmutableArray<JournalRecord> records)
     {
         _disks[node.Index].Unwritten = records;
         Write(node);
     }
 
-    /// <summary>Begins the write that waits, if it has room.</summary>
+    /// <summary>Begins the write that waits, if it has free space.</summary>
     public void Write(SimMember node)
     {
         var disk = _disks[node.Index];
@@ -52,11 +52,11 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
 
         node.Roles.MaxBacklogBytes = StoragePolicy.GetMaxBacklog(usage);
         if (
-            Defect != DiskDefect.WritesWithoutRoom
+            Defect != DiskDefect.WritesWithoutFreeSpace
             && !StoragePolicy.MayWrite(usage, GetSize(disk.Unwritten), isTruncating)
         )
         {
-            sim.Counters.WritesWithoutRoom += disk.Unwritten.IsEmpty ? 0 : 1;
+            sim.Counters.WritesWithoutFreeSpace += disk.Unwritten.IsEmpty ? 0 : 1;
             if (node.Roles.TakeReplacedWrites() is > 0 and var through)
             {
                 sim.Storage.DeleteWrites(node, through);
@@ -87,7 +87,7 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
         }
     }
 
-    /// <summary>Returns whether a snapshot begins, and takes its room.</summary>
+    /// <summary>Returns whether a snapshot begins, and takes its space.</summary>
     public bool TryBeginSnapshot(SimMember node, bool isDue)
     {
         var disk = _disks[node.Index];
@@ -117,14 +117,14 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
         return End(node, sim.End.HasBegun || sim.Now < plan.FailsFrom || sim.Now >= plan.FailsFrom + plan.FailsFor);
     }
 
-    /// <summary>Returns whether a snapshot from a peer has room.</summary>
+    /// <summary>Returns whether a snapshot from a peer has free space.</summary>
     public bool TryBeginTransfer(SimMember node)
     {
         FreeSpace(node);
         return node.Writing is null && StoragePolicy.Fits(Measure(node), StateBytes);
     }
 
-    /// <summary>Checks the files of a node that has just taken room for a write or a snapshot.</summary>
+    /// <summary>Checks the files of a node that has just taken space for a write or a snapshot.</summary>
     public void Check(SimMember node)
     {
         var usage = Measure(node);
@@ -193,7 +193,7 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
 
         public long ForeignBytes { get; set; }
 
-        /// <summary>Gets or sets the write that waits for room.</summary>
+        /// <summary>Gets or sets the write that waits for free space.</summary>
         public ImmutableArray<JournalRecord> Unwritten { get; set; } = [];
 
         public StoragePolicy Policy { get; } = new(maxSlots: long.MaxValue);

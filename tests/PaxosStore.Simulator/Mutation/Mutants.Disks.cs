@@ -4,7 +4,7 @@ namespace PaxosStore.Simulator;
 internal enum DiskDefect
 {
     None,
-    WritesWithoutRoom,
+    WritesWithoutFreeSpace,
     JournalHasNoLimit,
     TruncationWaits,
     SnapshotNotRetried,
@@ -16,15 +16,19 @@ internal sealed partial record Mutant
 {
     private static Mutant[] OfDisks =>
         [
-            CreateDiskMutant("writes-without-room", "the journal ignores the free space", DiskDefect.WritesWithoutRoom),
+            CreateDiskMutant(
+                "writes-without-free-space",
+                "the journal ignores the free space",
+                DiskDefect.WritesWithoutFreeSpace
+            ),
             CreateDiskMutant(
                 "journal-has-no-limit",
-                "the journal takes the room of the snapshot that would free it",
+                "the journal takes the space of the snapshot that would free it",
                 DiskDefect.JournalHasNoLimit
             ),
             CreateDiskMutant(
                 "truncation-waits",
-                "a truncation waits for room like any other write",
+                "a truncation waits for free space like any other write",
                 DiskDefect.TruncationWaits
             ),
             CreateDiskMutant(

@@ -6,7 +6,7 @@ namespace PaxosStore.Simulator;
 internal enum OldImageDefect
 {
     None,
-    FoundsAgain,
+    BootstrapsAgain,
     TrustsOwnList,
     CountsOwnVoters,
 }
@@ -17,9 +17,9 @@ internal sealed partial record Mutant
     private static Mutant[] OfOldImages =>
         [
             CreateOldImageMutant(
-                "installed-founds-again",
-                "an installed member founds a cluster from any empty directory",
-                OldImageDefect.FoundsAgain
+                "installed-bootstraps-again",
+                "an installed member bootstraps a cluster from any empty directory",
+                OldImageDefect.BootstrapsAgain
             ),
             CreateOldImageMutant(
                 "trusts-own-list",

@@ -2,10 +2,10 @@ using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
-using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Lifecycle.Joining;
+using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Simulator.OldImages;
@@ -33,12 +33,12 @@ internal sealed class Machine(Site site, int index)
     public string Address { get; } = Host.AddressOf(index);
 
     /// <summary>Gets or sets the members in <c>initial-cluster</c>; empty for this machine alone.</summary>
-    public ImmutableArray<Machine> Founders { get; set; } = [];
+    public ImmutableArray<Machine> InitialMembers { get; set; } = [];
 
     /// <summary>Gets or sets the member in <c>join</c>, or null.</summary>
     public Machine? JoinsAt { get; set; }
 
-    /// <summary>Gets or sets whether <c>auto-found</c> is off.</summary>
+    /// <summary>Gets or sets whether <c>auto-bootstrap</c> is off.</summary>
     public bool IsInstalled { get; set; }
 
     /// <summary>Gets or sets the content of the directory. It is immutable, so a copy is an image.</summary>
@@ -50,8 +50,8 @@ internal sealed class Machine(Site site, int index)
     /// <summary>Gets the member that runs, or null.</summary>
     public RunningMember? Member { get; private set; }
 
-    /// <summary>Gets the number of clusters that this machine has founded.</summary>
-    public int Foundings { get; private set; }
+    /// <summary>Gets the number of clusters that this machine has bootstrapped.</summary>
+    public int BootstrapCount { get; private set; }
 
     /// <summary>Gets or sets the last write that a client of this machine has seen acknowledged.</summary>
     public Acknowledgment? LastWrite { get; set; }
@@ -139,35 +139,41 @@ internal sealed class Machine(Site site, int index)
 
     private StartFlags GetFlags()
     {
-        var founders = Founders.IsEmpty ? [this] : Founders;
-        var members = founders.Select(founder => new Member(GetFounderId(founder), MemberKind.Voter, founder.Address));
-        var owner = new MemberIdentity(ClusterId: 0, GetFounderId(this), site.CreateId());
+        var initialMembers = InitialMembers.IsEmpty ? [this] : InitialMembers;
+        var members = initialMembers.Select(initialMember => new Member(
+            GetInitialMemberId(initialMember),
+            MemberKind.Voter,
+            initialMember.Address
+        ));
+        var owner = new MemberIdentity(ClusterId: 0, GetInitialMemberId(this), site.CreateId());
         var identity = new DirectoryIdentity(owner, Name, LogBase.Initial(new Configuration(0, alpha: 4, members)))
         {
             Token = Token,
         };
         return new StartFlags(Name, identity)
         {
-            Founding = founders.Aggregate(0UL, (mask, founder) => mask | (1UL << founder.Index)),
-            AutoFound = !IsInstalled || site.Defects.OldImage == OldImageDefect.FoundsAgain,
+            BootstrapDigest = initialMembers.Aggregate(0UL, (mask, initialMember) =>
+                mask | (1UL << initialMember.Index)
+            ),
+            AutoBootstrap = !IsInstalled || site.Defects.OldImage == OldImageDefect.BootstrapsAgain,
             Joins = JoinsAt is not null,
             JoinsByUrl = JoinsAt is not null,
-            HasPeers = founders.Length > 1 || JoinsAt is not null,
+            HasPeers = initialMembers.Length > 1 || JoinsAt is not null,
             PeerUrl = Address,
             PeerUrlIsGiven = true,
         };
 
-        static MemberId GetFounderId(Machine founder) => new((ulong)founder.Index + 1);
+        static MemberId GetInitialMemberId(Machine initialMember) => new((ulong)initialMember.Index + 1);
     }
 
     private JoinAttempt CreateAttempt(StartPlan plan, JoiningDirectory joining)
     {
         var request = new JoinRequest(Token, Name, Address, joining.DirectoryId, site.CreateId())
         {
-            Founding = joining.Founding,
+            BootstrapDigest = joining.BootstrapDigest,
             AllowsChange = true,
         };
-        var peers = Founders.Append(JoinsAt).OfType<Machine>().Select(peer => peer.Address);
+        var peers = InitialMembers.Append(JoinsAt).OfType<Machine>().Select(peer => peer.Address);
         return new JoinAttempt(request, peers.Concat(plan.FormerPeers), site.Plan.Options)
         {
             ListenTime = TimeSpan.FromMicroseconds(Second),
@@ -178,10 +184,10 @@ internal sealed class Machine(Site site, int index)
     {
         var (plan, attempt) = _joiner!.Value;
         var step = attempt.Tick(TimeSpan.FromMicroseconds(site.Now));
-        if (step is JoinStep.Found founding)
+        if (step is JoinStep.Bootstrap bootstrap)
         {
-            Foundings++;
-            step = StartDecision.Found(plan, founding, Generation.First(site.CreateId(), unixMs: 0));
+            BootstrapCount++;
+            step = StartDecision.Bootstrap(plan, bootstrap, Generation.First(site.CreateId(), unixMs: 0));
         }
 
         switch (step)
@@ -194,11 +200,11 @@ internal sealed class Machine(Site site, int index)
 
                 After(Plan.Heartbeat, TickJoiner);
                 break;
-            case JoinStep.Enter place:
+            case JoinStep.Enter enter:
                 site.Counters.Joined++;
                 // The seeds in Mutants.txt depend on this draw.
                 site.CreateId();
-                Run(StartDecision.Enter(plan, place));
+                Run(StartDecision.Enter(plan, enter));
                 break;
             case JoinStep.GiveUp refusal:
                 Stop($"gives up: {refusal.Reason}");

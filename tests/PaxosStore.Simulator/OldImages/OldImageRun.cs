@@ -27,64 +27,64 @@ internal sealed class OldImageRun(Plan plan, Defects defects, Trace trace) : IRu
 
     public void Run()
     {
-        if (plan.Story == Story.FounderIsWiped)
+        if (plan.Story == Story.InitialMemberIsWiped)
         {
-            FounderIsWiped();
+            InitialMemberIsWiped();
         }
         else
         {
-            FounderGoesBack();
+            InitialMemberGoesBack();
         }
     }
 
-    private void FounderIsWiped()
+    private void InitialMemberIsWiped()
     {
-        var founder = Machines[0];
-        founder.IsInstalled = true;
-        founder.Disk = new DiskFacts { FoundingRequested = true };
+        var initialMember = Machines[0];
+        initialMember.IsInstalled = true;
+        initialMember.Disk = new DiskFacts { BootstrapRequested = true };
         var others = Machines[1..3];
         Grow(Bootstrap(), others);
-        founder.ReplaceDisk(new DiskFacts());
-        _site.Cut([founder], others);
-        founder.Start();
+        initialMember.ReplaceDisk(new DiskFacts());
+        _site.Cut([initialMember], others);
+        initialMember.Start();
         Pause(6);
         _site.Heal();
-        Check(founder.Foundings == 1, "founded twice", founder.Name);
-        ExpectOnly([.. others, founder], [founder]);
+        Check(initialMember.BootstrapCount == 1, "bootstrapped twice", initialMember.Name);
+        ExpectOnly([.. others, initialMember], [initialMember]);
     }
 
-    private void FounderGoesBack()
+    private void InitialMemberGoesBack()
     {
-        var founder = Bootstrap();
-        var (image, writes) = (founder.Disk, founder.Writes);
+        var initialMember = Bootstrap();
+        var (image, writes) = (initialMember.Disk, initialMember.Writes);
         var others = Machines[1..3];
-        Grow(founder, others);
+        Grow(initialMember, others);
         if (Random.Below(4) == 0)
         {
             // The image then belongs to a member that the cluster has replaced.
-            founder.JoinsAt = others[0];
-            founder.ReplaceDisk(new DiskFacts());
-            founder.Start();
-            AwaitWrites([founder]);
-            Await(() => IsSettled(founder, 3), "the founder is not replaced");
+            initialMember.JoinsAt = others[0];
+            initialMember.ReplaceDisk(new DiskFacts());
+            initialMember.Start();
+            AwaitWrites([initialMember]);
+            Await(() => IsSettled(initialMember, 3), "the initial member is not replaced");
         }
 
         Pause(4);
-        founder.ReplaceDisk(image, writes);
+        initialMember.ReplaceDisk(image, writes);
         Counters.OldImages++;
-        _site.Cut([founder], others);
-        founder.Start();
+        _site.Cut([initialMember], others);
+        initialMember.Start();
         Pause(6);
         if (Random.Below(2) == 0)
         {
             // A journal that has outgrown its stored position and starts again shows only in the checksums.
             _site.Run(MaxWait);
-            founder.Stop();
-            founder.Start();
+            initialMember.Stop();
+            initialMember.Start();
         }
 
         _site.Heal();
-        ExpectOnly(others, [founder]);
+        ExpectOnly(others, [initialMember]);
     }
 
     // The operator.
@@ -93,7 +93,7 @@ internal sealed class OldImageRun(Plan plan, Defects defects, Trace trace) : IRu
     private Machine Bootstrap()
     {
         var first = Machines[0];
-        first.Founders = [first];
+        first.InitialMembers = [first];
         first.Start();
         AwaitWrites([first]);
         Pause(3);
@@ -108,7 +108,7 @@ internal sealed class OldImageRun(Plan plan, Defects defects, Trace trace) : IRu
             var voters = via.Member!.Newest.Voters.Length + 1;
             Add(via, machine);
             machine.ReplaceDisk(new DiskFacts());
-            machine.Founders = [];
+            machine.InitialMembers = [];
             machine.JoinsAt = via;
             machine.Start();
             Await(() => IsSettled(via, voters) && IsSettled(machine, voters), $"{machine.Name} gets no vote");

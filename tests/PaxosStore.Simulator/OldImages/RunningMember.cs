@@ -1,9 +1,9 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Replication.Integrity;
-using PaxosStore.Node.Lifecycle.Joining;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Replication.Integrity;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Simulator.OldImages;
 
@@ -222,7 +222,7 @@ internal sealed class RunningMember
         Perform(_roles.Install(snapshot, Now.Elapsed));
     }
 
-    /// <summary>A member that is outdated or has lost its place starts again to replace itself.</summary>
+    /// <summary>A member that is outdated or has lost its membership starts again to replace itself.</summary>
     private void StopPermanently(StopReason reason)
     {
         var isReplaced = Newest.Members.Any(m => m.Address == _machine.Address && m.Directory is not null);

@@ -69,7 +69,7 @@ internal sealed record Extras
     /// </summary>
     public required bool Corners { get; init; }
 
-    /// <summary>Gets whether the hosts start with empty disks, and must found their cluster first.</summary>
+    /// <summary>Gets whether the hosts start with empty disks, and must bootstrap their cluster first.</summary>
     public bool Fresh { get; init; }
 
     /// <summary>Gets the latency of each node's disk, as a multiple of the plan's.</summary>

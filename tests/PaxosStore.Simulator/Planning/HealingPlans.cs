@@ -21,8 +21,8 @@ internal static class HealingPlans
     public static Plan From(Plan usual)
     {
         var r = new SplitMix(Plan.Mix(usual.Seed, 81));
-        var founders = Plan.Pick(r, 3, 3, 3, 3, 5, 1);
-        var hosts = Math.Max(founders, 3);
+        var initialMembers = Plan.Pick(r, 3, 3, 3, 3, 5, 1);
+        var hosts = Math.Max(initialMembers, 3);
         var end = (25L + r.Below(15)) * ElectionTimeout;
         var faults = DrawWipes(r, hosts, end)
             .Concat(Faults.DrawStorageFaults(r, hosts, end))
@@ -30,7 +30,7 @@ internal static class HealingPlans
         var isFresh = r.Below(3) == 0;
         return usual with
         {
-            Voters = founders,
+            Voters = initialMembers,
             NonVoting = 0,
             Hosts = hosts,
             FaultsEnd = end,
@@ -39,7 +39,7 @@ internal static class HealingPlans
             Extras = RarePlans.CreateQuietExtras(Extras.MaxNodes) with
             {
                 Alpha = Plan.Pick(r, 1, 4, 16),
-                Spares = Extras.MaxNodes - founders,
+                Spares = Extras.MaxNodes - initialMembers,
                 SnapshotEvery = Plan.Pick(r, 0, 5, 20),
                 Fresh = isFresh,
                 Origin = isFresh ? 0 : Extras.DrawOrigin(r),

@@ -9,10 +9,12 @@ internal enum Story
     None,
 
     /// <summary>The installed first member of a grown cluster loses its disk, and its peers reach it late.</summary>
-    FounderIsWiped,
+    InitialMemberIsWiped,
 
-    /// <summary>The disk of the sole founder goes back to when it was alone, and its peers reach it late.</summary>
-    FounderGoesBack,
+    /// <summary>
+    /// The disk of the sole initial member goes back to when it was alone, and its peers reach it late.
+    /// </summary>
+    InitialMemberGoesBack,
 }
 
 /// <summary>Generates runs in which the disk of the first member goes back in time, or is lost.</summary>
@@ -30,7 +32,7 @@ internal static class OldImagePlans
     public static Plan From(Plan usual) =>
         usual with
         {
-            Story = Plan.Mix(usual.Seed, 92) % 4 == 0 ? Story.FounderIsWiped : Story.FounderGoesBack,
+            Story = Plan.Mix(usual.Seed, 92) % 4 == 0 ? Story.InitialMemberIsWiped : Story.InitialMemberGoesBack,
             Faults = [],
             Options = new PaxosOptions
             {

@@ -38,9 +38,9 @@ internal readonly record struct View(int Version, Set Voters, Set Replicas = def
 /// <summary>A data directory.</summary>
 /// <param name="Cluster">The index of its cluster in <see cref="World.Clusters"/>.</param>
 /// <param name="View">Its state.</param>
-/// <param name="IsAutoBootstrapped">Whether its member has bootstrapped because of plain flags.</param>
+/// <param name="IsBootstrappedByFlags">Whether its member has bootstrapped because of plain flags.</param>
 /// <param name="IsFenced">Whether it has the file <c>fenced</c>.</param>
-internal readonly record struct Disk(int Cluster, View View, bool IsAutoBootstrapped = false, bool IsFenced = false);
+internal readonly record struct Disk(int Cluster, View View, bool IsBootstrappedByFlags = false, bool IsFenced = false);
 
 /// <summary>A machine with one address, and its process.</summary>
 internal record struct Host(int Index)

@@ -88,7 +88,7 @@ internal static class Properties
     }
 
     private static bool ListsAsVoter(World world, Host other, Host member) =>
-        member.Disk!.Value.IsAutoBootstrapped
+        member.Disk!.Value.IsBootstrappedByFlags
         && other is { MayServe: true, HasLeader: true }
         && other.View.Voters.Has(member.Index)
         && world.Clusters[other.Cluster].Store != world.Clusters[member.Cluster].Store;

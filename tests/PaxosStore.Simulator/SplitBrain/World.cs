@@ -30,7 +30,7 @@ internal sealed class World
         Clusters = [new Cluster(Name(replaced: null, answers: [], Clock.Right), Store: 0)];
         foreach (var index in Each(FirstView.Members))
         {
-            Hosts[index].Disk = new Disk(Cluster: 0, FirstView, IsAutoBootstrapped: index == 0);
+            Hosts[index].Disk = new Disk(Cluster: 0, FirstView, IsBootstrappedByFlags: index == 0);
             Start(index);
         }
 
@@ -80,10 +80,17 @@ internal sealed class World
         static long Bits(bool high, bool low) => (high ? 2 : 0) | (low ? 1 : 0);
 
         static long Pack(Disk? disk) =>
-            disk is var (cluster, (version, voters, replicas, former), isAutoBootstrapped, isFenced)
+            disk is var (cluster, (version, voters, replicas, former), isBootstrappedByFlags, isFenced)
                 ? (
                     (long[])
-                        [cluster, version, voters.Bits, replicas.Bits, former.Bits, Bits(isAutoBootstrapped, isFenced)]
+                        [
+                            cluster,
+                            version,
+                            voters.Bits,
+                            replicas.Bits,
+                            former.Bits,
+                            Bits(isBootstrappedByFlags, isFenced),
+                        ]
                 ).Aggregate(1L, (packed, part) => (packed << 8) | part)
                 : 0;
     }
@@ -145,7 +152,7 @@ internal sealed class World
 
     public bool BreakDisk(int index) => !Hosts[index].IsDiskBroken && (Hosts[index].IsDiskBroken = true);
 
-    public bool Bootstrap(int index, Clock clock) => Create(index, source: null, clock, isAutoBootstrapped: true);
+    public bool Bootstrap(int index, Clock clock) => Create(index, source: null, clock, isBootstrappedByFlags: true);
 
     // Commands.
 
@@ -156,7 +163,7 @@ internal sealed class World
     public bool Restore(int index, bool replaces) =>
         replaces
             ? Replace(index, new Disk(Cluster: 0, FirstView), Clock.Right, isForced: false, survivorVotes: false)
-            : Create(index, source: null, Clock.Right, isAutoBootstrapped: false);
+            : Create(index, source: null, Clock.Right, isBootstrappedByFlags: false);
 
     /// <summary>The oldest cluster that can do so removes a member, which stops if it hears of that.</summary>
     public bool Remove(int index)
@@ -349,7 +356,7 @@ internal sealed class World
         return new SplitBrainFacts(Clusters[host.Cluster].Generation, Urls[index], Urls[index], Token: "")
         {
             IsVoter = host.View.Voters.Has(index),
-            IsAutoBootstrapped = host.Disk!.Value.IsAutoBootstrapped,
+            IsBootstrappedByFlags = host.Disk!.Value.IsBootstrappedByFlags,
             HasLeader = host.HasLeader,
             IsCold = host.IsCold,
             Peers = [.. Each(host.View.Members.Without(index)).Select(Describe)],
@@ -393,18 +400,18 @@ internal sealed class World
         };
         var isTakeover = HasStandby && index == Standby && source.View.Replicas.Has(Standby);
         Clusters[source.Cluster] = old with { IsTakenOver = old.IsTakenOver || isTakeover };
-        return Create(index, (cluster, listed.Without(index)), clock, isAutoBootstrapped: false);
+        return Create(index, (cluster, listed.Without(index)), clock, isBootstrappedByFlags: false);
 
         bool IsCalled(Host host) => listed.Has(host.Index) && CanCall(index, host.Index);
 
         bool Calls(Host host) => (host.View.Members | host.View.Former).Has(index) && CanCall(host.Index, index);
     }
 
-    private bool Create(int index, (Cluster Cluster, Set Former)? source, Clock clock, bool isAutoBootstrapped)
+    private bool Create(int index, (Cluster Cluster, Set Former)? source, Clock clock, bool isBootstrappedByFlags)
     {
         var cluster = source?.Cluster ?? new Cluster(Name(replaced: null, answers: [], clock), Store: Clusters.Length);
         var view = new View(0, Voters: Set.Of(index), Former: source?.Former ?? default);
-        SetDisk(index, new Disk(Clusters.Length, view, isAutoBootstrapped));
+        SetDisk(index, new Disk(Clusters.Length, view, isBootstrappedByFlags));
         Clusters = [.. Clusters, cluster with { HadWrongClock = clock != Clock.Right }];
         return Start(index);
     }

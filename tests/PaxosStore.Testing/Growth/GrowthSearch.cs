@@ -66,7 +66,7 @@ internal static class GrowthSearch
         }
     }
 
-    /// <summary>A small gain can take the room that a large one needs, and allocations vary a little.</summary>
+    /// <summary>A small gain can take the space that a large one needs, and allocations vary a little.</summary>
     private static long GetMinGain(GrowthGoal goal, string path, long cost) =>
         goal == GrowthGoal.Work || (goal == GrowthGoal.Amplification && GrowthPlan.IsOwn(path))
             ? Math.Abs(cost) / 5

@@ -89,7 +89,7 @@ internal sealed class GrowthStore
         }
     }
 
-    /// <summary>Lets the history give way, and frees it, as a member does in a pause.</summary>
+    /// <summary>Compacts the history, and frees it, as a member does in a pause.</summary>
     public void Settle()
     {
         Acknowledge();

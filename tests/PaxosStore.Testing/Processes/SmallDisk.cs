@@ -50,8 +50,8 @@ internal static class SmallDisk
             FileShare.None,
             bufferSize: 0
         );
-        var room = new DriveInfo(Path.GetDirectoryName(GetFillerPath(member))!).AvailableFreeSpace - LastBytes;
-        for (var block = new byte[1 << 16]; file.Length < room; )
+        var freeBytes = new DriveInfo(Path.GetDirectoryName(GetFillerPath(member))!).AvailableFreeSpace - LastBytes;
+        for (var block = new byte[1 << 16]; file.Length < freeBytes; )
         {
             await file.WriteAsync(block);
         }
@@ -73,8 +73,8 @@ internal static class SmallDisk
     /// <summary>Fills the disk except for some bytes.</summary>
     public static Task FillUpToAsync(MemberProcess member, long freeBytes)
     {
-        var room = new DriveInfo(Path.GetDirectoryName(GetFillerPath(member))!).AvailableFreeSpace - freeBytes;
-        return File.AppendAllBytesAsync(GetFillerPath(member), new byte[room]);
+        var freeBytes = new DriveInfo(Path.GetDirectoryName(GetFillerPath(member))!).AvailableFreeSpace - freeBytes;
+        return File.AppendAllBytesAsync(GetFillerPath(member), new byte[freeBytes]);
     }
 
     /// <summary>Frees the space again.</summary>

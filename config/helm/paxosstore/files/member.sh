@@ -7,7 +7,7 @@ data=$volume/data
 backups=/var/backups/paxosstore
 pod=${CHART_POD:-}
 ordinal=${pod##*-}
-record=$CHART_NAME-founded
+record=$CHART_NAME-bootstrapped
 secret=${PAXOSCTL_PASSWORD_FILE:-}
 applied=$volume/root-password.encrypted
 
@@ -125,8 +125,8 @@ has_quorum() {
 }
 
 # Creates the ConfigMap that says that the release has had its cluster. Helm does not own it, and so never deletes it.
-record_founding() {
-  local object="{apiVersion: v1, kind: ConfigMap, metadata: {name: $record}, data: {founded: 'true'}}"
+record_bootstrap() {
+  local object="{apiVersion: v1, kind: ConfigMap, metadata: {name: $record}, data: {bootstrapped: 'true'}}"
   [[ $(kubernetes api/v1 "configmaps/$record?fieldManager=paxosstore" --request PATCH --data "$object" \
     --header 'Content-Type: application/apply-patch+yaml') == 20[01] ]] ||
     fail "can't create the ConfigMap $record: check the chart's Role, and that pods may reach the API server"
@@ -134,24 +134,25 @@ record_founding() {
 
 has_backup() { compgen -G "$backups/$pod-*.snapshot" >/dev/null || compgen -G "$backups/$pod-*.age" >/dev/null; }
 
-# No cluster is founded without pod 0, so only that pod needs the record. It marks its directory, then creates the
+# No cluster is bootstrapped without pod 0, so only that pod needs the record. It marks its directory, then creates the
 # record, and then starts: after a crash it has either the mark or no record.
-prepare_founding() {
-  local founded=''
+prepare_bootstrap() {
+  local bootstrapped=''
 
   # A backup of this pod proves that there was a cluster, also if the record was lost with its namespace.
   if [ ! -e $data/restore.json ] && ! $CHART_WAIT_FOR_BACKUP && ! has_backup; then
-    [ "$ordinal" != 0 ] || founded=$(read_string api/v1 "configmaps/$record" founded)
+    [ "$ordinal" != 0 ] || bootstrapped=$(read_string api/v1 "configmaps/$record" bootstrapped)
 
     # The command refuses a damaged directory, whose member replaces itself.
-    [ -n "$founded" ] || paxosctl offline found >/dev/null || true
+    [ -n "$bootstrapped" ] || paxosctl offline bootstrap >/dev/null || true
   fi
 
-  if [[ -e $data/restore.json || ($ordinal == 0 && -e $data/found.json) ]]; then
-    record_founding
-  elif [ ! -e $data/found.json ]; then
-    say "this pod has no data, and founds no cluster, because of the ConfigMap $record, its backups or waitForBackup." \
-      "It waits for the other members. If all volumes are lost, see 'Disasters' in docs/operate/containers.md"
+  if [[ -e $data/restore.json || ($ordinal == 0 && -e $data/bootstrap.json) ]]; then
+    record_bootstrap
+  elif [ ! -e $data/bootstrap.json ]; then
+    say "this pod has no data, and bootstraps no cluster, because of the ConfigMap $record, its backups or" \
+      "waitForBackup. It waits for the other members." \
+      "If all volumes are lost, see 'Disasters' in docs/operate/containers.md"
   fi
 }
 
@@ -208,12 +209,12 @@ start() {
 
   if [ -e $data/identity ] || grep -qs '"recoveredFrom":"' $data/restore.json; then
     # The record may have been deleted. A member with data must start without the API server too.
-    record_founding &
+    record_bootstrap &
   else
-    prepare_founding
+    prepare_bootstrap
   fi
 
-  # Founding needs all of these pods to be empty. So new pods can't found a second cluster beside an old pod.
+  # The bootstrap needs all of these pods to be empty. So new pods can't bootstrap a second cluster beside an old pod.
   for ((other = 0; other < CHART_MEMBERS; other++)); do
     peers+=${peers:+,}$CHART_NAME-$other=$(peer_url $other)
   done
@@ -251,7 +252,7 @@ verify() {
   retry 240 is_complete ||
     fail "the release is applied, but the cluster does not have $CHART_MEMBERS voters, or root can't sign in with the" \
       "Secret's password: run 'kubectl get pods', and 'paxosctl doctor' in a pod. If an earlier release of this name" \
-      "had other volumes, see 'Found a new, empty cluster' in docs/operate/containers.md"
+      "had other volumes, see 'Bootstrap a new, empty cluster' in docs/operate/containers.md"
   say "the cluster has $CHART_MEMBERS voters"
 }
 
@@ -277,11 +278,11 @@ restore() {
   [[ ${1:--} != -* ]] || set -- - "$@"
   [[ -n $secret || $* == *--allow-open-access* ]] || set -- "$@" --allow-open-access
 
-  # The volume has room for the download, and the pod's /tmp may not.
+  # The volume has free space for the download, and the pod's /tmp may not.
   TMPDIR=$volume offline restore --data-dir $volume/restore.part "$@" >/dev/null
   rm -rf $volume/restore.request
   mv $volume/restore.part $volume/restore.request
-  say "$pod founds a cluster from the backup at its next start. To cancel, delete $volume/restore.request"
+  say "$pod bootstraps a cluster from the backup at its next start. To cancel, delete $volume/restore.request"
 }
 
 case ${1:-} in

@@ -1,7 +1,7 @@
 {{- $name := include "paxosstore.fullname" . }}
 {{- /* A server-side apply names its object, so the pods can create no other ConfigMap. */}}
 {{- $rule := "{ apiGroups: [''], resources: [configmaps], resourceNames: [%s], verbs: [%s] }" }}
-{{- $rules := list (printf $rule $name "get") (printf $rule (print $name "-founded") "get, create, patch") }}
+{{- $rules := list (printf $rule $name "get") (printf $rule (print $name "-bootstrapped") "get, create, patch") }}
 {{- $annotations := .Values.serviceAccountAnnotations | default dict }}
 {{- include "paxosstore.account" (dict "root" . "name" $name "rules" $rules "annotations" $annotations) }}
 ---

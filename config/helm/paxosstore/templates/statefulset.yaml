@@ -79,7 +79,7 @@ spec:
           args:
             - --name=$(CHART_POD)
             - --data-dir=/var/lib/paxosstore/data
-            - --auto-found=false
+            - --auto-bootstrap=false
             - --quota-backend-bytes={{ mul $quota 1048576 }}
             - --listen-client-urls={{ $client }}://0.0.0.0:2379
             - --advertise-client-urls=$(PAXOSCTL_ENDPOINTS)

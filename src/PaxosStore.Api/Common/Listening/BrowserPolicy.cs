@@ -50,7 +50,7 @@ public static class BrowserPolicy
         || IPAddress.TryParse(request.Host.Host, out _)
         || hosts.Append("localhost").Contains(request.Host.Host, StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>Compares origin and host. An https origin may arrive in cleartext from a proxy that ends TLS.</summary>
+    /// <summary>Compares origin and host. An https origin may arrive in plaintext from a proxy that ends TLS.</summary>
     internal static bool IsSameOrigin(HttpRequest request)
     {
         var origin = request.Headers.Origin.ToString();

@@ -38,7 +38,7 @@ internal sealed class ConnectionLimit(RefusalLog log, IServiceProvider services)
     private bool TryAdmit(ConnectionContext connection)
     {
         var maySignIn = !Store.HasState || Store.View.Auth.Enabled;
-        if (_table.TryAdd(connection.RemoteEndPoint, Displace, maySignIn) is not { } place)
+        if (_table.TryAdd(connection.RemoteEndPoint, Evict, maySignIn) is not { } place)
         {
             log.ConnectionLimitReached(MaxConnections);
             return false;
@@ -48,9 +48,9 @@ internal sealed class ConnectionLimit(RefusalLog log, IServiceProvider services)
         connection.ConnectionClosed.Register(place.Dispose);
         return true;
 
-        void Displace()
+        void Evict()
         {
-            log.ConnectionDisplaced(connection.RemoteEndPoint, MaxConnections);
+            log.ConnectionEvicted(connection.RemoteEndPoint, MaxConnections);
             connection.Abort(new ConnectionAbortedException("Another client needs the place of this connection."));
         }
     }

@@ -23,23 +23,23 @@ internal sealed class ConnectionTable(int capacity)
     public Place? TryAdd(EndPoint? remote, Action close, bool maySignIn = false)
     {
         var place = new Place(this, close) { Caller = (false, $"{(DualStack.Unmap(remote) as IPEndPoint)?.Address}") };
-        Place? displaced = null;
+        Place? evicted = null;
         lock (_gate)
         {
-            if (_count >= capacity && (displaced = FindDisplaced(place, maySignIn)) is null)
+            if (_count >= capacity && (evicted = FindEvicted(place, maySignIn)) is null)
             {
                 return null;
             }
 
-            displaced?.Leave();
+            evicted?.Leave();
             place.Enter();
         }
 
-        displaced?.Close();
+        evicted?.Close();
         return place;
     }
 
-    private Place? FindDisplaced(Place added, bool maySignIn)
+    private Place? FindEvicted(Place added, bool maySignIn)
     {
         var takesFromAnonymous = Fairness.ExceedsAnonymousPart(_anonymousCount, capacity);
         var (caller, places) = _byCaller.MaxBy(other => (takesFromAnonymous && !other.Key.IsUser, other.Value.Count));

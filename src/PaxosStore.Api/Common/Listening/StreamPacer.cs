@@ -41,7 +41,7 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
 
     public PipeWriter Output { get; } = new StreamEndWriter(inner.Output, account.Streams);
 
-    /// <summary>Serves an HTTP/2 connection whose input is in cleartext.</summary>
+    /// <summary>Serves an HTTP/2 connection whose input is in plaintext.</summary>
     public static async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         var transport = connection.Transport;

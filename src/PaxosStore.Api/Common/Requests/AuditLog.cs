@@ -249,8 +249,8 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
 
         // Reserve the last quarter of the queue for the actions of administrators. Any client can cause the other
         // lines, and a flood of them would otherwise keep those actions out of the log.
-        var hasRoom = usesReserve || Queue.Count < MaxQueuedLines / 4 * 3;
-        if (!hasRoom || !_queue.Writer.TryWrite(Format(kind, time.GetUtcNow(), client, writeFields)))
+        var hasCapacity = usesReserve || Queue.Count < MaxQueuedLines / 4 * 3;
+        if (!hasCapacity || !_queue.Writer.TryWrite(Format(kind, time.GetUtcNow(), client, writeFields)))
         {
             CountLost(1);
         }

@@ -33,7 +33,7 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
         Flag("etcd_server_is_learner", "Whether this member is a non-voting member.", status => status.IsNonVoting);
         Flag(
             "paxosstore_lacks_vote",
-            "Whether this member waits for a place in the cluster, or for its promotion to be done.",
+            "Whether this member waits to join the cluster, or for its promotion to be done.",
             status => status.LacksVote
         );
         Flag("paxosstore_disk_full", "Whether a full disk stops writes, or those that add data.", status =>

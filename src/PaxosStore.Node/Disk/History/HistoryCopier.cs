@@ -1,7 +1,7 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Disk.History;
 

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Disk.History;
 

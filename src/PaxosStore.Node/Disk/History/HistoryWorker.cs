@@ -363,8 +363,8 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
 
         // Copy from peers only if whole files fit on the disk, or Erase would delete each copy again. Don't copy during
         // a CORRUPT alarm either, because the peer's history may be the wrong one.
-        var hasRoom = StoragePolicy.GetHistoryExcess(_space.Usage) + (2 * _files.FileBytes) < 0;
-        var mayCopy = hasRoom && _host.HasCaughtUp && !view.HasAlarm(AlarmKind.Corrupt);
+        var hasFreeSpace = StoragePolicy.GetHistoryExcess(_space.Usage) + (2 * _files.FileBytes) < 0;
+        var mayCopy = hasFreeSpace && _host.HasCaughtUp && !view.HasAlarm(AlarmKind.Corrupt);
         var gaps = FindGaps(view);
         var peers = _host.GetPeers();
         if (_copier.Tick(view.Cluster.HistoryId, mayCopy ? gaps : [], peers, _host.Elapsed) is { } request)
@@ -373,12 +373,12 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
 
         RecordSize();
-        Shortfall = DescribeShortfall(view, hasRoom);
+        Shortfall = DescribeShortfall(view, hasFreeSpace);
         IsCopying = _copier.IsCopying;
         ExpectsOlderRuns = mayCopy ? IsCopying : _host.MaxBytes > 0 && peers.Count > 0;
     }
 
-    private string? DescribeShortfall(KvView view, bool hasRoom)
+    private string? DescribeShortfall(KvView view, bool hasFreeSpace)
     {
         var id = view.Cluster.HistoryId;
         var expiredAt = view.LogTime - _host.Retention;
@@ -386,7 +386,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
             _lost is var (lost, isForDisk)
             && lost.HistoryId == id
             && lost.LogTime > expiredAt
-            && !(isForDisk && hasRoom)
+            && !(isForDisk && hasFreeSpace)
         )
         {
             var limit = isForDisk ? "the free disk space" : "--history-max-bytes";
@@ -467,9 +467,9 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
                 _files.Erase(IsCurrent, expiredAt, _files.Bytes - excess, run =>
                 {
                     RecordLoss(run, isForDisk: true);
-                    if (_logThrottle.ShouldLog(nameof(LogGaveWay)))
+                    if (_logThrottle.ShouldLog(nameof(LogDeletedEarly)))
                     {
-                        LogGaveWay(_log, run.Revisions.Through);
+                        LogDeletedEarly(_log, run.Revisions.Through);
                     }
                 });
             }
@@ -540,7 +540,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         LogLevel.Warning,
         "the disk is short of space, so the member has erased its history files through revision={Revision}"
     )]
-    private static partial void LogGaveWay(ILogger log, long revision);
+    private static partial void LogDeletedEarly(ILogger log, long revision);
 
     [LoggerMessage(
         271,

@@ -82,8 +82,8 @@ internal sealed class SegmentReader
         }
 
         var (length, number, salt) = Header(Position);
-        var room = ((_file.Length - Position) / BlockBytes * BlockBytes) - SegmentFormat.HeaderBytes;
-        if (salt != Format.Salt || number != expected || length < SegmentFormat.EndLength || length > room)
+        var maxLength = ((_file.Length - Position) / BlockBytes * BlockBytes) - SegmentFormat.HeaderBytes;
+        if (salt != Format.Salt || number != expected || length < SegmentFormat.EndLength || length > maxLength)
         {
             return null;
         }

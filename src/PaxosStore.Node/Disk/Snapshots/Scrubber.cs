@@ -1,9 +1,9 @@
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Disk.Snapshots;
 

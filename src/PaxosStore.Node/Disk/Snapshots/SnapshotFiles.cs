@@ -433,7 +433,7 @@ internal sealed class SnapshotWriter : IDisposable
     /// <summary>
     /// Ends the content, and frees the preallocated space that the table for this many values does not need.
     /// </summary>
-    public void ReleaseRoom(int values) =>
+    public void ReleaseSpace(int values) =>
         _file.SetLength(Math.Min(_file.Length, Bytes + ((long)values * LocationTable.EntryBytes)));
 
     /// <summary>

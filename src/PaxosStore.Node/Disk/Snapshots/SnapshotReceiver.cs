@@ -59,7 +59,7 @@ internal sealed class SnapshotReceiver(SnapshotPiece first, ValueFiles files, Fu
         if (_reader.IsComplete)
         {
             _state = _reader.Complete();
-            _writer!.ReleaseRoom(_reader.Detached!.Count);
+            _writer!.ReleaseSpace(_reader.Detached!.Count);
             _appender = files.CreateAppender(_state.View.Cluster.ErasedAtSlot);
             _values = new IncomingValues(files, _appender, _reader.Detached);
         }

@@ -4,8 +4,8 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Disk.Snapshots;
 

@@ -48,7 +48,7 @@ internal sealed record DirectoryIdentity(MemberIdentity Owner, string Name, LogB
     public long JoinedAt { get; init; }
 
     /// <summary>Whether the member bootstrapped an empty cluster because of its options alone.</summary>
-    public bool IsAutoBootstrapped { get; init; }
+    public bool IsBootstrappedByFlags { get; init; }
 
     /// <summary>
     /// The journals in the database whose directories this one has replaced: the last write of each, by persistence ID.
@@ -64,8 +64,8 @@ internal sealed record DirectoryIdentity(MemberIdentity Owner, string Name, LogB
 /// file before its first vote, so the ID can't return without the journal.
 /// </summary>
 /// <param name="DirectoryId">The ID under which the directory asks to join.</param>
-/// <param name="Founding">
+/// <param name="BootstrapDigest">
 /// The cluster that the directory may bootstrap with that ID; see <see cref="StartFlags"/>.
 /// </param>
 /// <param name="IsOutdated">Whether a peer has shown that the journal beside the file went back in time.</param>
-internal sealed record JoiningDirectory(ulong DirectoryId, ulong? Founding = null, bool IsOutdated = false);
+internal sealed record JoiningDirectory(ulong DirectoryId, ulong? BootstrapDigest = null, bool IsOutdated = false);

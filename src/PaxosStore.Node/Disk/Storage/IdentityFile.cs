@@ -37,7 +37,7 @@ internal static class IdentityFile
             directory={identity.Owner.DirectoryId:x}
             storage={identity.Storage}
             address={identity.Owner.AddressId:x}
-            auto-bootstrapped={identity.IsAutoBootstrapped}
+            bootstrapped-by-flags={identity.IsBootstrappedByFlags}
             last-write={identity.Extent.LastWrite}
             deleted-through={identity.Extent.DeletedThrough}
             segment={identity.Extent.Segment}
@@ -63,7 +63,7 @@ internal static class IdentityFile
     /// <summary>Returns the text for a directory that waits to join a cluster.</summary>
     public static string Encode(JoiningDirectory joining) =>
         WithChecksum(
-            $"format={Format}\ndirectory={joining.DirectoryId:x}\nfounding={joining.Founding:x}\n"
+            $"format={Format}\ndirectory={joining.DirectoryId:x}\nbootstrap-digest={joining.BootstrapDigest:x}\n"
                 + $"outdated={joining.IsOutdated}\n"
         );
 
@@ -76,7 +76,7 @@ internal static class IdentityFile
     public static JoiningDirectory? DecodeJoining(string text) =>
         Decode(text, fields => new JoiningDirectory(
             ParseId(fields["directory"]),
-            fields["founding"].Length == 0 ? null : ParseId(fields["founding"]),
+            fields["bootstrap-digest"].Length == 0 ? null : ParseId(fields["bootstrap-digest"]),
             bool.Parse(fields["outdated"])
         ));
 
@@ -131,7 +131,7 @@ internal static class IdentityFile
             InitialCluster = new SortedDictionary<string, Uri>(peers, StringComparer.Ordinal),
             Generation = new Generation(Id("store"), Number("generation"), owner.ClusterId),
             JoinedAt = Number("joined-at"),
-            IsAutoBootstrapped = bool.Parse(fields["auto-bootstrapped"]),
+            IsBootstrappedByFlags = bool.Parse(fields["bootstrapped-by-flags"]),
             FormerJournals = Pairs(fields.GetValueOrDefault("former-journals", ""), ',')
                 .ToImmutableDictionary(pair => pair.Key, pair => long.Parse(pair.Value, CultureInfo.InvariantCulture)),
         };

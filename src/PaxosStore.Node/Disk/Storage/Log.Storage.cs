@@ -18,8 +18,8 @@ internal static partial class Log
     [LoggerMessage(
         162,
         LogLevel.Warning,
-        "this member has no room for new data, which the cluster refuses unless a majority has room: free disk space, "
-            + "delete data, or mend its snapshots; free={FreeBytes} journal={JournalBytes}"
+        "this member has no free space for new data, which the cluster refuses unless a majority has some: "
+            + "free disk space, delete data, or mend its snapshots; free={FreeBytes} journal={JournalBytes}"
     )]
     public static partial void DiskRefusesData(this ILogger log, long freeBytes, long journalBytes);
 

@@ -4,8 +4,8 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Disk.Values;
 

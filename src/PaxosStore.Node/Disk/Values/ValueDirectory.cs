@@ -7,8 +7,8 @@ namespace PaxosStore.Node.Disk.Values;
 /// so that the limit of open files does not limit the size of the store.
 /// </summary>
 /// <param name="path">The directory.</param>
-/// <param name="hasRoom">Returns whether the disk may take so many bytes; null if it always may.</param>
-internal sealed class ValueDirectory(string path, Func<long, bool>? hasRoom = null) : IValueDisk
+/// <param name="hasFreeSpace">Returns whether the disk may take so many bytes; null if it always may.</param>
+internal sealed class ValueDirectory(string path, Func<long, bool>? hasFreeSpace = null) : IValueDisk
 {
     private const FileShare Shared = FileShare.ReadWrite | FileShare.Delete;
 
@@ -43,7 +43,7 @@ internal sealed class ValueDirectory(string path, Func<long, bool>? hasRoom = nu
 
     private OpenFile Open(string name, FileMode mode, FileAccess access)
     {
-        var file = new OpenFile(this, Path.Combine(path, name), hasRoom);
+        var file = new OpenFile(this, Path.Combine(path, name), hasFreeSpace);
         file.Acquire(mode, access).DangerousRelease();
         return file;
     }
@@ -89,7 +89,7 @@ internal sealed class ValueDirectory(string path, Func<long, bool>? hasRoom = nu
     }
 
     /// <summary>It maps no file, because that would turn an error of the disk into a crash.</summary>
-    private sealed class OpenFile(ValueDirectory directory, string path, Func<long, bool>? hasRoom) : IOpenFile
+    private sealed class OpenFile(ValueDirectory directory, string path, Func<long, bool>? hasFreeSpace) : IOpenFile
     {
         private readonly Lock _gate = new();
 
@@ -159,7 +159,7 @@ internal sealed class ValueDirectory(string path, Func<long, bool>? hasRoom = nu
 
         public void Write(long offset, ReadOnlySpan<byte> bytes)
         {
-            if (hasRoom?.Invoke(bytes.Length) == false)
+            if (hasFreeSpace?.Invoke(bytes.Length) == false)
             {
                 throw new IOException("the disk is full");
             }

@@ -16,7 +16,7 @@ internal sealed record SplitBrainFacts(Generation Generation, string Name, strin
     public bool IsVoter { get; init; }
 
     /// <summary>Whether it bootstrapped an empty cluster because of its options alone, without a command.</summary>
-    public bool IsAutoBootstrapped { get; init; }
+    public bool IsBootstrappedByFlags { get; init; }
 
     /// <summary>Whether it knows a leader now.</summary>
     public bool HasLeader { get; init; }

@@ -3,11 +3,11 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Network.Tls;
 using PaxosStore.Node.Network.Transport;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Fencing;
 
@@ -246,7 +246,7 @@ internal sealed class SplitBrainGuard(
             // A member that bootstrapped automatically and has no other voters is fenced if another cluster with a
             // leader lists it as a voter. Before Start, the member list comes from the options, so a member whose
             // cluster has grown since would look alone, and could be fenced by mistake.
-            IsAutoBootstrapped = identity.IsAutoBootstrapped && _members is not null,
+            IsBootstrappedByFlags = identity.IsBootstrappedByFlags && _members is not null,
             HasLeader = facts.Leader != 0,
             IsCold = !facts.HasHadLeader && !_isOverridden,
             Peers = [.. members.Members.Where(member => member.Id != context.Self).Select(Describe)],

@@ -105,7 +105,7 @@ internal class SplitBrainRules
 
     /// <summary>Returns why a greeting fences the member that has heard it, as caller or as callee; or null.</summary>
     public Fence? Judge(SplitBrainFacts member, Greeting heard) =>
-        member.Fence ?? FindLaterGeneration(member, heard) ?? FindOwnPlace(member, heard);
+        member.Fence ?? FindLaterGeneration(member, heard) ?? FindOwnMemberEntry(member, heard);
 
     /// <summary>Rule 3: returns the former member that a greeting shows to be fenced for good, or null.</summary>
     public virtual FormerMember? FindFenced(SplitBrainFacts member, Greeting heard) =>
@@ -154,7 +154,7 @@ internal class SplitBrainRules
     /// member that has other voters stops only for an older store. One that is alone stops whatever the clocks say,
     /// because a host that has lost its disk may have lost its time too.
     /// </remarks>
-    protected virtual Fence? FindOwnPlace(SplitBrainFacts member, Greeting heard)
+    protected virtual Fence? FindOwnMemberEntry(SplitBrainFacts member, Greeting heard)
     {
         var isListed =
             heard is { HasLeader: true, Fence: null }
@@ -162,7 +162,7 @@ internal class SplitBrainRules
             && heard.Callee == new ListedVoter(member.Name, member.Token);
         var isAlone = !member.Peers.Any(peer => peer.Kind == MemberKind.Voter);
         var isYounger = member.Generation.Number >= heard.Generation.Number;
-        return member.IsAutoBootstrapped && isListed && (isAlone || isYounger)
+        return member.IsBootstrappedByFlags && isListed && (isAlone || isYounger)
             ? new Fence(heard.Generation, heard.PeerUrl)
             : null;
     }

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using Akka.Actor;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Joining;
 
@@ -13,7 +13,7 @@ internal abstract record JoinStep : INoSerializationVerificationNeeded
     public sealed record Ask(JoinRequest Request, ImmutableArray<string> Peers) : JoinStep;
 
     /// <summary>The joiner bootstraps a cluster of these directories, which are listed by peer URL.</summary>
-    public sealed record Found(ImmutableDictionary<string, ulong> Directories) : JoinStep;
+    public sealed record Bootstrap(ImmutableDictionary<string, ulong> Directories) : JoinStep;
 
     /// <summary>The joiner starts as the member that names its directory.</summary>
     public sealed record Enter(ClusterOutline Cluster, MemberId Member) : JoinStep;
@@ -60,7 +60,7 @@ internal sealed class JoinAttempt
 
     // Only for the member that leads a bootstrap: the directory IDs of the other initial members, and the round in
     // which it asks them to confirm that list. Any change of the list begins a new round.
-    private ImmutableDictionary<string, ulong>? _founders;
+    private ImmutableDictionary<string, ulong>? _initialMembers;
     private int _round;
     private TimeSpan _roundStartedAt;
 
@@ -104,11 +104,11 @@ internal sealed class JoinAttempt
     /// Gets whether the joiner may bootstrap a cluster. Answers of any age count, so a peer that has reported a cluster
     /// prevents a second one even after that peer has failed.
     /// </summary>
-    private bool MayFound => _request.Founding is not null && Answers.All(a => a.Cluster is null);
+    private bool MayBootstrap => _request.BootstrapDigest is not null && Answers.All(a => a.Cluster is null);
 
-    private bool IsSoleFounder => _request.Founding is not null && _configured.IsEmpty;
+    private bool IsSoleInitialMember => _request.BootstrapDigest is not null && _configured.IsEmpty;
 
-    private bool IsFirstFounder => _configured.All(peer => string.CompareOrdinal(_request.PeerUrl, peer) < 0);
+    private bool IsFirstInitialMember => _configured.All(peer => string.CompareOrdinal(_request.PeerUrl, peer) < 0);
 
     /// <summary>
     /// Adds a peer to ask, such as one that has called. A member that bootstrapped alone and then lost its disk has no
@@ -125,16 +125,16 @@ internal sealed class JoinAttempt
     /// <summary>Answers another joiner.</summary>
     public JoinAnswer Answer(JoinRequest other, TimeSpan now)
     {
-        var foundsToo = MayFound && other.Founding == _request.Founding;
-        if (foundsToo && other.FoundingRound > 0 && _confirmedRound != (other.Run, other.FoundingRound))
+        var bootstrapsToo = MayBootstrap && other.BootstrapDigest == _request.BootstrapDigest;
+        if (bootstrapsToo && other.BootstrapRound > 0 && _confirmedRound != (other.Run, other.BootstrapRound))
         {
-            _confirmedRound = (other.Run, other.FoundingRound);
+            _confirmedRound = (other.Run, other.BootstrapRound);
             _confirmedAt = now;
         }
 
         return new JoinAnswer(other.Run, other.SentAt, _request.PeerUrl, JoinVerdict.Empty, Explain(other))
         {
-            FounderDirectory = foundsToo ? _request.Directory : null,
+            InitialMemberDirectory = bootstrapsToo ? _request.Directory : null,
         };
     }
 
@@ -181,12 +181,12 @@ internal sealed class JoinAttempt
             return new JoinStep.Enter(cluster, JoinPolicy.FindNamed(cluster.Newest, _request)!.Id);
         }
 
-        if (MayFound && IsFirstFounder)
+        if (MayBootstrap && IsFirstInitialMember)
         {
-            return Found(now);
+            return Bootstrap(now);
         }
 
-        return Restores ? Ask(now) : RequestPlace(now);
+        return Restores ? Ask(now) : RequestMembership(now);
     }
 
     /// <summary>Tells the operator what the joiner waits for.</summary>
@@ -218,21 +218,21 @@ internal sealed class JoinAttempt
             answer.Verdict != JoinVerdict.NotMember
             && members.Members.Any(member =>
                 _configured.Contains(member.Address)
-                || (member.Address == _request.PeerUrl && (member.Directory is not null || IsSoleFounder))
+                || (member.Address == _request.PeerUrl && (member.Directory is not null || IsSoleInitialMember))
             )
         );
 
     private string Explain(JoinRequest other)
     {
-        if (!MayFound)
+        if (!MayBootstrap)
         {
-            return $"'{_request.Name}' waits for a place in a running cluster, and founds none";
+            return $"'{_request.Name}' waits to join a running cluster, and bootstraps none";
         }
 
-        return other.Founding is null || other.Founding == _request.Founding
+        return other.BootstrapDigest is null || other.BootstrapDigest == _request.BootstrapDigest
             ? $"'{_request.Name}' has an empty directory too"
-            : $"'{_request.Name}' has an empty directory too, but does not found the same cluster (founders need the "
-                + "same --initial-cluster, --initial-cluster-token and backup)";
+            : $"'{_request.Name}' has an empty directory too, but does not bootstrap the same cluster "
+                + "(initial members need the same --initial-cluster, --initial-cluster-token and backup)";
     }
 
     /// <summary>
@@ -243,18 +243,18 @@ internal sealed class JoinAttempt
     /// then lost its disk. A peer answers that it is empty, and then enters that earlier cluster while this member
     /// still waits for the others. Bootstrapping from the outdated answer would create a second cluster.
     /// </remarks>
-    private JoinStep Found(TimeSpan now)
+    private JoinStep Bootstrap(TimeSpan now)
     {
         var answers = _configured.Select(peer => _answers[peer]).OfType<JoinAnswer>().ToList();
-        if (answers.Count(a => a.FounderDirectory is not null) < _configured.Count)
+        if (answers.Count(a => a.InitialMemberDirectory is not null) < _configured.Count)
         {
-            _founders = null;
+            _initialMembers = null;
             return Ask(now);
         }
 
-        if (_founders is null || answers.Exists(a => a.FounderDirectory != _founders[a.PeerUrl]))
+        if (_initialMembers is null || answers.Exists(a => a.InitialMemberDirectory != _initialMembers[a.PeerUrl]))
         {
-            _founders = answers.ToImmutableDictionary(a => a.PeerUrl, a => a.FounderDirectory!.Value);
+            _initialMembers = answers.ToImmutableDictionary(a => a.PeerUrl, a => a.InitialMemberDirectory!.Value);
             _round++;
             _roundStartedAt = now;
         }
@@ -262,11 +262,11 @@ internal sealed class JoinAttempt
         var isConfirmed = answers.TrueForAll(a => a.SentAt >= _roundStartedAt && IsRecent(a, now));
         var hasListened = Restores || (now - _startedAt >= ListenTime && !_answers.ContainsValue(null));
         return isConfirmed && hasListened
-            ? new JoinStep.Found(_founders.Add(_request.PeerUrl, _request.Directory))
+            ? new JoinStep.Bootstrap(_initialMembers.Add(_request.PeerUrl, _request.Directory))
             : Ask(now);
     }
 
-    private JoinStep RequestPlace(TimeSpan now)
+    private JoinStep RequestMembership(TimeSpan now)
     {
         var answers = GetCurrentAnswers(now);
         if (answers.Find(a => a.Verdict is JoinVerdict.NotMember or JoinVerdict.Refused) is { } refusal)
@@ -319,8 +319,8 @@ internal sealed class JoinAttempt
             .MaxBy(cluster =>
                 (
                     cluster.Any(a => _configured.Contains(a.PeerUrl)),
-                    cluster.Any(a => FindPlace(a)?.Directory is not null),
-                    cluster.Any(a => FindPlace(a) is not null),
+                    cluster.Any(a => FindMemberEntry(a)?.Directory is not null),
+                    cluster.Any(a => FindMemberEntry(a) is not null),
                     cluster.Any(a => a.Verdict != JoinVerdict.Undecided),
                     cluster.Key
                 )
@@ -330,7 +330,7 @@ internal sealed class JoinAttempt
             ?.ToList()
         ?? [];
 
-    private Member? FindPlace(JoinAnswer answer) =>
+    private Member? FindMemberEntry(JoinAnswer answer) =>
         answer.Cluster!.Newest.Members.FirstOrDefault(member => member.Address == _request.PeerUrl);
 
     private bool IsRecent(JoinAnswer answer, TimeSpan now) =>
@@ -351,6 +351,6 @@ internal sealed class JoinAttempt
     private JoinStep.Ask Ask(TimeSpan now)
     {
         _askedAllAt = now;
-        return new JoinStep.Ask(_request with { SentAt = now, FoundingRound = _round }, [.. _answers.Keys]);
+        return new JoinStep.Ask(_request with { SentAt = now, BootstrapRound = _round }, [.. _answers.Keys]);
     }
 }

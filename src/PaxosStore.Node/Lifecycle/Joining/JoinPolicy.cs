@@ -2,8 +2,8 @@ using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Joining;
 
@@ -103,10 +103,10 @@ internal sealed record JoinPolicy
 
     private (JoinVerdict Verdict, string Reason) Judge(JoinRequest request)
     {
-        var place = FindAt(request.PeerUrl);
+        var entry = FindAt(request.PeerUrl);
         if (FindNamed(Newest, request) is not null)
         {
-            return (JoinVerdict.Named, "the cluster has a place for this member");
+            return (JoinVerdict.Named, "the cluster has an entry for this member");
         }
 
         // If this cluster lists the address but no process has ever joined there, the entry may be a mistyped "member
@@ -114,12 +114,12 @@ internal sealed record JoinPolicy
         if (request.Token != Token)
         {
             return (
-                place?.Directory is null ? JoinVerdict.NotMember : JoinVerdict.Refused,
+                entry?.Directory is null ? JoinVerdict.NotMember : JoinVerdict.Refused,
                 "the cluster has a different --initial-cluster-token: use the same token as the other members"
             );
         }
 
-        if (place is null && Newest.Members.FirstOrDefault(m => GetName(m) == request.Name) is { } namesake)
+        if (entry is null && Newest.Members.FirstOrDefault(m => GetName(m) == request.Name) is { } namesake)
         {
             return (
                 JoinVerdict.Refused,
@@ -142,11 +142,11 @@ internal sealed record JoinPolicy
             return (JoinVerdict.Undecided, "a membership change is in progress");
         }
 
-        return place switch
+        return entry switch
         {
             null => JudgeAddition(request),
-            { Directory: null } => (JoinVerdict.Agreed, $"the ID {place.Id} is reserved for this member"),
-            _ => JudgeReplacement(request, place),
+            { Directory: null } => (JoinVerdict.Agreed, $"the ID {entry.Id} is reserved for this member"),
+            _ => JudgeReplacement(request, entry),
         };
     }
 

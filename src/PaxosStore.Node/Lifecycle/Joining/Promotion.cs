@@ -55,7 +55,7 @@ internal static class Promotion
         }
 
         var chargesHistory = before.Retention.IsAutomatic && !after.Retention.IsAutomatic;
-        if (chargesHistory && !view.Used.Select(WithRoom).IsWithin(after.Limit))
+        if (chargesHistory && !view.Used.Select(WithHeadroom).IsWithin(after.Limit))
         {
             return new(
                 KvErrorCode.MemberDoesNotFit,
@@ -68,7 +68,7 @@ internal static class Promotion
         // busy store's history fills the current limits, and identical machines compute slightly different ones, so
         // requiring all of it would refuse a machine that is as large as the voters.
         var mostHistory = view.Used.Select(static bytes => bytes - (bytes / 8));
-        var required = Footprint.Max(view.Charged.Select(WithRoom), mostHistory);
+        var required = Footprint.Max(view.Charged.Select(WithHeadroom), mostHistory);
         if (after.Limit.Bytes < Math.Min(former.Limit.Bytes, required.Bytes))
         {
             return new(
@@ -107,5 +107,5 @@ internal static class Promotion
     private static bool IsShorter(Retention one, Retention other) =>
         one.IsAutomatic && (!other.IsAutomatic || one.Age < other.Age);
 
-    private static long WithRoom(long bytes) => bytes + Math.Max(bytes / 4, MinFreeBytes);
+    private static long WithHeadroom(long bytes) => bytes + Math.Max(bytes / 4, MinFreeBytes);
 }

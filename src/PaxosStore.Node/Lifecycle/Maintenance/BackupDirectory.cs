@@ -19,7 +19,7 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
     private const string Partial = ".part";
     private const string Encrypted = ".age";
-    private const long JournalRoomBytes = 64 << 20;
+    private const long JournalReserveBytes = 64 << 20;
 
     // A large flush would delay the journal's flushes if both share a disk.
     private const long FlushBytes = 4 << 20;
@@ -40,7 +40,7 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
     {
         Durable.CreateDirectory(path);
         DeletePartialFiles();
-        RequireRoom(backup.Length);
+        RequireFreeSpace(backup.Length);
         var stamp = time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture);
         var name = $"{_prefix}{stamp}-r{revision}{_suffix}";
         var encryption = Recipients.Count > 0 ? new AgeWriter(Recipients) : null;
@@ -118,10 +118,10 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
         Durable.Flush(file);
     }
 
-    /// <summary>Leaves room for a snapshot and the journal, because the data directory may share the disk.</summary>
-    private void RequireRoom(long backupBytes)
+    /// <summary>Leaves space for a snapshot and the journal, because the data directory may share the disk.</summary>
+    private void RequireFreeSpace(long backupBytes)
     {
-        var needed = (2 * backupBytes) + JournalRoomBytes;
+        var needed = (2 * backupBytes) + JournalReserveBytes;
         var available = availableBytes();
         if (available < needed)
         {

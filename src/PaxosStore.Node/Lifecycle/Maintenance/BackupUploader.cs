@@ -132,7 +132,7 @@ internal sealed partial class BackupUploader(
             return remaining < settings.RetryDelay ? remaining : settings.RetryDelay;
         }
 
-        // Retries must not displace the local backups, which are the only ones while uploads fail.
+        // Retries must not evict the local backups, which are the only ones while uploads fail.
         var maxAge = context.Facts.Value.UploadError is null ? settings.Interval / 2 : 2 * settings.Interval;
         var taken = await scheduler.GetAsync(
             known =>

@@ -7,9 +7,9 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Disk.Storage;
 
 namespace PaxosStore.Node.Lifecycle.Maintenance;
 
@@ -69,7 +69,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
         {
             var view = context.View;
             LogChanges(view);
-            CheckFounders();
+            CheckInitialMembers();
             LogObstacle(view);
             try
             {
@@ -95,15 +95,15 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
         }
     }
 
-    private void CheckFounders()
+    private void CheckInitialMembers()
     {
         var peers = context
             .Newest.Members.Where(member => member.Id != context.Self && !member.IsReplica)
             .Select(member => member.Address);
-        var remedy = Founders.FindRemedy(context.Settings.FounderUrls, [.. peers]);
+        var remedy = InitialMembers.FindRemedy(context.Settings.InitialMemberUrls, [.. peers]);
         if (remedy is not null && remedy != _loggedRemedy)
         {
-            LogFewFounders(log, remedy);
+            LogFewInitialMembers(log, remedy);
         }
 
         _loggedRemedy = remedy;
@@ -152,7 +152,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
         {
             _quotaBytes = quotaBytes;
             _memoryBytes = memoryBytes;
-            LogMoreDataThanRoom(log, stored.Bytes, _quotaBytes, _memoryBytes);
+            LogMoreDataThanCapacity(log, stored.Bytes, _quotaBytes, _memoryBytes);
         }
     }
 
@@ -337,7 +337,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
     [LoggerMessage(
         118,
         LogLevel.Information,
-        "the history gave way to newer data before its retention ended: compacted to revision={Revision} "
+        "the history was deleted for newer data before its retention ended: compacted to revision={Revision} "
             + "data={DataBytes} quota={QuotaBytes} memory={MemoryBytes}; undo now depends on the history files. To "
             + "let watches reach further back, raise --quota-backend-bytes or the memory limit on all members"
     )]
@@ -352,7 +352,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
     [LoggerMessage(
         115,
         LogLevel.Warning,
-        "the disk has room for only {MaxBytes} bytes of data with snapshots and log; using quota={QuotaBytes}. "
+        "the disk has space for only {MaxBytes} bytes of data with snapshots and log; using quota={QuotaBytes}. "
             + "To store more, use a disk six times the size of the quota"
     )]
     private static partial void LogSmallDisk(ILogger log, long maxBytes, long quotaBytes);
@@ -371,7 +371,12 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
         "the store already holds {StoredBytes} bytes, more than this member's memory or disk is sure to hold; using "
             + "quota={QuotaBytes} memory={MemoryBytes}. Give the member more of both, or delete data"
     )]
-    private static partial void LogMoreDataThanRoom(ILogger log, long storedBytes, long quotaBytes, long memoryBytes);
+    private static partial void LogMoreDataThanCapacity(
+        ILogger log,
+        long storedBytes,
+        long quotaBytes,
+        long memoryBytes
+    );
 
     [LoggerMessage(113, LogLevel.Information, "alarm NOSPACE ended: the store accepts new data")]
     private static partial void LogNoLongerFull(ILogger log);
@@ -382,8 +387,8 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
     [LoggerMessage(
         123,
         LogLevel.Warning,
-        "this member could found a second cluster if it loses its disk, because its flags name too few of the "
+        "this member could bootstrap a second cluster if it loses its disk, because its flags name too few of the "
             + "members: restart it with {Flag} once the new members vote"
     )]
-    private static partial void LogFewFounders(ILogger log, string flag);
+    private static partial void LogFewInitialMembers(ILogger log, string flag);
 }

@@ -5,8 +5,8 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Maintenance;
 

@@ -1,7 +1,7 @@
 using Akka.Actor;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Reporting;
 

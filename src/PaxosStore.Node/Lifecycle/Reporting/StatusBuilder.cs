@@ -1,10 +1,10 @@
 using System.Collections.Immutable;
-using PaxosStore.Node.Replication.Facade;
 using PaxosStore.Node.Disk.History;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Network.Tls;
 using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Network.Tls;
+using PaxosStore.Node.Replication.Facade;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Reporting;
 
@@ -39,7 +39,7 @@ internal sealed class StatusBuilder(
     private Sample? _sample;
 
     /// <summary>Gets the remedy for an empty directory that must not bootstrap a cluster, or null.</summary>
-    public string? FoundingAdvice { get; init; }
+    public string? BootstrapAdvice { get; init; }
 
     /// <summary>Gets the users that <see cref="AskAbout"/> has named in the last seconds.</summary>
     public IReadOnlyList<string> AskedUsers =>
@@ -76,7 +76,7 @@ internal sealed class StatusBuilder(
         // Read the facts before the IDs. Startup sets the final IDs before HasStarted, so in this order a status never
         // shows a started member with provisional IDs.
         var facts = context.Facts.Value;
-        var reasons = string.Join("; ", ((string?[])[facts.JoinProgress, FoundingAdvice]).OfType<string>());
+        var reasons = string.Join("; ", ((string?[])[facts.JoinProgress, BootstrapAdvice]).OfType<string>());
         return new MemberStatus
         {
             ClusterId = context.ClusterId,
@@ -87,8 +87,8 @@ internal sealed class StatusBuilder(
             WaitReason =
                 facts.HasStarted ? null
                 : context.ClusterId != 0 ? "it reads its journal"
-                : reasons.Length == 0 ? "it waits for a place in a cluster"
-                : $"it waits for a place in a cluster ({reasons})",
+                : reasons.Length == 0 ? "it waits to join a cluster"
+                : $"it waits to join a cluster ({reasons})",
         };
     }
 
@@ -111,7 +111,7 @@ internal sealed class StatusBuilder(
             RequestsAuthOff = facts.RequestsAuthOff,
             Links = [.. facts.Peers.Select(peer => peer.Value.GetLink(peer.Key.Value, now))],
             Options = context.Settings.PublicOptions,
-            FounderUrls = context.Settings.FounderUrls,
+            InitialMemberUrls = context.Settings.InitialMemberUrls,
             Certificates = tls?.DescribeCertificates() ?? [],
             PeerTls = tls?.GetStatus(),
             Storage = DescribeStorage(facts, sample),

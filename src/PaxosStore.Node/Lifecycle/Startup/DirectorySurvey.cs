@@ -7,10 +7,10 @@ using PaxosStore.Formats;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Hosting;
 
 namespace PaxosStore.Node.Lifecycle.Startup;
 
@@ -36,7 +36,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             NestedStore = FindNestedStore(directory.Path),
             HasSnapshotFiles = files.PathsExcept([]).Count > 0,
             FenceReason = directory.ReadFence(),
-            FoundingRequested = directory.Has(DataFileNames.Found),
+            BootstrapRequested = directory.Has(DataFileNames.Bootstrap),
         };
         directory.Values.Open();
         var snapshots = SnapshotSurvey.None;
@@ -51,7 +51,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
             // The snapshot and the journal are read at the same time.
             reading = "a snapshot";
-            var member = facts.Identity ?? flags.Founder;
+            var member = facts.Identity ?? flags.InitialMember;
             var manifests = facts.Identity is null ? [] : files.List();
             var journal = OwnThread.RunAsync(() => ReadJournal(settings, member), CancellationToken.None);
             try
@@ -163,7 +163,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         try
         {
             var all = await settings.Sql!.OpenTable(system.Settings.Config).ListAsync().ConfigureAwait(false);
-            ulong?[] addresses = [owner.AddressId, settings.FounderId];
+            ulong?[] addresses = [owner.AddressId, settings.InitialMemberId];
             var rows = all.Where(row => addresses.Contains(row.Owner?.AddressId)).ToArray();
             if (owner.ClusterId == 0 && rows is [var newest, ..])
             {

@@ -73,6 +73,6 @@ internal sealed record DiskFacts
     /// <summary>Why another cluster has fenced the member, or null.</summary>
     public string? FenceReason { get; init; }
 
-    /// <summary>Whether <c>paxosctl offline found</c> asks for a new, empty cluster.</summary>
-    public bool FoundingRequested { get; init; }
+    /// <summary>Whether <c>paxosctl offline bootstrap</c> asks for a new, empty cluster.</summary>
+    public bool BootstrapRequested { get; init; }
 }

@@ -6,15 +6,15 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Lifecycle.Fencing;
 using PaxosStore.Node.Disk.History;
-using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Lifecycle.Fencing;
+using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Startup;
 
@@ -51,10 +51,10 @@ internal sealed record StartupState(Roles Roles, KvStateMachine? State, Snapshot
 internal sealed class MemberStart
 {
     private const string EmptyDirectory =
-        "the data directory is empty and --auto-found is off, so this member waits for a running cluster. If its "
+        "the data directory is empty and --auto-bootstrap is off, so this member waits for a running cluster. If its "
         + "cluster runs, check the network, and name a running member in --join unless --initial-cluster does. If the "
         + "cluster is lost, restore a backup (paxosctl offline restore --replace). Only for a new, empty cluster, run "
-        + "'paxosctl init' and 'paxosctl deploy', or stop each founder and run 'paxosctl offline found'";
+        + "'paxosctl init' and 'paxosctl deploy', or stop each initial member and run 'paxosctl offline bootstrap'";
 
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
 
@@ -93,7 +93,7 @@ internal sealed class MemberStart
             log.LastWriteUnreadable();
         }
 
-        if (plan.LacksFoundingRequest)
+        if (plan.LacksBootstrapRequest)
         {
             WaitReason = EmptyDirectory;
             log.Joining(WaitReason);
@@ -168,7 +168,7 @@ internal sealed class MemberStart
         var run = MemberIdentity.CreateRandomId();
         var request = new JoinRequest(Settings.ClusterToken, Settings.Name, plan.PeerUrl, joining.DirectoryId, run)
         {
-            Founding = joining.Founding,
+            BootstrapDigest = joining.BootstrapDigest,
             AllowsChange = Settings.AutoJoin,
             WantsToBeAdded = Settings.JoinUrls.Count > 0,
         };
@@ -227,7 +227,7 @@ internal sealed class MemberStart
         // A recovery or a restore must not replace a cluster that still works. Ask its members as late as possible,
         // just before the identity file commits the new cluster. Saving a large backup takes long, and the old cluster
         // could return meanwhile.
-        if (joined is JoinStep.Found)
+        if (joined is JoinStep.Bootstrap)
         {
             var generation = await CreateGenerationAsync(plan, guard, context).ConfigureAwait(false);
             plan = plan with { Identity = plan.Identity with { Generation = generation } };
@@ -235,7 +235,7 @@ internal sealed class MemberStart
 
         cancellation.ThrowIfCancellationRequested();
         _directory.WriteIdentity(plan.Identity);
-        LogEntry(plan, snapshots, hasEntered: joined is JoinStep.Found or JoinStep.Enter);
+        LogEntry(plan, snapshots, hasEntered: joined is JoinStep.Bootstrap or JoinStep.Enter);
         SetAsideUnused(plan, survey.Facts, snapshots);
         FormerJournals.SetAside(plan, rows, _directory, _log);
         DeleteMarkerFiles();
@@ -259,12 +259,12 @@ internal sealed class MemberStart
     /// <summary>Adds the identity that a new member has got by bootstrapping or joining a cluster.</summary>
     private static StartPlan CompletePlan(StartPlan plan, JoinStep? joined, DiskFacts facts)
     {
-        if (joined is JoinStep.Found founding)
+        if (joined is JoinStep.Bootstrap bootstrap)
         {
             // The member that leads a bootstrap draws the cluster's ID; the others get it from the cluster that they
             // join. The generation is only a placeholder until CreateGenerationAsync.
             var placeholder = Generation.First(MemberIdentity.CreateRandomId(), unixMs: 0);
-            plan = StartDecision.Enter(plan, StartDecision.Found(plan, founding, placeholder));
+            plan = StartDecision.Enter(plan, StartDecision.Bootstrap(plan, bootstrap, placeholder));
         }
         else if (joined is JoinStep.Enter entry)
         {
@@ -295,7 +295,7 @@ internal sealed class MemberStart
             DataFileNames.Restore,
             DataFileNames.Backup,
             DataFileNames.WithoutStandby,
-            DataFileNames.Found,
+            DataFileNames.Bootstrap,
             DataFileNames.Joining
         );
 
@@ -375,11 +375,11 @@ internal sealed class MemberStart
     {
         var owner = new MemberIdentity(
             ClusterId: 0,
-            new MemberId(settings.FounderId),
+            new MemberId(settings.InitialMemberId),
             MemberIdentity.CreateRandomId(),
-            AddressId: settings.FounderId
+            AddressId: settings.InitialMemberId
         );
-        var founder = new DirectoryIdentity(
+        var initialMember = new DirectoryIdentity(
             owner,
             settings.Name,
             LogBase.Initial(MemberIdentity.FirstConfiguration(settings))
@@ -389,10 +389,10 @@ internal sealed class MemberStart
             Token = settings.ClusterToken,
             InitialCluster = settings.InitialCluster,
         };
-        return new StartFlags(Path.TrimEndingDirectorySeparator(settings.DataDirectory), founder)
+        return new StartFlags(Path.TrimEndingDirectorySeparator(settings.DataDirectory), initialMember)
         {
-            Founding = settings.Founding,
-            AutoFound = settings.AutoFound,
+            BootstrapDigest = settings.BootstrapDigest,
+            AutoBootstrap = settings.AutoBootstrap,
             JoinsByUrl = settings.JoinUrls.Any(url => url != settings.AdvertisePeerUrl),
             Joins = settings.ClusterState == ClusterState.Existing || settings.JoinUrls.Count > 0,
             IsMarkedExisting = settings.ClusterState == ClusterState.Existing,
@@ -410,10 +410,12 @@ internal sealed class MemberStart
         var peerUrl = new Uri(plan.PeerUrl);
         var flagsOmitPeers = settings.InitialCluster.Count == 1 && identity.InitialCluster.Count > 1;
         var listensAtPeerUrl = settings.ListenPeerUrlIsDefault && peerUrl != settings.AdvertisePeerUrl;
-        var wouldFound = flags.AutoFound && !flags.Joins;
+        var wouldBootstrap = flags.AutoBootstrap && !flags.Joins;
         var overridden = settings with
         {
-            FounderUrls = wouldFound ? [.. settings.InitialCluster.Values.Select(MemberSettings.FormatUrl)] : [],
+            InitialMemberUrls = wouldBootstrap
+                ? [.. settings.InitialCluster.Values.Select(MemberSettings.FormatUrl)]
+                : [],
             ClusterToken = identity.Token,
             InitialCluster =
                 flagsOmitPeers && !settings.MembersMoved ? identity.InitialCluster : settings.InitialCluster,

@@ -21,10 +21,11 @@ internal static class Refusals
                 + "--initial-cluster-state. To join, empty the directory"
         );
 
-    public static StartRefusal FoundWhileJoining(StartFlags flags) =>
+    public static StartRefusal BootstrapWhileJoining(StartFlags flags) =>
         new(
-            $"'paxosctl offline found' has marked {flags.Directory}, but the flags make this member join a running "
-                + "cluster. To found one, remove --join and --initial-cluster-state. To join, delete found.json there"
+            $"'paxosctl offline bootstrap' has marked {flags.Directory}, but the flags make this member join a running "
+                + "cluster. To bootstrap one, remove --join and --initial-cluster-state. To join, "
+                + "delete bootstrap.json there"
         );
 
     public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>
@@ -66,8 +67,9 @@ internal static class Refusals
     public static StartRefusal OtherMember(StartFlags flags, DirectoryIdentity identity, string address) =>
         new(
             $"{flags.Directory} belongs to member {identity.Owner.Self} ('{identity.Name}') at {address}, but "
-                + $"this one is '{flags.Founder.Name}' at {flags.PeerUrl}: start it with that --name and peer URL, "
-                + "or with another --data-dir. If the member has moved, keep its name and add --members-moved"
+                + $"this one is '{flags.InitialMember.Name}' at {flags.PeerUrl}: start it with that --name and "
+                + "peer URL, or with another --data-dir. If the member has moved, keep its name and add "
+                + "--members-moved"
         );
 
     public static StartRefusal IdentityLost(StartFlags flags) =>

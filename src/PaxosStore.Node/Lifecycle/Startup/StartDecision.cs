@@ -3,9 +3,9 @@ using System.Security.Cryptography;
 using System.Text;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Node.Lifecycle.Startup;
@@ -51,7 +51,7 @@ internal static class StartDecision
             return WithoutIdentity(disk, flags);
         }
 
-        if (identity.Storage != flags.Founder.Storage)
+        if (identity.Storage != flags.InitialMember.Storage)
         {
             return Refusals.OtherStorage(flags, identity);
         }
@@ -106,10 +106,15 @@ internal static class StartDecision
     /// <summary>
     /// Builds the first configuration of a new cluster, and returns how the bootstrapping member enters it.
     /// </summary>
-    public static JoinStep.Enter Found(StartPlan plan, JoinStep.Found founding, Generation generation)
+    public static JoinStep.Enter Bootstrap(StartPlan plan, JoinStep.Bootstrap bootstrap, Generation generation)
     {
         var listed = plan.Identity.Start.Configurations[^1].Configuration;
-        var members = listed.Members.Select(member => member with { Directory = founding.Directories[member.Address] });
+        var members = listed.Members.Select(member =>
+            member with
+            {
+                Directory = bootstrap.Directories[member.Address],
+            }
+        );
         var first = new EffectiveConfiguration(
             (plan.Backup?.Slot ?? Slot.Zero).Next,
             new Configuration(listed.Version, listed.Alpha, members)
@@ -121,14 +126,14 @@ internal static class StartDecision
     /// <summary>
     /// Completes the plan with the IDs and the configuration that the member has got from its cluster.
     /// </summary>
-    public static StartPlan Enter(StartPlan plan, JoinStep.Enter place)
+    public static StartPlan Enter(StartPlan plan, JoinStep.Enter enter)
     {
-        var start = place.Cluster.Start;
+        var start = enter.Cluster.Start;
         return plan with
         {
             Identity = plan.Identity with
             {
-                Owner = plan.Identity.Owner with { ClusterId = place.Cluster.Id, Self = place.Member },
+                Owner = plan.Identity.Owner with { ClusterId = enter.Cluster.Id, Self = enter.Member },
                 Start = plan.Backup is { } backup
                     ? start with
                     {
@@ -136,17 +141,17 @@ internal static class StartDecision
                         Clock = new LogClock(backup.LogTime),
                     }
                     : start,
-                Generation = place.Cluster.Generation,
-                IsAutoBootstrapped = plan.MayAutoBootstrap && place.Member == plan.Identity.Owner.Self,
-                JoinedAt = place.Cluster.Newest.Version,
+                Generation = enter.Cluster.Generation,
+                IsBootstrappedByFlags = plan.MayBootstrapByFlags && enter.Member == plan.Identity.Owner.Self,
+                JoinedAt = enter.Cluster.Newest.Version,
             },
         };
     }
 
     private static StartOutcome WithoutIdentity(DiskFacts disk, StartFlags flags)
     {
-        var founder = flags.Founder;
-        var log = new LogOutline(founder.Start, disk.Journal.Summary, disk.Snapshot);
+        var initialMember = flags.InitialMember;
+        var log = new LogOutline(initialMember.Start, disk.Journal.Summary, disk.Snapshot);
 
         // Data without an identity file means that the file was lost, so the directory must not count as empty. A
         // snapshot beside a backup is the exception: a restore writes it before the identity file, and may have been
@@ -154,7 +159,7 @@ internal static class StartDecision
         var hasBackup = disk.Backup is not null || disk.BackupError is not null;
         if (disk.WasUsed || disk.Journal.Segments.Count > 0 || (disk.HasSnapshotFiles && !hasBackup))
         {
-            var former = disk.Journal.Owners is [var owner] ? founder with { Owner = owner } : founder;
+            var former = disk.Journal.Owners is [var owner] ? initialMember with { Owner = owner } : initialMember;
             return hasBackup
                 ? Refusals.BackupInUsedDirectory(flags)
                 : Replace(former, log, "its file 'identity' is missing or damaged", disk, flags)
@@ -181,15 +186,15 @@ internal static class StartDecision
             return Refusals.NestedStore(flags, nested);
         }
 
-        if (flags.Joins && disk.FoundingRequested)
+        if (flags.Joins && disk.BootstrapRequested)
         {
-            return Refusals.FoundWhileJoining(flags);
+            return Refusals.BootstrapWhileJoining(flags);
         }
 
         // The flags allow a bootstrap only on an operator's request, and there is none, so this member may have lost
         // its disk. It waits even if the flags name no peer: members that were added to its cluster later still call
         // its address, and it can rejoin through them.
-        var lacksRequest = !flags.Joins && !flags.AutoFound && !disk.FoundingRequested;
+        var lacksRequest = !flags.Joins && !flags.AutoBootstrap && !disk.BootstrapRequested;
 
         // The directory is empty, but the database has a journal for this address. So the cluster exists, and the
         // directory is lost or not mounted. A bootstrap would create a second, empty cluster, so only join or refuse.
@@ -197,7 +202,7 @@ internal static class StartDecision
         {
             var lost = Refusals.DirectoryLost(flags, journal);
             return flags.HasPeers || lacksRequest
-                ? Join(founding: null, disk, flags) with
+                ? Join(bootstrapDigest: null, disk, flags) with
                 {
                     LostDirectory = lost.Reason,
                 }
@@ -206,15 +211,15 @@ internal static class StartDecision
 
         if (lacksRequest)
         {
-            return Join(founding: null, disk, flags) with { LacksFoundingRequest = true };
+            return Join(bootstrapDigest: null, disk, flags) with { LacksBootstrapRequest = true };
         }
 
         if (!flags.Joins)
         {
-            return Join(flags.Founding, disk, flags) with { MayAutoBootstrap = !disk.FoundingRequested };
+            return Join(flags.BootstrapDigest, disk, flags) with { MayBootstrapByFlags = !disk.BootstrapRequested };
         }
 
-        return flags.HasPeers ? Join(founding: null, disk, flags) : Refusals.NoPeerToJoin;
+        return flags.HasPeers ? Join(bootstrapDigest: null, disk, flags) : Refusals.NoPeerToJoin;
     }
 
     /// <summary>Plans the bootstrap of a cluster from a backup.</summary>
@@ -226,15 +231,15 @@ internal static class StartDecision
             return new StartRefusal(reason);
         }
 
-        var founder = flags.Founder;
-        var listed = founder.Start.Configurations[^1].Configuration;
+        var initialMember = flags.InitialMember;
+        var listed = initialMember.Start.Configurations[^1].Configuration;
         if (request.RecoveredFrom is not null)
         {
             var peerUrl = flags.PeerUrlIsGiven ? flags.PeerUrl : request.PeerUrl ?? flags.PeerUrl;
-            var self = new Member(founder.Owner.Self, MemberKind.Voter, peerUrl);
+            var self = new Member(initialMember.Owner.Self, MemberKind.Voter, peerUrl);
             var alone = LogBase.Initial(new Configuration(listed.Version, listed.Alpha, [self]));
-            founder = founder with { Start = alone, Token = request.Token ?? founder.Token };
-            flags = flags with { Founder = founder, PeerUrl = peerUrl };
+            initialMember = initialMember with { Start = alone, Token = request.Token ?? initialMember.Token };
+            flags = flags with { InitialMember = initialMember, PeerUrl = peerUrl };
         }
         else if (flags.JoinsByUrl || (flags.Joins && listed.Members.Length == 1))
         {
@@ -245,8 +250,10 @@ internal static class StartDecision
         // restore, or members with different backups would form one cluster with different data.
         var revision = $"{backup.Revision}{(request.RevisionBump is null ? "+clock" : "")}";
         var replaced = string.Join(',', backup.Replaced?.Members ?? []);
-        var founding = DeriveId($"{flags.Founding} {backup.Slot.Number} {revision} {backup.Term} {replaced}");
-        var plan = Join(founding, disk, flags) with { Backup = backup };
+        var bootstrapDigest = DeriveId(
+            $"{flags.BootstrapDigest} {backup.Slot.Number} {revision} {backup.Term} {replaced}"
+        );
+        var plan = Join(bootstrapDigest, disk, flags) with { Backup = backup };
         return plan;
     }
 
@@ -318,9 +325,9 @@ internal static class StartDecision
     }
 
     /// <summary>Plans the start of a directory that must join or bootstrap a cluster before it may vote.</summary>
-    private static StartPlan Join(ulong? founding, DiskFacts disk, StartFlags flags)
+    private static StartPlan Join(ulong? bootstrapDigest, DiskFacts disk, StartFlags flags)
     {
-        var founder = flags.Founder;
+        var initialMember = flags.InitialMember;
         var stored = disk.Joining;
 
         // Reuse the directory ID of an interrupted join, because the cluster may have admitted that ID already. Take a
@@ -328,13 +335,18 @@ internal static class StartDecision
         // It may have voted then, and a disk image from the time of the join would return as that voter without its
         // votes.
         var isCurrent =
-            stored?.Founding == founding
+            stored?.BootstrapDigest == bootstrapDigest
             && stored?.DirectoryId != disk.Identity?.Owner.DirectoryId
             && disk.Rows.All(row => row.Owner?.DirectoryId != stored?.DirectoryId);
         var joining =
-            isCurrent && stored is not null ? stored : new JoiningDirectory(founder.Owner.DirectoryId, founding);
-        var member = founder.Owner with { DirectoryId = joining.DirectoryId };
-        return new StartPlan(StartAction.Join, founder with { Owner = member }, flags.PeerUrl) { Joining = joining };
+            isCurrent && stored is not null
+                ? stored
+                : new JoiningDirectory(initialMember.Owner.DirectoryId, bootstrapDigest);
+        var member = initialMember.Owner with { DirectoryId = joining.DirectoryId };
+        return new StartPlan(StartAction.Join, initialMember with { Owner = member }, flags.PeerUrl)
+        {
+            Joining = joining,
+        };
     }
 
     /// <summary>
@@ -355,13 +367,13 @@ internal static class StartDecision
 
         // A crash may have interrupted an earlier replacement after it set the old files aside, and the member list
         // with them. The file "joining" shows that there are peers, so wait for their calls instead of refusing.
-        var hasBegun = disk.Joining is { Founding: null };
+        var hasBegun = disk.Joining is { BootstrapDigest: null };
         if (peers.Count == 0 && !flags.HasPeers && !hasBegun)
         {
             return null;
         }
 
-        var plan = Join(founding: null, disk, flags);
+        var plan = Join(bootstrapDigest: null, disk, flags);
         return plan with
         {
             Identity = plan.Identity with { Token = former.Token, InitialCluster = former.InitialCluster },
@@ -381,24 +393,24 @@ internal static class StartDecision
         var address = log.Members.Find(identity.Owner.Self)?.Address ?? flags.PeerUrl;
         if (address == flags.PeerUrl)
         {
-            var founder = flags.Founder;
+            var initialMember = flags.InitialMember;
             var flagsDiffer =
-                founder.Token != identity.Token
+                initialMember.Token != identity.Token
                 || (
                     !log.MembersMayHaveChanged
                     && !flags.MembersMoved
-                    && !founder.InitialCluster.Values.SequenceEqual(identity.InitialCluster.Values)
+                    && !initialMember.InitialCluster.Values.SequenceEqual(identity.InitialCluster.Values)
                 );
             return plan with
             {
-                Identity = identity with { Name = founder.Name },
+                Identity = identity with { Name = initialMember.Name },
                 Warning = flagsDiffer
                     ? "--initial-cluster and --initial-cluster-token apply only at the first start"
                     : null,
             };
         }
 
-        if (identity.Name != flags.Founder.Name)
+        if (identity.Name != flags.InitialMember.Name)
         {
             return Refusals.OtherMember(flags, identity, address);
         }

@@ -5,17 +5,19 @@ namespace PaxosStore.Node.Lifecycle.Startup;
 
 /// <summary>The flags that the startup decision uses.</summary>
 /// <param name="Directory">The data directory, for messages.</param>
-/// <param name="Founder">The identity that follows from the flags, with a new directory ID and no cluster ID.</param>
-internal sealed record StartFlags(string Directory, DirectoryIdentity Founder)
+/// <param name="InitialMember">
+/// The identity that follows from the flags, with a new directory ID and no cluster ID.
+/// </param>
+internal sealed record StartFlags(string Directory, DirectoryIdentity InitialMember)
 {
     /// <summary>A digest of the flags that all initial members must agree on.</summary>
-    public ulong Founding { get; init; }
+    public ulong BootstrapDigest { get; init; }
 
     /// <summary>Whether a member without data must not bootstrap a cluster.</summary>
     public bool Joins { get; init; }
 
-    /// <inheritdoc cref="MemberSettings.AutoFound"/>
-    public bool AutoFound { get; init; } = true;
+    /// <inheritdoc cref="MemberSettings.AutoBootstrap"/>
+    public bool AutoBootstrap { get; init; } = true;
 
     /// <summary>Whether <c>--join</c> names another member.</summary>
     public bool JoinsByUrl { get; init; }
@@ -72,12 +74,12 @@ internal sealed record StartPlan(StartAction Action, DirectoryIdentity Identity,
     public PendingRestore? Backup { get; init; }
 
     /// <summary>Whether the member may bootstrap an empty cluster because of its flags alone.</summary>
-    public bool MayAutoBootstrap { get; init; }
+    public bool MayBootstrapByFlags { get; init; }
 
     /// <summary>
-    /// Whether the member would bootstrap a cluster, had <c>paxosctl offline found</c> asked for one.
+    /// Whether the member would bootstrap a cluster, had <c>paxosctl offline bootstrap</c> asked for one.
     /// </summary>
-    public bool LacksFoundingRequest { get; init; }
+    public bool LacksBootstrapRequest { get; init; }
 
     /// <summary>Tells the operator that the database has a journal whose directory is missing; or null.</summary>
     public string? LostDirectory { get; init; }

@@ -1,7 +1,7 @@
 using Akka.Actor.Setup;
 using Microsoft.Extensions.Logging;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Network.Tls;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Network.Transport;
 

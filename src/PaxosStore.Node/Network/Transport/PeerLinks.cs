@@ -3,8 +3,8 @@ using Akka.Actor;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Network.Transport;
 

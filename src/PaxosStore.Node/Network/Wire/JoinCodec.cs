@@ -16,13 +16,13 @@ internal static class JoinCodec
             Directory = m.Directory,
             Run = m.Run,
             SentAtTicks = m.SentAt.Ticks,
-            FoundingRound = m.FoundingRound,
+            BootstrapRound = m.BootstrapRound,
             AllowsChange = m.AllowsChange,
             WantsToBeAdded = m.WantsToBeAdded,
         };
-        if (m.Founding is { } founding)
+        if (m.BootstrapDigest is { } bootstrapDigest)
         {
-            wire.Founding = founding;
+            wire.BootstrapDigest = bootstrapDigest;
         }
 
         if (m.AgreedVersion is { } version)
@@ -37,8 +37,8 @@ internal static class JoinCodec
         new(m.Token, m.Name, m.PeerUrl, m.Directory, m.Run)
         {
             SentAt = new TimeSpan(m.SentAtTicks),
-            Founding = m.HasFounding ? m.Founding : null,
-            FoundingRound = m.FoundingRound,
+            BootstrapDigest = m.HasBootstrapDigest ? m.BootstrapDigest : null,
+            BootstrapRound = m.BootstrapRound,
             AllowsChange = m.AllowsChange,
             WantsToBeAdded = m.WantsToBeAdded,
             AgreedVersion = m.HasAgreedVersion ? m.AgreedVersion : null,
@@ -59,9 +59,9 @@ internal static class JoinCodec
             Sender = m.Cluster?.Sender.Value ?? 0,
             Start = m.Cluster is null ? null : WireCodec.ToWire(m.Cluster.Start),
         };
-        if (m.FounderDirectory is { } directory)
+        if (m.InitialMemberDirectory is { } directory)
         {
-            wire.FounderDirectory = directory;
+            wire.InitialMemberDirectory = directory;
         }
 
         return wire;
@@ -70,7 +70,7 @@ internal static class JoinCodec
     public static JoinAnswer FromWire(WireJoinAnswer m) =>
         new(m.Run, new TimeSpan(m.SentAtTicks), m.PeerUrl, (JoinVerdict)m.Verdict, m.Reason)
         {
-            FounderDirectory = m.HasFounderDirectory ? m.FounderDirectory : null,
+            InitialMemberDirectory = m.HasInitialMemberDirectory ? m.InitialMemberDirectory : null,
             Cluster = m.Start is null
                 ? null
                 : new ClusterOutline(

@@ -17,12 +17,12 @@ internal sealed record JoinRequest(string Token, string Name, string PeerUrl, ul
     /// <summary>
     /// A digest of the settings that all initial members must share, or null if the joiner may only join.
     /// </summary>
-    public ulong? Founding { get; init; }
+    public ulong? BootstrapDigest { get; init; }
 
     /// <summary>
     /// Counts the complete lists of directories that the member that leads the bootstrap has collected.
     /// </summary>
-    public int FoundingRound { get; init; }
+    public int BootstrapRound { get; init; }
 
     /// <summary>Whether the joiner permits that it replaces a member or adds one.</summary>
     public bool AllowsChange { get; init; }
@@ -68,7 +68,7 @@ internal enum JoinVerdict
 internal sealed record JoinAnswer(ulong Run, TimeSpan SentAt, string PeerUrl, JoinVerdict Verdict, string Reason)
 {
     /// <summary>The sender's directory, if the sender is empty and would bootstrap the same cluster.</summary>
-    public ulong? FounderDirectory { get; init; }
+    public ulong? InitialMemberDirectory { get; init; }
 
     /// <summary>The sender's cluster, or null if it has none.</summary>
     public ClusterOutline? Cluster { get; init; }

@@ -3,9 +3,9 @@ using Akka.Persistence;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Replication.Actors;
 
@@ -27,7 +27,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
 {
     // A write that lacks disk space normally waits only until a snapshot has freed the journal. A large snapshot takes
     // a while, so such a wait alone reports the disk as full only after this time.
-    private static readonly TimeSpan MaxWaitForRoom = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MaxWaitForFreeSpace = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan DeletionRetryDelay = TimeSpan.FromSeconds(5);
 
     private readonly MemberContext _context;
@@ -39,7 +39,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     private IActorRef _catchUp = ActorRefs.Nobody;
     private Roles? _roles;
     private JournalBatch? _unwritten;
-    private TimeSpan _hadRoomAt;
+    private TimeSpan _hadFreeSpaceAt;
     private (long Through, TimeSpan RetryAt)? _failedDeletion;
     private bool _isWriting;
     private bool _hasStarted;
@@ -134,7 +134,7 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     private void Start(Roles roles)
     {
         _roles = roles;
-        _hadRoomAt = _context.Elapsed;
+        _hadFreeSpaceAt = _context.Elapsed;
         var journal = Journal;
         _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_context, journal, _log)), "catch-up");
         var isVoter = roles.Acceptor.Configurations.IsVoterInAll(_context.Self);
@@ -242,10 +242,10 @@ internal sealed class AcceptorActor : UntypedPersistentActor
     {
         var usage = _disk.RecordJournal(_roles!.JournalBytes, _roles.PinnedBytes);
         var bytes = _unwritten?.Records.Sum(record => record.Size) ?? 0;
-        var hasRoom = StoragePolicy.MayWrite(usage, bytes, _roles.IsTruncating);
+        var hasFreeSpace = StoragePolicy.MayWrite(usage, bytes, _roles.IsTruncating);
         _roles.MaxBacklogBytes = StoragePolicy.GetMaxBacklog(usage);
-        PublishDiskLevel(usage, hasRoom);
-        if (!hasRoom)
+        PublishDiskLevel(usage, hasFreeSpace);
+        if (!hasFreeSpace)
         {
             Delete(_roles.TakeReplacedWrites());
             return;
@@ -269,11 +269,14 @@ internal sealed class AcceptorActor : UntypedPersistentActor
         });
     }
 
-    private void PublishDiskLevel(DiskUsage usage, bool hasRoom)
+    private void PublishDiskLevel(DiskUsage usage, bool hasFreeSpace)
     {
-        _hadRoomAt = hasRoom ? _context.Elapsed : _hadRoomAt;
+        _hadFreeSpaceAt = hasFreeSpace ? _context.Elapsed : _hadFreeSpaceAt;
         var level = StoragePolicy.GetLevel(usage);
-        if (!hasRoom && (level == DiskLevel.RefusesData || _context.Elapsed - _hadRoomAt > MaxWaitForRoom))
+        if (
+            !hasFreeSpace
+            && (level == DiskLevel.RefusesData || _context.Elapsed - _hadFreeSpaceAt > MaxWaitForFreeSpace)
+        )
         {
             level = DiskLevel.Full;
         }

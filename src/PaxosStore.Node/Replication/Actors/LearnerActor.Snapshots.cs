@@ -2,9 +2,9 @@ using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Replication.Actors;
 

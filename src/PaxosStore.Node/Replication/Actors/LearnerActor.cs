@@ -5,13 +5,13 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Disk.History;
-using PaxosStore.Node.Replication.Integrity;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Snapshots;
-using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Replication.Integrity;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Replication.Actors;
 

@@ -6,15 +6,15 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Replication.Facade;
-using PaxosStore.Node.Lifecycle.Fencing;
 using PaxosStore.Node.Disk.History;
-using PaxosStore.Node.Lifecycle.Joining;
-using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Lifecycle.Fencing;
+using PaxosStore.Node.Lifecycle.Joining;
+using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Replication.Facade;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Replication.Actors;
 

@@ -4,9 +4,9 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Disk.History;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Values;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Replication.Facade;
 

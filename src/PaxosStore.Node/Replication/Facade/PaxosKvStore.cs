@@ -6,8 +6,8 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Replication.Facade;
 

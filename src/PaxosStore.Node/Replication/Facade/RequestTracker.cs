@@ -96,10 +96,10 @@ internal sealed class RequestTracker
         Enqueue(write);
         if (UnsentCount > MaxUnsentWrites)
         {
-            var displaced = (_renewals.Count > _otherWrites.Count ? _renewals : _otherWrites).Displace();
-            RemovePending(displaced);
-            displaced.Completion.TrySetException(
-                new KvException(KvErrorCode.Overloaded, GetOutcome(displaced.Attempts > 0))
+            var evicted = (_renewals.Count > _otherWrites.Count ? _renewals : _otherWrites).Evict();
+            RemovePending(evicted);
+            evicted.Completion.TrySetException(
+                new KvException(KvErrorCode.Overloaded, GetOutcome(evicted.Attempts > 0))
             );
         }
     }

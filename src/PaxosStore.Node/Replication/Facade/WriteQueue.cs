@@ -71,7 +71,7 @@ internal sealed class WriteQueue
     /// Evicts the oldest write of the caller with the most writes. If anonymous callers together exceed their share of
     /// the queue, it evicts from the largest of them.
     /// </summary>
-    public PendingWrite Displace()
+    public PendingWrite Evict()
     {
         var anonymousCount = _turns.Sum(queue => queue.IsAnonymous ? queue.Writes.Count : 0);
         var takesFromAnonymous = Fairness.ExceedsAnonymousPart(anonymousCount, Count);

@@ -1,6 +1,6 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Replication.Integrity;
 

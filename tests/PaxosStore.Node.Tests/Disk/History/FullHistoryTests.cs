@@ -86,7 +86,7 @@ public sealed class FullHistoryTests : IHistoryHost, IDisposable
     }
 
     [Fact]
-    public void Thinned_files_do_not_displace_the_new_values()
+    public void Thinned_files_do_not_evict_the_new_values()
     {
         for (var round = 0; round < 100; round++)
         {

@@ -7,10 +7,10 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Runtime;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Node.Tests.Disk.Storage;
@@ -38,7 +38,7 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
 
     public SnapshotKeeperTests()
     {
-        _values = new ValueFiles(new ValueDirectory(PathOf("values"), hasRoom: _ => _canWrite));
+        _values = new ValueFiles(new ValueDirectory(PathOf("values"), hasFreeSpace: _ => _canWrite));
         _state = new KvStateMachine { Files = _values.Appender };
         _keeper = new SnapshotKeeper(
             this,

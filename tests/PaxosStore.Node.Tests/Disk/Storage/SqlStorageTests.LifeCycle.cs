@@ -5,8 +5,8 @@ using Npgsql;
 using PaxosStore.Kv;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Node.Tests.Lifecycle.Startup;
+using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Sql;
 using PaxosStore.Testing.Processes;
 
@@ -47,7 +47,7 @@ public sealed partial class SqlStorageTests
         await Task.WhenAll(Three.Select(site.UnmountAsync));
         var rows = await site.ReadRowsAsync();
         Array.ForEach(Three, name => site.Start(name, Three));
-        await cluster.LogsAsync("a", "'c' waits for a place in a running cluster, and founds none");
+        await cluster.LogsAsync("a", "'c' waits to join a running cluster, and bootstraps none");
         foreach (var name in Three)
         {
             var findings = new Diagnosis([cluster[name].Status.Observe()], [], DateTimeOffset.UtcNow).Problems;

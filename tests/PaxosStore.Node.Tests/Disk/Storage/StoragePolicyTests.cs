@@ -178,10 +178,10 @@ public sealed partial class StoragePolicyTests
 
         public bool TryWrite()
         {
-            var hasRoom = StoragePolicy.MayWrite(Usage, 2 * MB, isTruncating: false);
-            _end += hasRoom ? 2 * MB : 0;
+            var hasFreeSpace = StoragePolicy.MayWrite(Usage, 2 * MB, isTruncating: false);
+            _end += hasFreeSpace ? 2 * MB : 0;
             Check();
-            return hasRoom;
+            return hasFreeSpace;
         }
 
         /// <summary>Ends the running snapshot, or begins one.</summary>

@@ -1,5 +1,5 @@
-using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Disk.Storage;
 

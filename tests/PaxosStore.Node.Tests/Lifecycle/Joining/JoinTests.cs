@@ -15,14 +15,14 @@ public sealed class JoinTests
     private static readonly MemberId NewId = new(99);
     private static readonly TimeSpan MinSilence = TimeSpan.FromSeconds(3);
 
-    private static readonly JoinRequest Founder = new("token", "c", "url-c", Directory: 0xC1, Run: 1)
+    private static readonly JoinRequest InitialMember = new("token", "c", "url-c", Directory: 0xC1, Run: 1)
     {
-        Founding = 5,
+        BootstrapDigest = 5,
         AllowsChange = true,
     };
 
-    // The founder with the least peer URL.
-    private static readonly JoinRequest First = Founder with { Name = "a", PeerUrl = "url-a", Directory = 0xA1 };
+    // The initial member with the least peer URL.
+    private static readonly JoinRequest First = InitialMember with { Name = "a", PeerUrl = "url-a", Directory = 0xA1 };
 
     // The running peers by name.
     private readonly Dictionary<string, Func<JoinRequest, JoinAnswer>> _peers = [];
@@ -31,37 +31,43 @@ public sealed class JoinTests
     private TimeSpan _roundTrip;
 
     [Fact]
-    public void The_first_founder_founds_a_cluster_of_all_directories_after_it_has_listened()
+    public void The_first_initial_member_bootstraps_a_cluster_of_all_directories_after_it_has_listened()
     {
         RunEmpty("b", "c");
 
-        var found = Assert.IsType<JoinStep.Found>(Run(Attempt(First, "b", "c")));
+        var bootstrap = Assert.IsType<JoinStep.Bootstrap>(Run(Attempt(First, "b", "c")));
 
-        Assert.Equal([0xA1UL, 'b', 'c'], found.Directories.OrderBy(entry => entry.Key).Select(entry => entry.Value));
+        Assert.Equal(
+            [0xA1UL, 'b', 'c'],
+            bootstrap.Directories.OrderBy(entry => entry.Key).Select(entry => entry.Value)
+        );
         Assert.InRange(_now, MemberSettings.DefaultListenTime, 2 * MemberSettings.DefaultListenTime);
     }
 
     [Fact]
-    public void Another_founder_founds_nothing_and_enters_when_its_directory_is_named()
+    public void Another_initial_member_bootstraps_nothing_and_enters_when_its_directory_is_named()
     {
         RunEmpty("a", "b");
-        var attempt = Attempt(Founder);
+        var attempt = Attempt(InitialMember);
         Assert.IsType<JoinStep.Ask>(Run(attempt));
 
         var two = Voters("a", "b");
-        RunMembers(two.With([.. two.Members, new(Id("c"), MemberKind.Voter, "url-c", Founder.Directory)], 0), "a");
+        RunMembers(
+            two.With([.. two.Members, new(Id("c"), MemberKind.Voter, "url-c", InitialMember.Directory)], 0),
+            "a"
+        );
 
         Assert.Equal(Id("c"), Assert.IsType<JoinStep.Enter>(Run(attempt)).Member);
         Assert.Empty(_changes);
     }
 
     [Fact]
-    public void Founders_found_a_cluster_over_links_that_take_several_election_timeouts()
+    public void Initial_members_bootstrap_a_cluster_over_links_that_take_several_election_timeouts()
     {
         _roundTrip = 4 * Options.ElectionTimeout;
         RunEmpty("b", "c");
 
-        Assert.IsType<JoinStep.Found>(Run(Attempt(First, "b", "c")));
+        Assert.IsType<JoinStep.Bootstrap>(Run(Attempt(First, "b", "c")));
     }
 
     [Fact]
@@ -70,13 +76,13 @@ public sealed class JoinTests
         _roundTrip = 4 * Options.ElectionTimeout;
         RunMembers(Voters("a", "b", "c"), "ab");
 
-        Run(Attempt(Founder));
+        Run(Attempt(InitialMember));
 
         Assert.NotEmpty(_changes);
     }
 
     [Fact]
-    public void Four_of_five_empty_founders_wait_for_the_fifth()
+    public void Four_of_five_empty_initial_members_wait_for_the_fifth()
     {
         RunEmpty("b", "c", "d");
         var attempt = Attempt(First, "b", "c", "d", "e");
@@ -88,10 +94,10 @@ public sealed class JoinTests
     [Theory]
     [InlineData(null)]
     [InlineData(6UL)]
-    public void An_empty_member_that_does_not_found_the_same_cluster_does_not_count(ulong? founding)
+    public void An_empty_member_that_does_not_bootstrap_the_same_cluster_does_not_count(ulong? bootstrapDigest)
     {
         RunEmpty("c");
-        var other = Attempt(Founder with { Name = "b", PeerUrl = "url-b", Founding = founding });
+        var other = Attempt(InitialMember with { Name = "b", PeerUrl = "url-b", BootstrapDigest = bootstrapDigest });
         _peers["b"] = request => other.Answer(request, _now);
 
         Assert.IsType<JoinStep.Ask>(Run(Attempt(First, "b", "c")));
@@ -118,11 +124,11 @@ public sealed class JoinTests
     public void One_change_replaces_a_silent_member_by_one_without_a_vote(MemberKind old, MemberKind expected)
     {
         RunMembers(Voters("a", "b", "c").With(Id("c"), old), "ab");
-        var attempt = Attempt(Founder);
+        var attempt = Attempt(InitialMember);
         Assert.IsType<JoinStep.Ask>(Run(attempt));
         var next = Assert.Single(_changes.Select(change => change.Next).Distinct());
         Assert.Equal([Id("a"), Id("b"), NewId], next.MemberIds.ToArray());
-        var member = new Member(NewId, expected, "url-c", Founder.Directory);
+        var member = new Member(NewId, expected, "url-c", InitialMember.Directory);
         Assert.Equal(member with { Replaces = old == MemberKind.Voter ? Id("c") : null }, next.Find(NewId));
 
         RunMembers(next, "ab");
@@ -135,7 +141,7 @@ public sealed class JoinTests
     {
         RunMembers(Voters("a", "b", "c"), "a");
 
-        Run(Attempt(Founder));
+        Run(Attempt(InitialMember));
 
         Assert.Empty(_changes);
     }
@@ -149,7 +155,7 @@ public sealed class JoinTests
         RunMembers(members, "abd");
         RunMembers(members, "e", policy => policy with { SilenceOf = _ => TimeSpan.FromSeconds(silentSeconds) });
 
-        Run(Attempt(Founder));
+        Run(Attempt(InitialMember));
 
         Assert.Equal(isReplaced, _changes.Count > 0);
     }
@@ -163,9 +169,9 @@ public sealed class JoinTests
         var members = voters.With([.. voters.Members, new Member(Id("d"), MemberKind.ReadReplica, "url-d", 1)], 1);
         RunMembers(members, "ab");
         RunMembers(members, "d", policy => policy with { SilenceOf = _ => TimeSpan.Zero, AllowsChange = autoJoins });
-        Assert.Equal(autoJoins ? JoinVerdict.Occupied : JoinVerdict.Refused, _peers["d"](Founder).Verdict);
+        Assert.Equal(autoJoins ? JoinVerdict.Occupied : JoinVerdict.Refused, _peers["d"](InitialMember).Verdict);
 
-        Assert.IsType<JoinStep.Ask>(Run(Attempt(Founder)));
+        Assert.IsType<JoinStep.Ask>(Run(Attempt(InitialMember)));
 
         Assert.Equal(Id("c"), _changes.FirstOrDefault()?.Previous?.Id);
     }
@@ -175,7 +181,7 @@ public sealed class JoinTests
     {
         RunMembers(Voters("a", "b", "c"), "abc");
 
-        var step = Run(Attempt(Founder with { PeerUrl = "url-x" }));
+        var step = Run(Attempt(InitialMember with { PeerUrl = "url-x" }));
 
         Assert.Contains(
             "has the peer URL url-c",
@@ -190,7 +196,7 @@ public sealed class JoinTests
     {
         var members = Voters("a", "b", "c", "d", "e");
         RunMembers(members, "bde");
-        var attempt = Attempt(Founder);
+        var attempt = Attempt(InitialMember);
         Run(attempt);
         Assert.Empty(_changes);
 
@@ -205,8 +211,8 @@ public sealed class JoinTests
     {
         var leader = Policy(Voters("a", "b", "c").With(Id("c"), MemberKind.Voter), "a");
 
-        Assert.NotNull(leader.GetChange(Founder with { AgreedVersion = 1 }, NewId));
-        Assert.Null(leader.GetChange(Founder with { AgreedVersion = 0 }, NewId));
+        Assert.NotNull(leader.GetChange(InitialMember with { AgreedVersion = 1 }, NewId));
+        Assert.Null(leader.GetChange(InitialMember with { AgreedVersion = 0 }, NewId));
     }
 
     [Fact]
@@ -224,15 +230,15 @@ public sealed class JoinTests
 
     /// <summary>An administrator has added the member, so the peer port needs no certificate for it.</summary>
     [Fact]
-    public void A_member_claims_the_place_that_was_added_for_it()
+    public void A_member_claims_the_entry_that_was_added_for_it()
     {
         var two = Voters("a", "b");
         var added = new Member(new MemberId(50), MemberKind.Candidate, "url-c");
         RunMembers(two.With([.. two.Members, added], 1), "ab", policy => policy with { DistrustsPeers = true });
 
-        Run(Attempt(Founder));
+        Run(Attempt(InitialMember));
 
-        Assert.Equal(added with { Directory = Founder.Directory }, _changes[0].Next.Find(added.Id));
+        Assert.Equal(added with { Directory = InitialMember.Directory }, _changes[0].Next.Find(added.Id));
     }
 
     [Fact]
@@ -240,10 +246,13 @@ public sealed class JoinTests
     {
         RunMembers(Voters("a", "b", "d"), "abd");
 
-        Run(Attempt(Founder with { Founding = null, WantsToBeAdded = true }, "d"));
+        Run(Attempt(InitialMember with { BootstrapDigest = null, WantsToBeAdded = true }, "d"));
 
         Assert.Null(_changes[0].Previous);
-        Assert.Equal(new Member(NewId, MemberKind.NonVoting, "url-c", Founder.Directory), _changes[0].Next.Find(NewId));
+        Assert.Equal(
+            new Member(NewId, MemberKind.NonVoting, "url-c", InitialMember.Directory),
+            _changes[0].Next.Find(NewId)
+        );
     }
 
     [Theory]
@@ -255,7 +264,7 @@ public sealed class JoinTests
     [InlineData("new, off there", "--auto-join is off, so add it first")]
     [InlineData("new, users", "the peer port requires no certificate")]
     [InlineData("new, too many", "--max-learners allows no further member")]
-    public void A_member_without_a_place_stops_with_advice(string mistake, string advice)
+    public void A_member_without_an_entry_stops_with_advice(string mistake, string advice)
     {
         var isOff = mistake.EndsWith("off there", StringComparison.Ordinal);
         RunMembers(Voters("a", "b", "c"), "ab", policy =>
@@ -268,17 +277,17 @@ public sealed class JoinTests
         );
         var request = mistake switch
         {
-            "token" => Founder with { Token = "other" },
-            "name" => Founder with { Name = "x" },
-            "stranger" => Founder with { Name = "x", PeerUrl = "url-x" },
-            "new, off there" or "new, users" or "new, too many" => Founder with
+            "token" => InitialMember with { Token = "other" },
+            "name" => InitialMember with { Name = "x" },
+            "stranger" => InitialMember with { Name = "x", PeerUrl = "url-x" },
+            "new, off there" or "new, users" or "new, too many" => InitialMember with
             {
                 Name = "x",
                 PeerUrl = "url-x",
                 WantsToBeAdded = true,
             },
-            "off here" => Founder with { AllowsChange = false },
-            _ => Founder,
+            "off here" => InitialMember with { AllowsChange = false },
+            _ => InitialMember,
         };
 
         Assert.Contains(advice, Assert.IsType<JoinStep.GiveUp>(Run(Attempt(request))).Reason, StringComparison.Ordinal);
@@ -286,51 +295,51 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_sole_founder_that_is_called_founds_only_if_the_caller_does_not_know_it()
+    public void A_sole_initial_member_that_is_called_bootstraps_only_if_the_caller_does_not_know_it()
     {
-        var attempt = new JoinAttempt(Founder, [], Options);
+        var attempt = new JoinAttempt(InitialMember, [], Options);
         attempt.AddPeer("url-a", _now);
         Assert.IsType<JoinStep.Ask>(Run(attempt));
 
         RunMembers(Voters("a", "b"), "a");
 
-        Assert.IsType<JoinStep.Found>(Run(attempt));
+        Assert.IsType<JoinStep.Bootstrap>(Run(attempt));
     }
 
     [Fact]
-    public void A_sole_founder_ignores_a_place_in_a_cluster_with_another_token()
+    public void A_sole_initial_member_ignores_an_entry_in_a_cluster_with_another_token()
     {
         var two = Voters("a", "b");
         RunMembers(two.With([.. two.Members, new Member(NewId, MemberKind.Candidate, "url-c")], 1), "ab");
-        var attempt = new JoinAttempt(Founder with { Token = "other" }, [], Options);
+        var attempt = new JoinAttempt(InitialMember with { Token = "other" }, [], Options);
         attempt.AddPeer("url-a", _now);
 
-        Assert.IsType<JoinStep.Found>(Run(attempt));
+        Assert.IsType<JoinStep.Bootstrap>(Run(attempt));
     }
 
     [Theory]
     [InlineData(null, false)]
     [InlineData(5UL, true)]
-    public void A_member_that_knows_no_peer_claims_a_place_that_a_caller_has_added_only_instead_of_founding(
-        ulong? founding,
+    public void A_member_that_knows_no_peer_claims_an_entry_that_a_caller_has_added_only_instead_of_bootstrapping(
+        ulong? bootstrapDigest,
         bool claims
     )
     {
         var two = Voters("a", "b");
         RunMembers(two.With([.. two.Members, new Member(NewId, MemberKind.Candidate, "url-c")], 1), "ab");
-        var attempt = new JoinAttempt(Founder with { Founding = founding }, [], Options);
+        var attempt = new JoinAttempt(InitialMember with { BootstrapDigest = bootstrapDigest }, [], Options);
         attempt.AddPeer("url-a", _now);
         attempt.AddPeer("url-b", _now);
 
-        Assert.IsNotType<JoinStep.Found>(Run(attempt));
+        Assert.IsNotType<JoinStep.Bootstrap>(Run(attempt));
         Assert.Equal(claims, _changes.Count > 0);
     }
 
     [Fact]
-    public void A_sole_founder_that_is_removed_while_it_waits_founds_no_cluster()
+    public void A_sole_initial_member_that_is_removed_while_it_waits_bootstraps_no_cluster()
     {
         RunMembers(Voters("a", "b", "c"), "ab", policy => policy with { Leader = null });
-        var attempt = new JoinAttempt(Founder, [], Options);
+        var attempt = new JoinAttempt(InitialMember, [], Options);
         attempt.AddPeer("url-a", _now);
         Assert.IsType<JoinStep.Ask>(Run(attempt));
 
@@ -340,7 +349,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public void A_place_that_another_cluster_has_added_by_mistake_keeps_no_founder_from_its_own()
+    public void A_member_entry_that_another_cluster_has_added_by_mistake_keeps_no_initial_member_from_its_own()
     {
         var other = Voters("d", "e");
         other = other.With([.. other.Members, new Member(NewId, MemberKind.Candidate, "url-a")], 1);
@@ -349,7 +358,7 @@ public sealed class JoinTests
         var attempt = Attempt(First, "b", "c");
         attempt.AddPeer("url-d", _now);
 
-        Assert.IsType<JoinStep.Found>(Run(attempt));
+        Assert.IsType<JoinStep.Bootstrap>(Run(attempt));
         Assert.Empty(_changes);
     }
 
@@ -359,7 +368,7 @@ public sealed class JoinTests
         var former = new Configuration(7, Configuration.DefaultAlpha, Voters("a", "b", "c", "d").Members);
         RunMembers(former, "d", policy => policy with { Generation = Generation.First(8, 0), Leader = null });
         RunMembers(Voters("a", "b", "c"), "ab");
-        var attempt = Attempt(Founder);
+        var attempt = Attempt(InitialMember);
         attempt.AddPeer("url-d", _now);
 
         Run(attempt);
@@ -373,7 +382,7 @@ public sealed class JoinTests
         RunMembers(Voters("d"), "d", policy => policy with { Generation = Generation.First(8, 0), Leader = Id("d") });
         RunMembers(Voters("a", "b", "c"), "ab");
 
-        Assert.IsType<JoinStep.Ask>(Run(Attempt(Founder, "a", "b", "d")));
+        Assert.IsType<JoinStep.Ask>(Run(Attempt(InitialMember, "a", "b", "d")));
 
         Assert.Equal(Id("c"), _changes[0].Previous?.Id);
     }
@@ -416,7 +425,7 @@ public sealed class JoinTests
     {
         foreach (var name in names)
         {
-            var attempt = Attempt(Founder with { Name = name, PeerUrl = $"url-{name}", Directory = name[0] });
+            var attempt = Attempt(InitialMember with { Name = name, PeerUrl = $"url-{name}", Directory = name[0] });
             _peers[name] = request => attempt.Answer(request, _now);
         }
     }

@@ -27,7 +27,12 @@ public sealed class PromotionTests : IDisposable
     [InlineData(1, 80, 63, true)]
     [InlineData(60, 0, 63, false)]
     [InlineData(60, 0, 64, true)]
-    public async Task A_quota_must_leave_room_and_keep_most_of_the_history(int data, int history, int quota, bool fits)
+    public async Task A_quota_must_leave_headroom_and_keep_most_of_the_history(
+        int data,
+        int history,
+        int quota,
+        bool fits
+    )
     {
         await FillAsync(data, history);
 
@@ -39,7 +44,7 @@ public sealed class PromotionTests : IDisposable
     [Theory]
     [InlineData(1, true)]
     [InlineData(80, false)]
-    public async Task A_member_that_ends_compaction_needs_room_for_the_history(int history, bool fits)
+    public async Task A_member_that_ends_compaction_needs_free_space_for_the_history(int history, bool fits)
     {
         await FillAsync(data: 1, history);
 

@@ -7,8 +7,8 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Snapshots;
-using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Lifecycle.Startup;
 
 namespace PaxosStore.Node.Tests.Lifecycle.Startup;
 

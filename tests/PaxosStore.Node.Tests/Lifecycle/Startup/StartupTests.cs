@@ -2,8 +2,8 @@ using System.Net;
 using System.Net.Sockets;
 using PaxosStore.Kv;
 using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Sql;
 
@@ -171,40 +171,51 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [InlineData(true, false, true)]
     [InlineData(false, true, true)]
     [InlineData(false, false, false)]
-    public void An_empty_directory_founds_by_its_flags_or_on_request(bool autoFound, bool isRequested, bool founds)
+    public void An_empty_directory_bootstraps_by_its_flags_or_on_request(
+        bool autoBootstrap,
+        bool isRequested,
+        bool bootstraps
+    )
     {
         var member = new MemberIdentity(ClusterId: 0, new(1), DirectoryId: 1);
-        var founder = new DirectoryIdentity(member, "a", Consensus.LogBase.Initial(new([member.Self])));
-        var flags = new StartFlags("data", founder) { Founding = 5, AutoFound = autoFound };
+        var initialMember = new DirectoryIdentity(member, "a", Consensus.LogBase.Initial(new([member.Self])));
+        var flags = new StartFlags("data", initialMember) { BootstrapDigest = 5, AutoBootstrap = autoBootstrap };
 
-        // An earlier start may have waited as a founder, before its request was withdrawn.
-        var disk = new DiskFacts { FoundingRequested = isRequested, Joining = new JoiningDirectory(2, Founding: 5) };
+        // An earlier start may have waited as an initial member, before its request was withdrawn.
+        var disk = new DiskFacts
+        {
+            BootstrapRequested = isRequested,
+            Joining = new JoiningDirectory(2, BootstrapDigest: 5),
+        };
 
         Assert.All([flags, flags with { HasPeers = true }], given =>
         {
             var plan = Assert.IsType<StartPlan>(StartDecision.Decide(disk, given));
-            Assert.Equal((founds, !founds), (plan.Joining!.Founding is not null, plan.LacksFoundingRequest));
+            Assert.Equal(
+                (bootstraps, !bootstraps),
+                (plan.Joining!.BootstrapDigest is not null, plan.LacksBootstrapRequest)
+            );
         });
     }
 
     [Fact]
-    public async Task A_request_to_found_is_used_once()
+    public async Task A_request_to_bootstrap_is_used_once()
     {
-        RequestFounding();
+        RequestBootstrap();
         await StartAsync(Installed);
         await _cluster.StopAsync("a");
-        Assert.False(File.Exists(Path.Combine(Home, "found.json")));
+        Assert.False(File.Exists(Path.Combine(Home, "bootstrap.json")));
 
         // A crash may leave the request beside the identity.
-        RequestFounding();
+        RequestBootstrap();
         _cluster.Start("a", ["a"], adjust: Installed);
         await _cluster.ReadyAsync("a");
         Assert.Equal("1", _cluster.Local("a", "started"));
-        Assert.False(File.Exists(Path.Combine(Home, "found.json")));
+        Assert.False(File.Exists(Path.Combine(Home, "bootstrap.json")));
     }
 
     [Fact]
-    public async Task A_restore_and_a_recovery_need_no_request_to_found()
+    public async Task A_restore_and_a_recovery_need_no_request_to_bootstrap()
     {
         var first = await StartAsync();
         await RestoreAsync();
@@ -216,10 +227,10 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_member_that_joins_refuses_a_request_to_found()
+    public async Task A_member_that_joins_refuses_a_request_to_bootstrap()
     {
-        RequestFounding();
-        await RefusedAsync("delete found.json", settings => settings with { ClusterState = ClusterState.Existing });
+        RequestBootstrap();
+        await RefusedAsync("delete bootstrap.json", settings => settings with { ClusterState = ClusterState.Existing });
     }
 
     [Fact]
@@ -230,7 +241,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_founding_member_restarts_without_its_initial_flags()
+    public async Task An_initial_member_restarts_without_its_initial_flags()
     {
         string[] names = ["a", "b", "c"];
         foreach (var name in names)
@@ -330,7 +341,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_restored_member_that_lost_its_directory_founds_no_cluster_beside_its_sql_journal()
+    public async Task A_restored_member_that_lost_its_directory_bootstraps_no_cluster_beside_its_sql_journal()
     {
         await StartAsync();
         await RestoreAsync();
@@ -438,9 +449,9 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         }
     }
 
-    private static MemberSettings Installed(MemberSettings settings) => settings with { AutoFound = false };
+    private static MemberSettings Installed(MemberSettings settings) => settings with { AutoBootstrap = false };
 
-    private void RequestFounding() => _cluster.RequestFounding("a");
+    private void RequestBootstrap() => _cluster.RequestBootstrap("a");
 
     private async Task<StoreStatus> StartAsync(Func<MemberSettings, MemberSettings>? adjust = null)
     {

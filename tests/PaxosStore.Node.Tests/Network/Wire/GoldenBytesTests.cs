@@ -1,8 +1,8 @@
 using Akka.Actor;
 using Akka.TestKit.Xunit2;
 using Google.Protobuf;
-using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Disk.Journal;
+using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Node.Tests.Network.Wire;
@@ -192,9 +192,15 @@ public sealed class GoldenBytesTests : TestKit
     [Fact]
     public void Every_type_of_peer_message_has_a_sample()
     {
-        var sampled = Samples.All.Select(s => s.Message).OfType<PeerMessage>().Select(m => WireCodec.ToWire(m).BodyCase);
+        var sampled = Samples
+            .All.Select(s => s.Message)
+            .OfType<PeerMessage>()
+            .Select(m => WireCodec.ToWire(m).BodyCase);
 
-        Assert.Equal([WirePeerMessage.BodyOneofCase.None], Enum.GetValues<WirePeerMessage.BodyOneofCase>().Except(sampled));
+        Assert.Equal(
+            [WirePeerMessage.BodyOneofCase.None],
+            Enum.GetValues<WirePeerMessage.BodyOneofCase>().Except(sampled)
+        );
     }
 
     [Fact]

@@ -7,10 +7,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Hosting;
-using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Node.Network.Transport;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.Network.Wire;
@@ -57,11 +57,15 @@ public sealed class RecordedConnectionTests
         await ExpectAsync<ReadBarrier>(Routes.GetActorName(Role.Facade), _ => true);
         await ExpectAsync<Accept>(Routes.GetActorName(Role.Acceptor), accept => Holds(accept, "small value"));
         await ExpectAsync<Accept>(Routes.GetActorName(Role.Acceptor), accept => Holds(accept, LargeValue));
-        await ExpectAsync<StatusReply>(AkkaNames.StatusActor, reply => MemberStatus.TryDecode(reply.Status.Span) is { Name: "leader", LeaderId: not 0 });
+        await ExpectAsync<StatusReply>(AkkaNames.StatusActor, reply =>
+            MemberStatus.TryDecode(reply.Status.Span) is { Name: "leader", LeaderId: not 0 }
+        );
     }
 
     private static bool Holds(Accept accept, string text) =>
-        accept.Values.SelectMany(value => value.Commands).Any(command => command.Span.IndexOf(Encoding.UTF8.GetBytes(text)) >= 0);
+        accept
+            .Values.SelectMany(value => value.Commands)
+            .Any(command => command.Span.IndexOf(Encoding.UTF8.GetBytes(text)) >= 0);
 
     private static async Task RecordAsync(string fixture)
     {
@@ -82,7 +86,12 @@ public sealed class RecordedConnectionTests
         });
         cluster.SetPeerUrl("new", ReceiverUrl.OriginalString);
         await cluster["leader"].Admin.AddMemberAsync(cluster.PeerUrl("new"), false, cluster.End);
-        cluster.Start("new", ["leader", "new"], existing: true, settings => settings with { ListenPeerUrl = listenUrl });
+        cluster.Start("new", ["leader", "new"], existing: true, settings =>
+            settings with
+            {
+                ListenPeerUrl = listenUrl,
+            }
+        );
         await cluster.VotesAsync("new", voters: 2);
         await cluster.PutAsync("leader", "small", "small value");
         await cluster.PutAsync("leader", "large", LargeValue);
@@ -100,7 +109,11 @@ public sealed class RecordedConnectionTests
     {
         var context = TestMember.Context();
         var settings = context.Settings with { ListenPeerUrl = listenUrl, AdvertisePeerUrl = ReceiverUrl };
-        var system = AkkaConfig.Start(settings, NullLogger.Instance, links: new PeerLinks(context, NullLogger.Instance));
+        var system = AkkaConfig.Start(
+            settings,
+            NullLogger.Instance,
+            links: new PeerLinks(context, NullLogger.Instance)
+        );
         var collector = Props.Create(() => new Collector(this));
         system.ActorOf(collector, AkkaNames.StatusActor);
         var root = system.ActorOf(collector, AkkaNames.RootActor);

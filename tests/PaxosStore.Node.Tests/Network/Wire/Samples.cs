@@ -191,8 +191,8 @@ internal static class Samples
                 new JoinRequest("", "", "", 0, 0)
                 {
                     SentAt = new TimeSpan(5),
-                    Founding = 0xAB,
-                    FoundingRound = 2,
+                    BootstrapDigest = 0xAB,
+                    BootstrapRound = 2,
                     AllowsChange = true,
                     WantsToBeAdded = true,
                     AgreedVersion = 0,
@@ -207,7 +207,7 @@ internal static class Samples
             ),
             (
                 "JoinAnswer+Empty",
-                new JoinAnswer(0xEF, new TimeSpan(5), "a", JoinVerdict.Empty, "no") { FounderDirectory = 0x12 }
+                new JoinAnswer(0xEF, new TimeSpan(5), "a", JoinVerdict.Empty, "no") { InitialMemberDirectory = 0x12 }
             ),
         ];
 }

@@ -2,12 +2,12 @@ using Akka.Actor;
 using Akka.TestKit;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Replication.Actors;
 using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Replication.Actors;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Tests.Replication.Actors;
 
@@ -240,7 +240,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     }
 
     [Fact]
-    public void A_start_without_room_deletes_the_writes_that_a_base_has_replaced()
+    public void A_start_without_free_space_deletes_the_writes_that_a_base_has_replaced()
     {
         JournalWrite[] writes =
         [

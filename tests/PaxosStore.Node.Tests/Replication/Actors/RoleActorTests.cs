@@ -4,14 +4,14 @@ using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Node.Disk.Journal;
+using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Lifecycle.Fencing;
+using PaxosStore.Node.Lifecycle.Startup;
+using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Replication.Actors;
 using PaxosStore.Node.Replication.Facade;
-using PaxosStore.Node.Lifecycle.Fencing;
-using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Lifecycle.Startup;
-using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Network.Wire;
 
 namespace PaxosStore.Node.Tests.Replication.Actors;
 

@@ -36,7 +36,7 @@ public sealed class FairWriteTests
     }
 
     [Fact]
-    public void Renewals_leave_room_for_other_writes()
+    public void Renewals_leave_capacity_for_other_writes()
     {
         for (var i = 0; i < 50; i++)
         {

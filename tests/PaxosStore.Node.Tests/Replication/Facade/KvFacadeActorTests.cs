@@ -6,9 +6,9 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
+using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Replication.Facade;
 using PaxosStore.Node.Runtime;
-using PaxosStore.Node.Network.Wire;
 using static PaxosStore.Testing.Commands;
 
 namespace PaxosStore.Node.Tests.Replication.Facade;

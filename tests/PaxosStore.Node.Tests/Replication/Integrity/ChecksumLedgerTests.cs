@@ -1,6 +1,6 @@
 using PaxosStore.Consensus;
-using PaxosStore.Node.Replication.Integrity;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Replication.Integrity;
 
 namespace PaxosStore.Node.Tests.Replication.Integrity;
 

@@ -3,7 +3,7 @@ namespace PaxosStore.Kv;
 /// <summary>
 /// Checks whether a member's bootstrap flags could cause a split brain after the cluster has changed.
 /// </summary>
-public static class Founders
+public static class InitialMembers
 {
     /// <summary>
     /// Returns the flag that keeps a member from bootstrapping a second cluster, or null if it needs none. Suppose that
@@ -11,12 +11,12 @@ public static class Founders
     /// empty cluster while B and C keep serving. A bootstrap needs all initial members to be empty, so the old flags
     /// are safe if those members are a majority: their loss also stops the first cluster.
     /// </summary>
-    /// <param name="founders">The peer URLs with which the member's flags would bootstrap a cluster.</param>
+    /// <param name="initialMembers">The peer URLs with which the member's flags would bootstrap a cluster.</param>
     /// <param name="peers">The peer URLs of the other members that vote or may be promoted.</param>
-    public static string? FindRemedy(IReadOnlyCollection<string> founders, IReadOnlyCollection<string> peers)
+    public static string? FindRemedy(IReadOnlyCollection<string> initialMembers, IReadOnlyCollection<string> peers)
     {
-        var areMajority = 2 * (1 + peers.Count(founders.Contains)) > 1 + peers.Count;
-        return founders.Count == 0 || areMajority
+        var areMajority = 2 * (1 + peers.Count(initialMembers.Contains)) > 1 + peers.Count;
+        return initialMembers.Count == 0 || areMajority
             ? null
             : $"--join={string.Join(',', peers.Order(StringComparer.Ordinal))}";
     }

@@ -1,31 +1,33 @@
 namespace PaxosStore.Node.Tests.MultiNode;
 
-/// <summary>An installed member founds once, and any other founder warns when its cluster outgrows its flags.</summary>
+/// <summary>
+/// An installed member bootstraps once, and any other initial member warns when its cluster outgrows its flags.
+/// </summary>
 [Trait("Suite", "Long")]
-public sealed class FoundingScenarios
+public sealed class BootstrapScenarios
 {
-    private const string Installed = "auto-found = false";
-    private const string Warning = "could found a second cluster";
+    private const string Installed = "auto-bootstrap = false";
+    private const string Warning = "could bootstrap a second cluster";
 
     private static readonly string[] Three = ["a", "b", "c"];
 
     [Fact]
-    public async Task A_wiped_sole_founder_that_nobody_calls_founds_nothing_and_later_replaces_itself()
+    public async Task A_wiped_sole_initial_member_that_nobody_calls_bootstraps_nothing_and_later_replaces_itself()
     {
         await using var cluster = new InProcessCluster(Installed);
-        cluster.RequestFounding("a");
+        cluster.RequestBootstrap("a");
         cluster.Start("a", ["a"]);
         await cluster.ReadyAsync("a");
         await cluster.PutAsync("a", "k", "v");
         await GrowAsync(cluster);
-        Assert.Empty(cluster["a"].Status.Observe().Own.FounderUrls);
+        Assert.Empty(cluster["a"].Status.Observe().Own.InitialMemberUrls);
         await Task.WhenAll(Three.Select(cluster.StopAsync));
         cluster.Wipe("a");
 
         cluster.Start("a", ["a"]);
 
-        // This founder starts later, and listens for as long.
-        cluster.RequestFounding("other");
+        // This initial member starts later, and listens for as long.
+        cluster.RequestBootstrap("other");
         cluster.Start("other", ["other"]);
         await cluster.ReadyAsync("other");
         Assert.False(PaxosMember.HasMember(cluster.DirectoryOf("a")));
@@ -38,10 +40,10 @@ public sealed class FoundingScenarios
     }
 
     [Fact]
-    public async Task Founders_that_were_all_wiped_wait_until_each_is_asked_to_found()
+    public async Task Initial_members_that_were_all_wiped_wait_until_each_is_asked_to_bootstrap()
     {
         await using var cluster = new InProcessCluster(Installed);
-        Array.ForEach(Three, cluster.RequestFounding);
+        Array.ForEach(Three, cluster.RequestBootstrap);
         Array.ForEach(Three, name => cluster.Start(name, Three));
         await Task.WhenAll(Three.Select(cluster.ReadyAsync));
         await Task.WhenAll(Three.Select(cluster.StopAsync));
@@ -51,14 +53,14 @@ public sealed class FoundingScenarios
 
         foreach (var name in Three)
         {
-            await cluster.LogsAsync(name, "founds none");
+            await cluster.LogsAsync(name, "bootstraps none");
         }
 
         foreach (var name in Three)
         {
             Assert.DoesNotContain(Three, other => PaxosMember.HasMember(cluster.DirectoryOf(other)));
             await cluster.StopAsync(name);
-            cluster.RequestFounding(name);
+            cluster.RequestBootstrap(name);
             cluster.Start(name, Three);
         }
 
@@ -66,7 +68,7 @@ public sealed class FoundingScenarios
     }
 
     [Fact]
-    public async Task A_sole_founder_warns_when_it_grows_and_at_each_start_until_its_flags_name_its_peers()
+    public async Task A_sole_initial_member_warns_when_it_grows_and_at_each_start_until_its_flags_name_its_peers()
     {
         await using var cluster = await InProcessCluster.FormAsync("", "a");
         await GrowAsync(cluster);
@@ -82,7 +84,7 @@ public sealed class FoundingScenarios
         await cluster.StopAsync("a");
         cluster.Start("a", ["a"], adjust: s => s with { JoinUrls = [.. peers.Select(peer => new Uri(peer))] });
         await cluster.ReadyAsync("a");
-        Assert.Empty(cluster["a"].Status.Observe().Own.FounderUrls);
+        Assert.Empty(cluster["a"].Status.Observe().Own.InitialMemberUrls);
 
         int CountWarnings(string name) =>
             cluster.LogOf(name).Count(line => line.Contains(Warning, StringComparison.Ordinal));
@@ -90,7 +92,7 @@ public sealed class FoundingScenarios
 
     /// <summary>The directory supplies the peers, and they are lost with it.</summary>
     [Fact]
-    public async Task A_founder_that_restarts_without_its_peers_in_the_flags_warns()
+    public async Task An_initial_member_that_restarts_without_its_peers_in_the_flags_warns()
     {
         await using var cluster = await InProcessCluster.FormAsync("", Three);
         await cluster.StopAsync("a");
