@@ -32,8 +32,7 @@ public sealed class StoredFormatTests
 
         foreach (var archive in Directory.GetFiles(Fixtures))
         {
-            // The fixture grows older than the default retention.
-            await AllApisCluster.RunAsync(1, ["--history-retention=876000h"], async member =>
+            await AllApisCluster.RunAsync(1, [], async member =>
             {
                 var fixture = Path.Combine(member.Cluster.Directory, "fixture");
                 await ZipFile.ExtractToDirectoryAsync(archive, fixture);
@@ -99,7 +98,7 @@ public sealed class StoredFormatTests
         await ZipFile.CreateFromDirectoryAsync(fixture, archive);
     }
 
-    /// <summary>Writes a new key, and the backup with the content and the name that it would have in a bucket.</summary>
+    /// <summary>Writes a new key, and the backup as a member would put it into a bucket.</summary>
     private static async Task WriteEncryptedAsync(string backup, long revision, string directory)
     {
         var key = AgeIdentity.Generate();

@@ -80,7 +80,7 @@ internal sealed partial class ProtocolChecker
         }
     }
 
-    /// <summary>Checks that the journal holds every value that an acceptor has evicted, and marks it as chosen.</summary>
+    /// <summary>Checks that the journal holds every evicted value, and marks it as chosen.</summary>
     public void OnEvicted(int node, Slot through)
     {
         var facts = _nodes[node];

@@ -73,8 +73,8 @@ internal static class SmallDisk
     /// <summary>Fills the disk except for some bytes.</summary>
     public static Task FillUpToAsync(MemberProcess member, long freeBytes)
     {
-        var freeBytes = new DriveInfo(Path.GetDirectoryName(GetFillerPath(member))!).AvailableFreeSpace - freeBytes;
-        return File.AppendAllBytesAsync(GetFillerPath(member), new byte[freeBytes]);
+        var fillerBytes = new DriveInfo(Path.GetDirectoryName(GetFillerPath(member))!).AvailableFreeSpace - freeBytes;
+        return File.AppendAllBytesAsync(GetFillerPath(member), new byte[fillerBytes]);
     }
 
     /// <summary>Frees the space again.</summary>

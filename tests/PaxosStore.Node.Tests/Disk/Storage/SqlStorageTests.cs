@@ -5,6 +5,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Tests.Lifecycle.Startup;
 using PaxosStore.Sql;
 using PaxosStore.Testing.Processes;
 
@@ -64,7 +65,7 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
             }
 
             await UntilAsync(() => Directory.Exists(Path.Combine(_path, "snapshots")));
-            await UntilAsync(() => Startup.DiskDamage.Snapshots(_path).Length > 0);
+            await UntilAsync(() => DiskDamage.Snapshots(_path).Length > 0);
             await member.Store.ExecuteAsync(Commands.Put("late", "last"), CancellationToken.None);
         }
 
@@ -77,7 +78,7 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
             Assert.Equal(1, await damage.ExecuteNonQueryAsync());
         }
 
-        Directory.Delete(await Startup.DiskDamage.RecoverAsync(_path, sql), recursive: true);
+        Directory.Delete(await DiskDamage.RecoverAsync(_path, sql), recursive: true);
         await using var recovered = PaxosMember.Start(settings, NullLogger.Instance);
         await recovered.Ready.WaitAsync(MaxWait);
         Assert.Equal("last", Commands.Text(recovered.Store.View.Range(Commands.Range("late"))));

@@ -54,12 +54,19 @@ public sealed class RecordedConnectionTests
         await recording.CopyToAsync(leader.GetStream());
 
         await ExpectAsync<SnapshotPiece>(Routes.GetActorName(Role.Learner), _ => true);
-        await ExpectAsync<ReadBarrier>(Routes.GetActorName(Role.Facade), _ => true);
+        await ExpectAsync<ReadBarrier>(Routes.GetActorName(Role.Acceptor), _ => true);
         await ExpectAsync<Accept>(Routes.GetActorName(Role.Acceptor), accept => Holds(accept, "small value"));
         await ExpectAsync<Accept>(Routes.GetActorName(Role.Acceptor), accept => Holds(accept, LargeValue));
         await ExpectAsync<StatusReply>(AkkaNames.StatusActor, reply =>
             MemberStatus.TryDecode(reply.Status.Span) is { Name: "leader", LeaderId: not 0 }
         );
+    }
+
+    [Fact]
+    public void The_actors_that_the_recording_does_not_reach_keep_their_names()
+    {
+        Assert.Equal("proposer", Routes.GetActorName(Role.Proposer));
+        Assert.Equal("kv", Routes.GetActorName(Role.Facade));
     }
 
     private static bool Holds(Accept accept, string text) =>
