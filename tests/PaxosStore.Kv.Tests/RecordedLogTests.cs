@@ -8,7 +8,7 @@ namespace PaxosStore.Kv.Tests;
 
 /// <summary>
 /// A new version replays the journal of an old one, so it must compute the same results, charges and state. If this
-/// test fails, put the change behind a new feature level. Replace a log only while its level is unreleased.
+/// test fails, put the change behind a new feature level. Never replace the log of a frozen level.
 /// </summary>
 public class RecordedLogTests
 {
