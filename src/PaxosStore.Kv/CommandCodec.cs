@@ -20,7 +20,7 @@ public static class CommandCodec
     /// </summary>
     public const int MaxCommandBytes = MaxRequestBytes + (4 << 20);
 
-    // These reserved tags introduce the caller, which precedes the command. Unauthenticated commands have neither.
+    // These reserved tags introduce the caller, which precedes the command. Without a caller, none is written.
     private const byte ByUser = 252;
     private const byte ByNode = 253;
     private const byte ByGuest = 254;

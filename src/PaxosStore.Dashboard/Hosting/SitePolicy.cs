@@ -35,7 +35,7 @@ internal static class SitePolicy
                 + "Use the member's IP address, or add the name to --host-whitelist.";
         }
 
-        // Browsers send the origin with every WebSocket handshake and every request that is not a GET.
+        // Browsers send the origin with every WebSocket handshake and every request that is not a GET or a HEAD.
         var isPlainRead =
             (HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method))
             && request.Headers.Upgrade.Count == 0

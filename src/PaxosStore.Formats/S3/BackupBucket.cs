@@ -89,7 +89,8 @@ public sealed class BackupBucket(BucketAddress server) : IDisposable
         }
         catch (IOException)
         {
-            // The first failure is the one to report. A lifecycle rule removes the parts that stay.
+            // The first failure is the one to report. If the abort fails too, the parts stay until the lifecycle rule
+            // that docs/operate/bucket.md recommends removes them.
             Task abort = CallAsync(
                 "write",
                 target,

@@ -22,7 +22,8 @@ internal sealed class ProbeEvaluator(CheckRole role, CheckDefinition definition)
         _failures = hasFailed ? _failures + 1 : 0;
         _successes = hasFailed ? 0 : _successes + 1;
 
-        // A check without output has never been probed. Its first result is not subject to the thresholds.
+        // A check without output has never been probed. Its first result is not subject to the thresholds: they keep
+        // a measured status from flapping, and would here only prolong the initial status, which nobody has measured.
         var isFirstResult = check.Output.Length == 0;
         var isBelowThreshold = hasFailed ? _failures < _failureThreshold : _successes < _successesBeforePassing;
         if (isBelowThreshold && !isFirstResult)

@@ -162,10 +162,10 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// <summary>Returns the size that the journal, the snapshots and the value files never exceed together.</summary>
     public static long GetBound(DiskUsage disk)
     {
-        // The bound follows from the quota. A store can reach 2.25 (9/4) times its quota, during a restore or after a
-        // delete of all keys. If it is larger still, the quota was lowered, so use the quota that its size implies.
-        // The old and the new snapshot of such a store take 4.5 quotas. Six quotas leave 1.5 to the journal, which is
-        // the quarter in GetJournalLimit.
+        // The bound follows from the quota. With its reserves, a store holds up to 9/8 of its quota. During a restore
+        // it holds the old and the new data, which makes 9/4. If it is larger still, the quota was lowered, so use the
+        // quota that its size implies. The old and the new snapshot of such a store take 4.5 quotas. Six quotas leave
+        // 1.5 to the journal, which is the quarter in GetJournalLimit. Eight more files allow for partly used ones.
         var quota = Math.Max(disk.QuotaBytes, (disk.StateBytes + disk.LargeBytes) / 9 * 4);
         return (6 * Math.Max(quota, MinQuotaFiles * disk.FileBytes)) + (8 * disk.FileBytes);
     }

@@ -109,8 +109,10 @@ internal sealed record JoinPolicy
             return (JoinVerdict.Named, "the cluster has an entry for this member");
         }
 
-        // If this cluster lists the address but no process has ever joined there, the entry may be a mistyped "member
-        // add". NotMember then lets the joiner ignore this cluster, whereas Refused could stop it.
+        // Another token means a wrong flag, or a process of another cluster. Suppose that a mistyped "member add" here
+        // names the address of such a process. This cluster calls it, and the process asks its caller whether it may
+        // join. Refused could then stop that innocent process, whereas NotMember lets it ignore this cluster. So refuse
+        // only at an address where a member of this cluster has run.
         if (request.Token != Token)
         {
             return (

@@ -25,8 +25,8 @@ internal sealed class PeerConnection : AssociationHandle
     private const int PieceFlag = 1 << 30;
     private const int LastPieceFlag = 1 << 29;
 
-    // The maximum number of bytes that wait outside the data queue. The connection drops further messages, because
-    // Akka.Remote would buffer those that it refuses without a limit.
+    // The maximum number of bytes that wait outside the data queue. The connection drops further messages silently.
+    // If it reported them as unsent, Akka.Remote would buffer them without a limit.
     private const int MaxWaitingBytes = 1 << 20;
 
     // A heartbeat can overtake data in the queue, but not in the socket, where megabytes on a slow link would delay it
