@@ -39,8 +39,12 @@ both_wait() {
 restore_offline() {
   local member
   for member in "${members[@]}"; do
-    kill_host "$member" && rm -r "$member.data" &&
-      ctl offline restore backup.snapshot --replace --data-dir "$member.data" --allow-open-access || return 1
+    kill_host "$member" && rm -r "$member.data" || return 1
+  done
+
+  # A restore refuses to replace a cluster that still has a leader, so all members must be gone before the first one.
+  for member in "${members[@]}"; do
+    ctl offline restore backup.snapshot --replace --data-dir "$member.data" --allow-open-access || return 1
   done
 }
 

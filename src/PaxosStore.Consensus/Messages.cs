@@ -6,16 +6,16 @@ namespace PaxosStore.Consensus;
 public enum Role
 {
     /// <summary>The role that runs for leader and proposes values.</summary>
-    Proposer,
+    Proposer = 0,
 
     /// <summary>The role that makes and stores promises and votes.</summary>
-    Acceptor,
+    Acceptor = 1,
 
     /// <summary>The role that delivers chosen values.</summary>
-    Learner,
+    Learner = 2,
 
     /// <summary>The client-facing side of a member, which submits commands and requests read barriers.</summary>
-    Facade,
+    Facade = 3,
 }
 
 /// <summary>
@@ -294,31 +294,31 @@ public sealed record ProposeStatus(long Batch, bool IsReceived) : Message;
 public enum Rejection
 {
     /// <summary>This member is not the leader.</summary>
-    NotLeader,
+    NotLeader = 0,
 
     /// <summary>The queue is full, and the leader discarded the whole request.</summary>
-    Overloaded,
+    Overloaded = 1,
 
     /// <summary>
     /// The configuration is not the next version, the previous change is not done yet, or no entry of the leader's
     /// own ballot is chosen yet.
     /// </summary>
-    NotNext,
+    NotNext = 2,
 
     /// <summary>A member to be promoted has not caught up, or can't write.</summary>
-    NotCaughtUp,
+    NotCaughtUp = 3,
 
     /// <summary>Too few voters of the new configuration are alive.</summary>
-    TooFewAlive,
+    TooFewAlive = 4,
 
     /// <summary>
     /// The change adds or removes more than one voter, demotes a voter, changes α or gives a member another directory.
     /// Agreement would not be assured.
     /// </summary>
-    UnsafeChange,
+    UnsafeChange = 5,
 
     /// <summary>Too few voters of the new configuration have caught up and can write.</summary>
-    TooFewCaughtUp,
+    TooFewCaughtUp = 6,
 }
 
 /// <summary>Rejects a batch. This attempt will never add any of its commands to the log.</summary>

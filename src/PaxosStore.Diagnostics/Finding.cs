@@ -4,13 +4,13 @@ namespace PaxosStore.Diagnostics;
 public enum Verdict
 {
     /// <summary>The check has passed.</summary>
-    Ok,
+    Ok = 0,
 
     /// <summary>The check lacks its data.</summary>
-    Unknown,
+    Unknown = 1,
 
     /// <summary>The check has failed.</summary>
-    Problem,
+    Problem = 2,
 }
 
 /// <summary>One result of a check.</summary>

@@ -6,13 +6,13 @@ namespace PaxosStore.Diagnostics;
 public enum PortFault
 {
     /// <summary>Nothing listens there.</summary>
-    Refused,
+    Refused = 0,
 
     /// <summary>The call has timed out.</summary>
-    Silent,
+    Silent = 1,
 
     /// <summary>Something answers, but not the member.</summary>
-    Other,
+    Other = 2,
 }
 
 /// <summary>A failed call to a member's client port.</summary>

@@ -4,19 +4,19 @@ namespace PaxosStore.Diagnostics;
 public enum RefusalCause
 {
     /// <summary>The memory for clients was used up.</summary>
-    Memory,
+    Memory = 0,
 
     /// <summary>The member had too many connections.</summary>
-    Connections,
+    Connections = 1,
 
     /// <summary>A shared queue or table was full.</summary>
-    Capacity,
+    Capacity = 2,
 
     /// <summary>The quota, the memory for keys or the disks were full.</summary>
-    Space,
+    Space = 3,
 
     /// <summary>A client took so long to read its reply that the member needed the memory or the files back.</summary>
-    Stalled,
+    Stalled = 4,
 }
 
 /// <summary>The recent refusals of a member that have one cause.</summary>

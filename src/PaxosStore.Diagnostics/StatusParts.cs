@@ -9,13 +9,13 @@ namespace PaxosStore.Diagnostics;
 public enum LinkState
 {
     /// <summary>There is no recent answer, but it is too early to give up.</summary>
-    Unknown,
+    Unknown = 0,
 
     /// <summary>The peer has just answered.</summary>
-    Up,
+    Up = 1,
 
     /// <summary>The peer has not answered for five seconds.</summary>
-    Down,
+    Down = 2,
 }
 
 /// <summary>A member's link to one peer.</summary>
@@ -44,17 +44,17 @@ public sealed record Stranger(ulong ClusterId, string Name, string? WaitReason);
 public enum DiskLevel
 {
     /// <summary>Nothing.</summary>
-    Ample,
+    Ample = 0,
 
     /// <summary>History.</summary>
     [SuppressMessage("Naming", "CA1720", Justification = "It describes a disk, not a number.")]
-    Short,
+    Short = 1,
 
     /// <summary>New data. The rest of the space is for deletes and renewals.</summary>
-    RefusesData,
+    RefusesData = 2,
 
     /// <summary>Its vote.</summary>
-    Full,
+    Full = 3,
 }
 
 /// <summary>A member's disk and files.</summary>
@@ -177,19 +177,19 @@ public readonly record struct BucketStatus(TimeSpan Interval, TimeSpan? Age, str
 public enum CertificateKind
 {
     /// <summary>The member presents it to clients.</summary>
-    ClientPort,
+    ClientPort = 0,
 
     /// <summary>The member presents it to peers.</summary>
-    PeerPort,
+    PeerPort = 1,
 
     /// <summary>The member checks clients against it.</summary>
-    ClientCa,
+    ClientCa = 2,
 
     /// <summary>The member checks peers against it.</summary>
-    PeerCa,
+    PeerCa = 3,
 
     /// <summary>A client has presented it.</summary>
-    Caller,
+    Caller = 4,
 }
 
 /// <summary>The end of a certificate.</summary>

@@ -292,6 +292,85 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_permission_that_is_revoked_after_the_first_check_does_not_come_back()
+    {
+        var saved = _folder.At("before");
+        var grant = new UserRoleCommand(AuthState.Anonymous, "root", Grant: true) { Caller = Caller.Member };
+        await EnableAuthAsync();
+        await ExecuteAsync(new ApiSwitchCommand(ClientApi.Consul, Close: true));
+        await ExecuteAsync(new AclTokenCommand(AclTokenMode.Create, [], new AclToken("a", "s", "", [], false, 0, 0)));
+        await ExecuteAsync(grant);
+        (await Run.Async(_api, "snapshot", "save", Backup, "--user=root:secret")).AssertSuccess();
+        _api.Store.BeforeRead = () =>
+        {
+            if (IsBeingSaved(saved))
+            {
+                _api.Store.BeforeRead = null;
+                var revoked = _api.Store.ExecuteAsync(grant with { Grant = false }, default).AsTask();
+                Assert.True(revoked.IsCompletedSuccessfully);
+            }
+        };
+
+        var run = await Run.Async(_api, "restore", Backup, "--yes", "--save-to", saved, "--user=root:secret");
+
+        run.AssertFailure(Ctl.Failure, "anonymous token");
+        Assert.True(File.Exists(saved));
+        Assert.Equal(0UL, _api.Store.View.Cluster.RestoreId);
+    }
+
+    /// <summary>The first endpoint is cut off once it is chosen. A read through the second must not count.</summary>
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task The_member_that_sends_the_safety_backup_must_catch_up_itself()
+    {
+        var saved = _folder.At("before");
+        await using var other = await ApiHost.StartAsync();
+        var both = $"{Run.GetEndpoints(_api)},127.0.0.1:{other.Port}";
+        var wasAsked = false;
+        _api.Store.BeforeRead = () =>
+        {
+            if (IsBeingSaved(saved))
+            {
+                wasAsked = true;
+                throw new KvException(KvErrorCode.Timeout);
+            }
+        };
+
+        var run = await Run.Async(both, "--timeout=5", "restore", Backup, "--yes", "--save-to", saved);
+
+        Assert.True(wasAsked, run.Error);
+        Assert.NotEqual(Ctl.Success, run.Code);
+        Assert.False(File.Exists(saved));
+    }
+
+    [Fact]
+    public async Task A_failed_download_of_the_present_data_names_TMPDIR()
+    {
+        await EnableAuthAsync();
+        (await Run.Async(_api, "snapshot", "save", Backup, "--user=root:secret")).AssertSuccess();
+        _api.Store.Backup = () => throw new KvException(KvErrorCode.PermissionDenied);
+
+        var run = await Run.Async(_api, "restore", Backup, "--dry-run", "--user=root:secret");
+
+        run.AssertFailure(Ctl.Failure, "set TMPDIR");
+    }
+
+    [Fact]
+    public async Task A_backup_of_a_later_level_is_refused_but_not_called_damaged()
+    {
+        const int Later = FeatureLevel.Latest + 1;
+        await ExecuteAsync(new PublishSettingsCommand(1, new PublishedSettings(Later, Later, 0, default)));
+        await ExecuteAsync(new ConfigureCommand([1]));
+        using var backup = _api.Store.OpenBackup();
+        await File.WriteAllBytesAsync(Backup, backup.Chunks().SelectMany(chunk => chunk.ToArray()).ToArray());
+
+        var run = await Run.Async(_api, "restore", Backup, "--yes", "--no-save");
+
+        run.AssertFailure(Ctl.Failure, $"needs feature level {Later}");
+        Assert.DoesNotContain("another copy", run.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Consuls_call_names_the_command_that_restores_its_archive()
     {
         var archive = await _http.GetByteArrayAsync("snapshot");
@@ -308,6 +387,8 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
         (await Run.Async(_api, "restore", _folder.At("state.bin"), "--yes", "--no-save")).AssertSuccess();
         Assert.Equal("present", await ReadAsync());
     }
+
+    private static bool IsBeingSaved(string file) => File.Exists(file + ".part");
 
     private static long IndexOf(HttpResponseMessage reply) =>
         long.Parse(reply.Headers.GetValues("X-Consul-Index").Single(), CultureInfo.InvariantCulture);

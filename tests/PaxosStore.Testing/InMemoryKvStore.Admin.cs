@@ -24,7 +24,7 @@ public sealed partial class InMemoryKvStore
         get => View.Cluster.Settings.QuotaBytes;
         set
         {
-            var settings = new PublishedSettings(FeatureLevel.Latest, FeatureLevel.Latest, value, default);
+            var settings = new PublishedSettings(FeatureLevel.Latest, FeatureLevel.Initial, value, default);
             Apply(new PublishSettingsCommand(Self, settings) { Caller = Caller.Member });
             Apply(new ConfigureCommand([Self]) { Caller = Caller.Member });
         }

@@ -118,6 +118,9 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <summary>If set, called with every command before the store applies it.</summary>
     public Action<KvCommand>? BeforeCommand { get; set; }
 
+    /// <summary>If set, called before every linearizable read.</summary>
+    public Action? BeforeRead { get; set; }
+
     private TimeSpan Now => _elapsed.Elapsed + TimeJump;
 
     /// <inheritdoc/>
@@ -133,6 +136,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     {
         if (consistency == ReadConsistency.Linearizable || IsReading)
         {
+            BeforeRead?.Invoke();
             await PassGateAsync(cancellationToken);
         }
 

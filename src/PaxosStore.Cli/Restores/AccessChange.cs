@@ -68,6 +68,16 @@ internal static class AccessChange
             : throw Refuse($"callers without credentials would get more permissions, from {gain}. To accept that, add");
     }
 
+    /// <summary>Repeats the checks that need no download, against a fresh summary.</summary>
+    /// <exception cref="CtlException">The restore would open data, and the operator has not allowed that.</exception>
+    internal static async Task RecheckAsync(CommandContext context, RestoreCalls calls, KvView restored)
+    {
+        if (!context.Get(Allow))
+        {
+            CheckSummary(await calls.GetSummaryAsync(), restored.Auth);
+        }
+    }
+
     private static async Task<SnapshotFile> DownloadAsync(CommandContext context, RestoreCalls calls)
     {
         try
@@ -77,8 +87,9 @@ internal static class AccessChange
         catch (Exception e) when (e is Client.PaxosStoreException or IOException)
         {
             throw Refuse(
-                "the present data could not be downloaded to compare its permissions "
-                    + $"({Hints.ExplainStep(e, context.Cluster)}). To take all access settings from the source, add"
+                $"the present data could not be downloaded to {Path.GetTempPath()} to compare its permissions "
+                    + $"({Hints.ExplainStep(e, context.Cluster)}). If that directory lacks free space, set TMPDIR to "
+                    + "another one. To take all access settings from the source, add"
             );
         }
     }

@@ -114,6 +114,9 @@ internal static class OnlineRestoreCommand
             result["saved_to"] = savedFile;
         }
 
+        // The prompt may have waited for hours. If somebody has revoked a permission of the anonymous token meanwhile,
+        // the restore would give it back, because the members compare no permissions.
+        await AccessChange.RecheckAsync(context, calls, image.View);
         await calls.RestoreAsync(image);
         context.Output.Result($"restored revision {revision} from {file.Path}", result);
         return Ctl.Success;

@@ -243,6 +243,10 @@ internal sealed class SnapshotFile : IDisposable
         {
             read();
         }
+        catch (BackupTooNewException e)
+        {
+            throw new CtlException($"{Path} can't be used: {e.Message}");
+        }
         catch (FormatException e)
         {
             throw new CtlException($"{Path} can't be used: {e.Message}. Use another copy, or take the backup again");

@@ -7,21 +7,21 @@ namespace PaxosStore.Consensus;
 public enum MemberKind
 {
     /// <summary>A member that votes and counts toward quorums.</summary>
-    Voter,
+    Voter = 0,
 
     /// <summary>A member that replicates the log but does not vote.</summary>
-    NonVoting,
+    NonVoting = 1,
 
     /// <summary>A non-voting member that the leader promotes to voter once it has caught up.</summary>
-    Candidate,
+    Candidate = 2,
 
     /// <summary>
     /// A non-voting member that is meant to stay one. The protocol treats it like <see cref="NonVoting"/>.
     /// </summary>
-    ReadReplica,
+    ReadReplica = 3,
 
     /// <summary>A read replica that may take over. The host's voters ask it before their first election.</summary>
-    Standby,
+    Standby = 4,
 }
 
 /// <summary>One member of a configuration.</summary>

@@ -43,6 +43,9 @@ internal static class EtcdBuckets
     /// <summary>A PaxosStore-specific meta key for the revision's lead over the clock (64 bits).</summary>
     public const string ClockLead = "paxosstoreClockLead";
 
+    /// <summary>A PaxosStore-specific meta key for the feature level (64 bits). It is absent at level 1.</summary>
+    public const string Level = "paxosstoreFeatureLevel";
+
     public const string AuthEnabled = "authEnabled";
     public const string AuthRevision = "authRevision";
 

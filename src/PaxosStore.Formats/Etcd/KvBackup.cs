@@ -189,6 +189,11 @@ public sealed class KvBackup : IStoreBackup
             yield return new BoltEntry(Name(EtcdBuckets.Origin), origin.Encode());
         }
 
+        if (view.Cluster.Settings.FeatureLevel is > FeatureLevel.Initial and var level)
+        {
+            yield return new BoltEntry(Name(EtcdBuckets.Level), EtcdBuckets.Number(level));
+        }
+
         if (view.Cluster.ClockLead > 0)
         {
             yield return new BoltEntry(Name(EtcdBuckets.ClockLead), EtcdBuckets.Number(view.Cluster.ClockLead));

@@ -23,12 +23,15 @@ public sealed class KvBackupReader
 
     private readonly BoltFile _file;
     private readonly FileValues _values;
+    private readonly int _level;
 
-    /// <summary>Opens the database and checks its first pages and the names of its buckets.</summary>
+    /// <summary>Opens the database and checks its first pages, the names of its buckets and its level.</summary>
     /// <param name="read">Reads the file.</param>
     /// <param name="length">The length in bytes.</param>
+    /// <param name="maxLevel">The highest feature level to accept.</param>
+    /// <exception cref="BackupTooNewException">The backup has a higher level.</exception>
     /// <exception cref="FormatException">The file is truncated or not an etcd database.</exception>
-    public KvBackupReader(ReadAt read, long length)
+    public KvBackupReader(ReadAt read, long length, int maxLevel = FeatureLevel.Latest)
     {
         ArgumentNullException.ThrowIfNull(read);
         _file = new BoltFile(read, length);
@@ -37,6 +40,11 @@ public sealed class KvBackupReader
         {
             throw new FormatException("it is a bbolt database, but not etcd's: it has no bucket 'key'");
         }
+
+        // This reader skips the buckets and fields that it does not know. So it would restore the backup of a later
+        // level without an error, and lose whatever that level has added, such as a rule that denies access.
+        var level = Math.Max(FeatureLevel.Initial, Number(EtcdBuckets.Meta, EtcdBuckets.Level));
+        _level = level <= maxLevel ? (int)level : throw new BackupTooNewException(level, maxLevel);
     }
 
     /// <summary>Gets the index of the last log entry that was applied to the database.</summary>
@@ -115,6 +123,7 @@ public sealed class KvBackupReader
             Auth = ReadAuth(),
             Cluster = ClusterMetadata.Initial with
             {
+                Settings = new ClusterSettings { FeatureLevel = _level },
                 Incarnation = ReadIncarnation(),
                 ClockLead = Number(EtcdBuckets.Meta, EtcdBuckets.ClockLead),
             },

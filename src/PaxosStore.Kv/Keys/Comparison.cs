@@ -5,20 +5,20 @@ namespace PaxosStore.Kv.Keys;
 /// <summary>The field to compare.</summary>
 public enum CompareTarget
 {
-    Version,
-    Create,
-    Mod,
-    Value,
-    Lease,
+    Version = 0,
+    Create = 1,
+    Mod = 2,
+    Value = 3,
+    Lease = 4,
 }
 
 /// <summary>The comparison operator, applied as <c>actual OPERATOR operand</c>.</summary>
 public enum CompareResult
 {
-    Equal,
-    Greater,
-    Less,
-    NotEqual,
+    Equal = 0,
+    Greater = 1,
+    Less = 2,
+    NotEqual = 3,
 }
 
 /// <summary>

@@ -8,19 +8,19 @@ namespace PaxosStore.Kv.Keys;
 /// <summary>Sort order of a range's result.</summary>
 public enum SortOrder
 {
-    None,
-    Ascend,
-    Descend,
+    None = 0,
+    Ascend = 1,
+    Descend = 2,
 }
 
 /// <summary>The field that a range's result is sorted by.</summary>
 public enum SortTarget
 {
-    Key,
-    Version,
-    Create,
-    Mod,
-    Value,
+    Key = 0,
+    Version = 1,
+    Create = 2,
+    Mod = 3,
+    Value = 4,
 }
 
 /// <summary>Reads keys. The options have the same meaning as in etcd's RangeRequest.</summary>

@@ -157,6 +157,15 @@ public sealed record RestoreCommitCommand(ulong Id) : RestoreStepCommand
         }
 
         var restored = RestoreLoader.Resume(state).State;
+
+        // The cluster keeps its own feature level, so its members may still run, or return to, a version of that level.
+        // Such a version would misread the data of a higher level. Keep the pieces, because clients retry this error,
+        // and would otherwise report only that the restore is unknown.
+        if (restored?.Cluster.Settings.FeatureLevel > state.Cluster.Settings.FeatureLevel)
+        {
+            return new RefusedResult(KvErrorCode.FeatureLevelTooLow);
+        }
+
         state.DropRestore();
         if (
             restored is null

@@ -52,6 +52,23 @@ public class LogHashTests
         Assert.Distinct(variants.Select(first => default(LogHash).After(first).After(Plain)));
     }
 
+    /// <summary>
+    /// Members of different versions compare this hash. With another algorithm, the first member of a rolling upgrade
+    /// would differ from all others, and stop as corrupt.
+    /// </summary>
+    [Fact]
+    public void The_hash_matches_its_golden_values()
+    {
+        var ballot = new Ballot(2, new MemberId(3));
+        var commands = new Value(ballot, TimeSpan.FromTicks(4), 5, ["eleven byte"u8.ToArray(), "x"u8.ToArray()]);
+        var next = new Configuration(version: 6, alpha: 64, [new Member(N1, MemberKind.Voter)], change: 7);
+
+        var first = default(LogHash).After(commands);
+        var second = first.After(commands with { Commands = [], Next = next });
+
+        Assert.Equal("C264CB00C018249E A1CB4013B5B41F5A", $"{first.Bits:X16} {second.Bits:X16}");
+    }
+
     [Fact]
     public void The_hash_continues_across_a_restart_and_an_installed_snapshot()
     {

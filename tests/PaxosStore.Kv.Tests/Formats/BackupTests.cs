@@ -120,6 +120,33 @@ public class BackupTests
             );
 
     [Fact]
+    public void A_backup_of_a_later_level_is_refused()
+    {
+        var machine = new StateMachineHarness();
+        machine.RaiseLevel(FeatureLevel.Latest + 1);
+        var bytes = Write(machine.State);
+
+        Assert.Throws<BackupTooNewException>(() => new KvBackupReader(From(bytes), bytes.Length));
+    }
+
+    [Theory]
+    [InlineData(1, "")]
+    [InlineData(2, "0000000000000002")]
+    public void A_backup_passes_its_level_to_the_new_cluster(int level, string stored)
+    {
+        var machine = new StateMachineHarness();
+        machine.RaiseLevel(level);
+        var bytes = Write(machine.State);
+
+        var entries = new BoltFile(From(bytes), bytes.Length)
+            .Entries("meta")
+            .Where(entry => Bytes.Text(entry.Key) == "paxosstoreFeatureLevel")
+            .Select(entry => Convert.ToHexString(entry.Value.Span));
+        Assert.Equal(stored, string.Concat(entries));
+        Assert.Equal(level, Read(bytes).View.Cluster.Settings.FeatureLevel);
+    }
+
+    [Fact]
     public void Users_and_roles_are_restored()
     {
         var machine = new StateMachineHarness();
@@ -319,8 +346,11 @@ public class BackupTests
         return bytes.ToArray();
     }
 
+    /// <summary>Accepts every feature level, because random commands reach levels that no version has.</summary>
     internal static KvStateMachine Read(byte[] bytes, RestoreOptions? options = null) =>
-        new KvBackupReader(From(bytes), bytes.Length).Restore(options ?? new RestoreOptions(RevisionBump: 0));
+        new KvBackupReader(From(bytes), bytes.Length, maxLevel: int.MaxValue).Restore(
+            options ?? new RestoreOptions(RevisionBump: 0)
+        );
 
     private static ReadAt From(byte[] bytes) => (offset, into) => bytes.AsSpan((int)offset, into.Length).CopyTo(into);
 

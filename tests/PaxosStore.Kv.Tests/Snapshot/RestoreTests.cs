@@ -48,6 +48,24 @@ public class RestoreTests
         Assert.Equal(_store.View.DataBytes, _store.View.Used.Bytes);
     }
 
+    [Theory]
+    [InlineData(2, 1, KvErrorCode.FeatureLevelTooLow)]
+    [InlineData(2, 2, KvErrorCode.None)]
+    [InlineData(1, 2, KvErrorCode.None)]
+    public void A_store_keeps_its_level_and_refuses_a_backup_of_a_higher_one(int backup, int store, KvErrorCode error)
+    {
+        _source.RaiseLevel(backup);
+        _store.RaiseLevel(store);
+        _store.Put("old", "1");
+
+        Upload(ImageOf(_source));
+        var attempts = _store.RunAll([new RestoreCommitCommand(Id), new RestoreCommitCommand(Id)]);
+
+        Assert.All(attempts, each => Assert.Equal(error, (each.Result as RefusedResult)?.Code ?? KvErrorCode.None));
+        Assert.Equal(error == KvErrorCode.None ? "new" : "old", Assert.Single(Keys(_store)));
+        Assert.Equal(store, _store.View.Cluster.Settings.FeatureLevel);
+    }
+
     [Fact]
     public void A_watcher_learns_that_it_must_read_again_even_if_the_backup_is_far_behind()
     {

@@ -110,6 +110,13 @@ internal sealed class StateMachineHarness
         Run(new ConfigureCommand([1]));
     }
 
+    /// <summary>Raises the feature level of a cluster of one member, which then has no limits.</summary>
+    public void RaiseLevel(int level)
+    {
+        Run(new PublishSettingsCommand(1, new PublishedSettings(level, level, 0, default)));
+        Run(new ConfigureCommand([1]));
+    }
+
     public void Tick(double seconds)
     {
         Time += TimeSpan.FromSeconds(seconds);

@@ -28,7 +28,8 @@ internal static class Promotion
         }
 
         var voters = GetVoterIds(members);
-        if (own.SupportedLevel < cluster.SupportedLevel(voters))
+        var before = cluster.Combine(voters);
+        if (own.SupportedLevel < Math.Max(before.FeatureLevel, GetSupportedLevel(cluster, members)))
         {
             return new(
                 KvErrorCode.MemberDoesNotFit,
@@ -36,7 +37,6 @@ internal static class Promotion
             );
         }
 
-        var before = cluster.Combine(voters);
         var after = cluster.Combine(voters.Add(member.Value));
 
         // Compare the replacement of a lost voter with the settings that applied while that voter was present. The
@@ -91,14 +91,24 @@ internal static class Promotion
     public static ImmutableArray<ulong> GetVoterIds(Configuration members) =>
         [.. members.Voters.Select(voter => voter.Value)];
 
+    /// <summary>Returns the feature level that all voters support, including those that candidates replace.</summary>
+    /// <remarks>
+    /// Suppose that two of three voters are upgraded, and the third loses its disk. Until its replacement is promoted,
+    /// the upgraded members are the only voters. If only they counted, they would raise the level for good, and the
+    /// replacement, which still runs the old version, would stop.
+    /// </remarks>
+    public static int GetSupportedLevel(ClusterMetadata cluster, Configuration members) =>
+        cluster.SupportedLevel(GetReplacedVoters(members).Concat(members.Voters).Select(id => id.Value));
+
     /// <summary>Returns the members whose settings must be kept, with the voters that candidates replace.</summary>
     public static IEnumerable<ulong> GetRememberedIds(Configuration members) =>
+        GetReplacedVoters(members).Concat(members.MemberIds).Select(id => id.Value);
+
+    private static IEnumerable<MemberId> GetReplacedVoters(Configuration members) =>
         members
             .Members.Where(member => member.Kind == MemberKind.Candidate)
             .Select(member => member.Replaces)
-            .OfType<MemberId>()
-            .Concat(members.MemberIds)
-            .Select(id => id.Value);
+            .OfType<MemberId>();
 
     /// <summary>
     /// Returns whether the first retention keeps the history for less time. It ignores the number of retained

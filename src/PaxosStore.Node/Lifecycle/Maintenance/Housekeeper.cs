@@ -159,8 +159,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
     private PublishedSettings GetOwnSettings(KvView view)
     {
         var settings = context.Settings;
-        var voters = Promotion.GetVoterIds(context.Newest);
-        var common = Math.Min(view.Cluster.SupportedLevel(voters), settings.MaxFeatureLevel);
+        var common = Math.Min(Promotion.GetSupportedLevel(view.Cluster, context.Newest), settings.MaxFeatureLevel);
         var stored = Math.Max(common, directory.FeatureLevel);
         return new PublishedSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention)
         {

@@ -83,7 +83,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             facts = facts with { UnsupportedFormat = $"{reading}: {e.Message}" };
         }
 
-        return new DirectorySurvey(facts, snapshots).WithBackup(directory);
+        return new DirectorySurvey(facts, snapshots).WithBackup(directory, flags.MaxFeatureLevel);
     }
 
     /// <summary>Starts an ActorSystem that reads a database. Returns null for a file that does not exist.</summary>
@@ -180,14 +180,15 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private static (KvStateMachine State, PendingRestore Restore) ReadBackup(
         DataDirectory directory,
-        SafeFileHandle file
+        SafeFileHandle file,
+        int maxLevel
     )
     {
         var request = RestoreRequest.Parse(File.ReadAllText(directory.PathOf(DataFileNames.Restore)));
         ReadAt read = (offset, into) => FileReads.ReadExactly(file, into, offset);
         var length = RandomAccess.GetLength(file);
         KvBackupReader.CheckHash(read, length);
-        var reader = new KvBackupReader(read, length);
+        var reader = new KvBackupReader(read, length, maxLevel);
         var replaced = request.Replaces ? reader.Origin : null;
         var state = reader.Restore(
             new RestoreOptions(request.RevisionBump) { FormerMembers = replaced?.Members ?? [] }
@@ -200,7 +201,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         return (state, restore);
     }
 
-    private DirectorySurvey WithBackup(DataDirectory directory)
+    private DirectorySurvey WithBackup(DataDirectory directory, int maxLevel)
     {
         if (!directory.Has(DataFileNames.Restore) && !directory.Has(DataFileNames.Backup))
         {
@@ -211,7 +212,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         try
         {
             file = File.OpenHandle(directory.PathOf(DataFileNames.Backup));
-            var (backup, restore) = ReadBackup(directory, file);
+            var (backup, restore) = ReadBackup(directory, file, maxLevel);
             return this with { Facts = Facts with { Backup = restore }, Backup = backup, BackupFile = file };
         }
         catch (Exception e) when (e is FormatException or IOException or InvalidOperationException)

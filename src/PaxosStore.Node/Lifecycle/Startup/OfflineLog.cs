@@ -83,7 +83,7 @@ public sealed class OfflineLog : IDisposable
     /// <param name="through">The last slot to read.</param>
     /// <param name="skipsMissing">Whether the log goes on after <see cref="MissingSlot"/>.</param>
     /// <exception cref="MemberStartupException">
-    /// The directory is in use, or has no state at or before the slot.
+    /// The directory is in use, needs a higher feature level, or has no state at or before the slot.
     /// </exception>
     /// <exception cref="FormatException">A file has a valid checksum but an unsupported format.</exception>
     public static OfflineLog Read(MemberSettings settings, long through, bool skipsMissing = false) =>
@@ -132,6 +132,7 @@ public sealed class OfflineLog : IDisposable
     {
         using var directory = DataDirectory.Open(path);
         var identity = directory.ReadIdentity();
+        RequireLevel(identity?.FeatureLevel);
         var isInDatabase = identity is null ? settings?.Sql is not null : identity.Storage == JournalKind.Sql;
         var database = isInDatabase ? OpenDatabase(settings) : null;
         try
@@ -145,6 +146,21 @@ public sealed class OfflineLog : IDisposable
         {
             database?.Dispose();
             throw;
+        }
+    }
+
+    /// <summary>
+    /// A later level may change the effect of a command that this version can decode. A replay would then export a
+    /// state that the cluster never had. The identity file may be lost, so the level of the state is checked too.
+    /// </summary>
+    private static void RequireLevel(int? level)
+    {
+        if (level > FeatureLevel.Latest)
+        {
+            throw new MemberStartupException(
+                $"the directory needs feature level {level}, but this program supports only level "
+                    + $"{FeatureLevel.Latest}: use the paxosctl of the version that wrote it, or a newer one"
+            );
         }
     }
 
@@ -220,6 +236,7 @@ public sealed class OfflineLog : IDisposable
             .Read(files, manifests, member.DirectoryId, NullLogger.Instance)
             .OrIncomplete(files, journalBase)
             .ForRescue(files, journalBase);
+        RequireLevel(snapshots.State?.View.Cluster.Settings.FeatureLevel);
         var start = identity?.Start ?? LogBase.Initial(new Configuration([member.Self]));
         var log = new LogOutline(start, journal.Summary, snapshots.LatestSnapshot?.Base);
         if (log.LacksState)
@@ -317,6 +334,7 @@ public sealed class OfflineLog : IDisposable
             {
                 cancellation.ThrowIfCancellationRequested();
                 _snapshots.Replay(_state, batch);
+                RequireLevel(_state.View.Cluster.Settings.FeatureLevel);
             }
         }
         catch (Exception e) when (e is ApplyFailedException or InvariantViolationException)

@@ -38,25 +38,25 @@ internal sealed record JoinRequest(string Token, string Name, string PeerUrl, ul
 internal enum JoinVerdict
 {
     /// <summary>The peer has no cluster either.</summary>
-    Empty,
+    Empty = 0,
 
     /// <summary>The peer can't tell now. A majority of the others may decide without it.</summary>
-    Undecided,
+    Undecided = 1,
 
     /// <summary>The peer's cluster does not know the joiner as a member, and does not add it.</summary>
-    NotMember,
+    NotMember = 2,
 
     /// <summary>The joiner conflicts with a listed member, and may not replace it.</summary>
-    Refused,
+    Refused = 3,
 
     /// <summary>The peer has recently heard from the member that the joiner would replace.</summary>
-    Occupied,
+    Occupied = 4,
 
     /// <summary>The peer agrees to a membership change that names the joiner's directory.</summary>
-    Agreed,
+    Agreed = 5,
 
     /// <summary>A chosen configuration names the joiner's directory.</summary>
-    Named,
+    Named = 6,
 }
 
 /// <summary>The answer to a <see cref="JoinRequest"/>.</summary>

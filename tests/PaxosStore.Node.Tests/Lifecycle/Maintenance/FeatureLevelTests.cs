@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Lifecycle.Maintenance;
@@ -68,6 +69,7 @@ public sealed class FeatureLevelTests
     public async Task A_member_can_roll_back_until_the_last_one_is_upgraded()
     {
         await using var cluster = await InProcessCluster.FormAsync("", Names);
+        await WaitForLevelAsync(cluster, Old);
         (string Name, int Level)[] restarts = [("a", New), ("b", New), ("a", Old), ("c", New)];
         foreach (var (name, level) in restarts)
         {
@@ -89,6 +91,48 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
+    public async Task The_last_old_member_can_replace_itself_after_a_lost_disk()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", Names);
+        await WaitForLevelAsync(cluster, Old);
+        await RestartAsync(cluster, "a", New);
+        await RestartAsync(cluster, "b", New);
+
+        await cluster.StopAsync("c");
+        cluster.Wipe("c");
+        cluster.Start("c", Names, adjust: Version(Old));
+
+        await cluster.VotesAsync("c", voters: 3);
+        Assert.Equal(Old, cluster["a"].Store.View.Cluster.Settings.FeatureLevel);
+    }
+
+    [Fact]
+    public async Task Offline_commands_refuse_a_later_level_even_without_the_identity_file()
+    {
+        await using var cluster = new InProcessCluster();
+        cluster.Start("a", ["a"], adjust: Version(New));
+        await WaitForLevelAsync(cluster, New);
+        await cluster.StopAsync("a");
+        var directory = cluster.DirectoryOf("a");
+
+        AssertNeedsNewLevel(() => OfflineLog.Read(directory, long.MaxValue));
+        File.Delete(Path.Combine(directory, "identity"));
+        AssertNeedsNewLevel(() => OfflineLog.Read(directory, long.MaxValue).Export(cluster.End));
+    }
+
+    [Fact]
+    public async Task A_member_does_not_start_from_a_backup_of_a_later_level()
+    {
+        await using var cluster = new InProcessCluster();
+        cluster.Start("a", ["a"], adjust: Version(New));
+        await WaitForLevelAsync(cluster, New);
+        await cluster.RequestRestoreAsync("b", cluster.Backup("a"));
+
+        AssertNeedsNewLevel(() => cluster.Start("b", ["b"], adjust: Version(Old)));
+    }
+
+    [Fact]
     public async Task The_leader_forgets_removed_members()
     {
         await using var cluster = await InProcessCluster.FormAsync("", "a");
@@ -97,6 +141,12 @@ public sealed class FeatureLevelTests
         await cluster.EventuallyAsync("one member is left", () =>
             store.View.Members.Keys.SequenceEqual([store.Status.MemberId])
         );
+    }
+
+    private static void AssertNeedsNewLevel(Func<object> open)
+    {
+        var refusal = Assert.Throws<MemberStartupException>(open);
+        Assert.Contains($"needs feature level {New}", refusal.Message, StringComparison.Ordinal);
     }
 
     private static Func<MemberSettings, MemberSettings> Version(int level) =>

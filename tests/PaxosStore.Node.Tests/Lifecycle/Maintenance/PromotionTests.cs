@@ -106,6 +106,23 @@ public sealed class PromotionTests : IDisposable
         Assert.Equal(KvErrorCode.MemberDoesNotFit, obstacle?.Code);
     }
 
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(2, false)]
+    public async Task A_lost_voter_holds_the_level_back_for_its_replacement(int lostLevel, bool fits)
+    {
+        var members = Members.With(
+            [Members.Members[0], new Member(new MemberId(2), MemberKind.Candidate) { Replaces = new MemberId(3) }],
+            change: 1
+        );
+        await FillAsync(data: 0, history: 0);
+        await RunAsync(new PublishSettingsCommand(3, Voter with { SupportedLevel = lostLevel }));
+        await RunAsync(new PublishSettingsCommand(2, Voter with { SupportedLevel = 1 }));
+
+        Assert.Equal(lostLevel, Promotion.GetSupportedLevel(_store.View.Cluster, members));
+        Assert.Equal(fits, Promotion.FindObstacle(_store.View, members, new MemberId(2)) is null);
+    }
+
     [Fact]
     public void A_member_whose_settings_are_unknown_is_not_ready() =>
         Assert.Equal(KvErrorCode.NonVotingNotReady, Promotion.FindObstacle(_store.View, Members, new(2))?.Code);

@@ -29,6 +29,19 @@ public sealed class ChecksumLedgerTests
         Assert.True(this[1].MayServe && this[2].MayServe);
     }
 
+    /// <summary>A version that combined the two otherwise would stop as corrupt in a rolling upgrade.</summary>
+    [Fact]
+    public void The_reported_checksum_of_a_log_and_a_state_matches_its_golden_value()
+    {
+        var ledger = new ChecksumLedger(Id(1), Interval);
+        ledger.Record(new Slot(1), new LogHash(0x0123456789ABCDEF), new UInt128(0x1122334455667788, 0xFFFF0000FFFF));
+
+        ledger.Tick(_now, new EffectiveConfiguration(new Slot(1), _configuration));
+
+        var report = Assert.IsType<StateChecksum>(ledger.Outbox[0].Message);
+        Assert.Equal("11223344556677880123BA9889AB3210", $"{report.Checksum:X32}");
+    }
+
     [Fact]
     public void A_sole_voter_serves_at_once()
     {
