@@ -43,11 +43,13 @@ public sealed class StoredFormatTests
                 var history = await PaxosctlAsync("--endpoints", member.Process.ClientUrl, "history", "changed");
                 Assert.Contains("compacted value", history, StringComparison.Ordinal);
 
+                Wipe(member);
                 await AssertRestoresAsync(member, Path.Combine(fixture, "backup.snapshot"));
 
                 var encrypted = Assert.Single(Directory.GetFiles(fixture, "*.age"));
                 var keyFile = Path.Combine(fixture, "backup.key");
                 await AssertSignedAsync(encrypted, keyFile);
+                Wipe(member);
                 await AssertRestoresAsync(member, encrypted, "--identity", keyFile);
             });
         }
@@ -66,7 +68,7 @@ public sealed class StoredFormatTests
             int Written() => member.Process.LogSinceStart.AsSpan().Count("backup written");
             var before = Written();
             await Poll.UntilAsync("new backups exist", () => Written() >= before + 2);
-            member.Process.Kill();
+            Wipe(member);
 
             var newest = backups.GetFiles("*.snapshot").Max(file => file.FullName)!;
             await AssertRestoresAsync(member, newest);
@@ -122,7 +124,6 @@ public sealed class StoredFormatTests
 
     private static async Task AssertRestoresAsync(AllApisCluster member, params string[] source)
     {
-        Wipe(member);
         string[] options = ["--replace", "--allow-open-access", "--data-dir", member.Process.DataDirectory];
         await PaxosctlAsync(["offline", "restore", .. source, .. options]);
         await AssertDataAsync(member, hasLeases: false);

@@ -3,6 +3,7 @@ using System.IO.Compression;
 using System.Net.Sockets;
 using System.Text;
 using Akka.Actor;
+using Akka.Event;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
@@ -25,6 +26,8 @@ namespace PaxosStore.Node.Tests.Network.Wire;
 /// </remarks>
 public sealed class RecordedConnectionTests
 {
+    private const string DeadLetters = "dead-letters";
+
     // Akka.Remote drops messages for any address but its own, so a replay advertises that of the recording.
     private static readonly Uri ReceiverUrl = new("http://127.0.0.1:2480");
 
@@ -57,7 +60,10 @@ public sealed class RecordedConnectionTests
         await ExpectAsync<ReadBarrier>(Routes.GetActorName(Role.Acceptor), _ => true);
         await ExpectAsync<Accept>(Routes.GetActorName(Role.Acceptor), accept => Holds(accept, "small value"));
         await ExpectAsync<Accept>(Routes.GetActorName(Role.Acceptor), accept => Holds(accept, LargeValue));
-        await ExpectAsync<StatusReply>(AkkaNames.StatusActor, reply =>
+        await ExpectAsync<StatusRequest>(AkkaNames.StatusActor, _ => true);
+
+        // A reply is addressed to the very instance of the actor that has asked, which does not exist here.
+        await ExpectAsync<StatusReply>(DeadLetters, reply =>
             MemberStatus.TryDecode(reply.Status.Span) is { Name: "leader", LeaderId: not 0 }
         );
     }
@@ -123,6 +129,7 @@ public sealed class RecordedConnectionTests
         );
         var collector = Props.Create(() => new Collector(this));
         system.ActorOf(collector, AkkaNames.StatusActor);
+        system.EventStream.Subscribe(system.ActorOf(collector, DeadLetters), typeof(DeadLetter));
         var root = system.ActorOf(collector, AkkaNames.RootActor);
         foreach (var role in Enum.GetValues<Role>())
         {
@@ -142,6 +149,7 @@ public sealed class RecordedConnectionTests
         public Collector(RecordedConnectionTests test)
         {
             Receive<Role>(role => Sender.Tell(Context.ActorOf(Context.Props, Routes.GetActorName(role))));
+            Receive<DeadLetter>(letter => letter.Message is PeerMessage, letter => Self.Tell(letter.Message));
             Receive<PeerMessage>(message => test._received.Enqueue((Self.Path.Name, message.Message)));
         }
     }
