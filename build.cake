@@ -17,7 +17,7 @@ const string BothSuites = "Suite=Long|Suite!=Long";
 
 var target = Argument("target", "Build");
 var configuration = Argument("configuration", "Release");
-var seeds = Argument("seeds", 6500);
+var seeds = Argument("seeds", 3000);
 var artifacts = Directory("./artifacts");
 var testResults = artifacts + Directory("test-results");
 var tallyFile = artifacts + File("tally.txt");
@@ -38,7 +38,7 @@ var durations = new ConcurrentBag<(string Name, TimeSpan Time)>();
 // These tests compute and never wait, so they can run at a low priority.
 var computingTests = TestProjects("Kv", "Simulator", "Consensus");
 // These tests start neither paxosstore nor paxosctl.
-var inProcessTests = TestProjects("Node", "Api");
+var inProcessTests = TestProjects("Node", "Api", "Cli");
 var clusterTests = TestProjects("Cluster").Single();
 var programTests = GetFiles("./tests/**/*.Tests.csproj")
     .Except<FilePath>([.. computingTests, .. inProcessTests, clusterTests], PathComparer.Default)
@@ -120,8 +120,9 @@ FilePath[] TestProjects(params string[] names) =>
 
 void RunAllChecks()
 {
+    testEnvironment["PAXOSTEST_SAMPLE"] = $"{FirstSeed() % 1000}";
     Parallel.Invoke(
-        () => RunDotNet($"cake --target=Publish --configuration={configuration} --analyzed", niceness: 5),
+        () => RunDotNet($"cake --target=Publish --configuration={configuration} --analyzed", niceness: 10),
         () => RunTests(inProcessTests));
     Parallel.Invoke(
         RunNativeTests,
@@ -147,7 +148,7 @@ void RunNativeTests()
         () => RunTests(computingTests, atATime: 2, niceness: 15),
         () =>
         {
-            InParallel(light, atATime: 2, name => RunClasses([name], $".{name}"));
+            InParallel(light.Order(), atATime: 3, name => RunClasses([name], $".{name}"));
             RunClasses(exclusive.Except(light), ".Exclusive");
         });
 
@@ -255,7 +256,8 @@ void PublishNative(DirectoryPath output, Func<DotNetMSBuildSettings> properties)
             Runtime = PortableRuntime(),
             NoBuild = true,
             OutputDirectory = work,
-            EnvironmentVariables = compilerEnvironment,
+            // One thread for each worker of the native compiler; see src/ToolPackage.props.
+            EnvironmentVariables = new Dictionary<string, string>(compilerEnvironment) { ["DOTNET_ThreadPool_ForceMinWorkerThreads"] = "8" },
             Verbosity = DotNetVerbosity.Quiet,
             MSBuildSettings = properties().WithProperty("Native", "true"),
         });

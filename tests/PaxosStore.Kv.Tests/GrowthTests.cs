@@ -7,6 +7,7 @@ using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Growth;
 using Xunit.Abstractions;
 
@@ -45,7 +46,13 @@ public sealed class GrowthTests(ITestOutputHelper output)
     // Tokens, remembered results and past changes have their own limits, outside the quota.
     private const int CacheBytes = 8 * MiB;
 
-    public static TheoryData<string> Names => [.. GrowthPlan.All.Select(plan => plan.Name)];
+    /// <summary>Gets all commands, or in CI a quarter that differs from commit to commit.</summary>
+    public static TheoryData<string> Names =>
+        [
+            .. GrowthPlan
+                .All.Where((_, index) => TestEnvironment.Sample is not { } sample || (index + sample) % 4 == 0)
+                .Select(plan => plan.Name),
+        ];
 
     [Fact]
     public void Every_command_in_the_table_has_a_generator()

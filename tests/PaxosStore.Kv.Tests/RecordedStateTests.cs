@@ -27,7 +27,10 @@ public class RecordedStateTests
     private static readonly string Fixtures = Path.Combine(Repository.Root, "tests/PaxosStore.Kv.Tests/Fixtures");
 
     // For each level, the first 32 digits of the snapshot's digest and of the backup's.
-    private static readonly Dictionary<int, string> Digests = new() { [1] = "RECORD" };
+    private static readonly Dictionary<int, string> Digests = new()
+    {
+        [1] = "A27585B1D385A88801E7F32B25856EFE 3B1CCDACD44A3AD94475C34B59B55E75",
+    };
 
     public static TheoryData<int> Levels => [.. Enumerable.Range(FeatureLevel.Initial, FeatureLevel.Latest)];
 

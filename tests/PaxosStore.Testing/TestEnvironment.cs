@@ -27,6 +27,10 @@ internal static class TestEnvironment
     public static int? Seed =>
         Read("PAXOSTEST_SEED") is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
 
+    /// <summary>Gets the number that selects a sample of the slowest searches, or null to run all of them.</summary>
+    public static int? Sample =>
+        Read("PAXOSTEST_SAMPLE") is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
+
     /// <summary>Gets the path of the server to test.</summary>
     public static string? Server => Read(ServerVariable);
 

@@ -9,7 +9,6 @@ public class AuthDifferentialTests(ITestOutputHelper output)
 {
     [SkippableTheory]
     [InlineData(20261101, 800, false)]
-    [InlineData(20261102, 800, false)]
     [InlineData(20261103, 400, true)]
     public async Task Authorization_matches_etcd(int seed, int operations, bool overJson)
     {

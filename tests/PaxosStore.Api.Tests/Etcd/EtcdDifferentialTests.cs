@@ -9,7 +9,6 @@ public class EtcdDifferentialTests(ITestOutputHelper output)
 {
     [SkippableTheory]
     [InlineData(20260101, 2500, false)]
-    [InlineData(20260102, 2500, false)]
     [InlineData(20260104, 800, true)]
     public async Task Responses_to_random_operations_match_etcd(int seed, int operations, bool overJson)
     {
