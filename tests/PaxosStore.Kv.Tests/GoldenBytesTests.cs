@@ -339,6 +339,20 @@ public class GoldenBytesTests
         }
     }
 
+    /// <summary>A member of level 1 stops at a tag that it does not know, so no peer may propose one.</summary>
+    [Fact]
+    public void A_command_that_level_1_lacks_requires_a_later_level()
+    {
+        const byte LastTagOfLevel1 = 64;
+
+        Assert.All(Commands.Select(row => row.Command), command =>
+        {
+            var writer = new ByteWriter(256);
+            command.Write(writer);
+            Assert.True(writer.Written[0] <= LastTagOfLevel1 || command.RequiredLevel() > FeatureLevel.Initial);
+        });
+    }
+
     [Fact]
     public void Results_and_events_match_their_golden_bytes()
     {

@@ -3,6 +3,8 @@ using System.Security.Cryptography;
 using System.Text.Json;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Restore;
+using Repository = PaxosStore.Testing.Processes.Repository;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -14,33 +16,77 @@ public class RecordedLogTests
 {
     private const int Histories = 120;
 
-    /// <summary>To record the log of a new level, set <c>PAXOSTEST_RECORD_LOG</c> to the path of a new file.</summary>
-    [Fact]
-    public void Recorded_logs_have_the_same_effect_as_when_they_were_recorded()
+    public static TheoryData<int> Levels => [.. Enumerable.Range(FeatureLevel.Initial, FeatureLevel.Latest)];
+
+    [Theory]
+    [MemberData(nameof(Levels))]
+    public void Recorded_logs_have_the_same_effect_as_when_they_were_recorded(int level)
     {
-        if (TestEnvironment.LogToRecord is { } newFile)
+        var file = Path.Combine(Repository.Root, $"tests/PaxosStore.Kv.Tests/Fixtures/level-{level}.json.br");
+        if (level == FeatureLevel.Latest && !File.Exists(file))
         {
-            using var output = new BrotliStream(File.Open(newFile, FileMode.CreateNew), CompressionLevel.Optimal);
-            JsonSerializer.Serialize(output, Enumerable.Range(0, Histories).Select(Record));
+            var recorded = RecordLogs().ConvertAll(log => new History(log, Replay(log)));
+            using var output = new BrotliStream(File.Create(file), CompressionLevel.Optimal);
+            JsonSerializer.Serialize(output, recorded);
+            Assert.Fail($"The latest level had no log. Commit {file}.");
         }
 
-        var files = Directory.GetFiles(Path.Combine(AppContext.BaseDirectory, "RecordedLogs"));
-        Assert.Contains($"level-{FeatureLevel.Latest}.json.br", files.Select(Path.GetFileName));
-        foreach (var file in files)
-        {
-            using var input = new BrotliStream(File.OpenRead(file), CompressionMode.Decompress);
-            var histories = JsonSerializer.Deserialize<History[]>(input)!;
+        using var input = new BrotliStream(File.OpenRead(file), CompressionMode.Decompress);
+        var histories = JsonSerializer.Deserialize<History[]>(input)!;
 
-            Assert.NotEmpty(histories);
-            Assert.Equal(histories.Select(history => history.Effect), histories.Select(history => Replay(history.Log)));
-        }
+        Assert.NotEmpty(histories);
+        Assert.Equal(histories.Select(history => history.Effect), histories.Select(history => Replay(history.Log)));
     }
 
-    private static History Record(int seed)
+    /// <summary>Draws logs until every command has succeeded, because a refusal pins nothing of its effect.</summary>
+    private static List<List<LogBatch>> RecordLogs()
+    {
+        var accepted = new List<Type>();
+        var missing = CommandGenerator.Subtypes(typeof(KvCommand)).Except(accepted);
+        List<List<LogBatch>> logs = [RecordRestores(accepted)];
+        for (var seed = 0; seed < Histories || (missing.Any() && seed < 5 * Histories); seed++)
+        {
+            logs.Add([]);
+            ReadBackPropertyTests.RunHistory(seed, accepted, logs[^1]);
+        }
+
+        Assert.Empty(missing);
+        return logs;
+    }
+
+    /// <summary>Migrates into a store, and then restores it. Random commands never form a valid image.</summary>
+    private static List<LogBatch> RecordRestores(List<Type> accepted)
     {
         var log = new List<LogBatch>();
-        ReadBackPropertyTests.RunHistory(seed, accepted: [], log);
-        return new History(log, Replay(log));
+        var store = new StateMachineHarness(log);
+        store.RaiseLevel(FeatureLevel.Latest);
+        var source = new StateMachineHarness();
+        source.Put("key", new string('v', 1_000));
+        KvCommand[] commands =
+        [
+            new SuspendCommand(Retires: false),
+            .. Send(id: 1, isMigration: true),
+            new SwitchCommand(1),
+            .. Send(id: 2, isMigration: false),
+        ];
+        foreach (var command in commands)
+        {
+            Assert.IsNotType<RefusedResult>(store.Run(command));
+            accepted.Add(command.GetType());
+        }
+
+        return log;
+
+        KvCommand[] Send(ulong id, bool isMigration)
+        {
+            var image = RestoreTests.ImageOf(source, id, isMigration);
+            return
+            [
+                new RestoreBeginCommand(image.Offer),
+                .. image.Pieces(pieceBytes: 300),
+                new RestoreCommitCommand(id),
+            ];
+        }
     }
 
     /// <summary>Applies a log, and returns a hash of its results, its charges and the final state.</summary>

@@ -40,9 +40,6 @@ internal static class TestEnvironment
     /// <summary>Gets the regular expression that selects the attacks of the pressure test.</summary>
     public static string? Attacks => Read("PAXOSTEST_PRESSURE");
 
-    /// <summary>Gets the path of a new file for a recorded log.</summary>
-    public static string? LogToRecord => Read("PAXOSTEST_RECORD_LOG");
-
     /// <summary>Gets the directory for screenshots of the dashboard.</summary>
     public static string? Screenshots => Read("PAXOSTEST_SCREENSHOTS");
 

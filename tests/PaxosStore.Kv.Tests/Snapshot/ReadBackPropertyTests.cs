@@ -73,6 +73,11 @@ public class ReadBackPropertyTests
     internal static StateMachineHarness RunHistory(int seed, List<Type> accepted, List<LogBatch>? log = null)
     {
         var machine = new StateMachineHarness(log);
+        if (machine.View.Cluster.Settings.FeatureLevel < FeatureLevel.Latest)
+        {
+            machine.RaiseLevel(FeatureLevel.Latest);
+        }
+
         var generator = new CommandGenerator(new Random(seed), machine);
         if (!generator.OneIn(5))
         {
