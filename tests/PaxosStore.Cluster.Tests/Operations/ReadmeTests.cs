@@ -20,13 +20,9 @@ public sealed partial class ReadmeTests : IDisposable
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(Profile.Choose(quick: 14, ci: 4, full: 14));
     private static readonly int[] Ports = [2379, 2380, 4053, 4054];
 
-    // CI has built every project, and another build would replace files that other tests use. CI also runs
-    // every test, so it only checks that a filter selects some.
+    // CI has built every project, and another build would replace files that other tests use.
     private static readonly string SkipBuilds = $$"""
-        dotnet() {
-          [ "$1" != test ] || set -- "$@" --list-tests
-          command dotnet "$1" --no-build -c {{Repository.Configuration}} "${@:2}"
-        }
+        dotnet() { command dotnet "$1" --no-build -c {{Repository.Configuration}} "${@:2}"; }
         """;
 
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-readme-").FullName;
@@ -106,7 +102,7 @@ public sealed partial class ReadmeTests : IDisposable
         Assert.False(isProblem && command.Prints is "", $"{command}: {result}");
         if (command.Text.StartsWith(AllTests, StringComparison.Ordinal))
         {
-            Assert.Matches(@"Passed: +[1-9]|Tests are available:\s+PaxosStore\.", result.Output);
+            Assert.Matches("Passed: +[1-9]", result.Output);
         }
 
         return result.Output;
