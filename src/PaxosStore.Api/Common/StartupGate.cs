@@ -26,15 +26,17 @@ internal sealed class StartupGate(IKvStore store, TimeProvider time)
         using var end = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
         while (!store.HasState)
         {
+            var hadLeader = store.Status.LeaderId != 0;
             try
             {
                 end.Token.ThrowIfCancellationRequested();
                 await store.ReadAsync(ReadConsistency.Serializable, end.Token);
             }
-            catch (KvException e) when (e.Code == KvErrorCode.Timeout && store.Status.LeaderId == 0)
+            catch (KvException e) when (e.Code == KvErrorCode.Timeout && (!hadLeader || store.Status.LeaderId == 0))
             {
-                // There is no leader yet, so keep waiting. If there is one, the timeout goes to the client, which can
-                // then try another member.
+                // Keep waiting: there is no leader, or it was elected so recently that the state may be milliseconds
+                // away. If the member had a leader for the whole timeout, the client gets the error, and can try
+                // another member.
             }
             catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
             {

@@ -79,7 +79,8 @@ internal static class OnlineRestoreCommand
         if (present.PatroniReplicas.Count > 0 && !context.Get(IgnoreReplicas))
         {
             throw new CtlException(
-                $"no changes were made: Patroni runs on replicas ({Format.Escape(string.Join(", ", present.PatroniReplicas))}), "
+                "no changes were made: Patroni runs on replicas "
+                    + $"({Format.Escape(string.Join(", ", present.PatroniReplicas))}), "
                     + "and one could become a second primary when the restore ends the leader's lock and any pause. "
                     + $"Stop Patroni there, or add {IgnoreReplicas.Name}"
             );

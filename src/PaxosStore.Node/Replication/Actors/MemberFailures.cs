@@ -8,8 +8,8 @@ internal static class MemberFailures
     public static MemberFailure Outdated(MemberContext context) =>
         new(
             $"{context.Settings.DataDirectory} is older than another member remembers, as after a restore of a disk "
-                + $"image, so member {context.Self} ('{context.Settings.Name}') must not vote again. The server now starts "
-                + "it again; an application must do so itself. It then replaces itself and sets the data aside"
+                + $"image, so member {context.Self} ('{context.Settings.Name}') must not vote again. The server now "
+                + "starts it again; an application must do so itself. It then replaces itself and sets the data aside"
         );
 
     public static MemberFailure Removed(MemberContext context) =>
@@ -26,11 +26,11 @@ internal static class MemberFailures
 
     public static MemberFailure Corrupt(MemberContext context, long slot) =>
         new(
-            $"the log or state of member {context.Self} ('{context.Settings.Name}') differs from that of the other members "
-                + $"at slot {slot}, so it stops. Keep {context.Settings.DataDirectory}: it may hold the only copy of "
-                + "acknowledged writes. Save them with 'paxosctl offline export FILE --data-dir "
-                + $"{context.Settings.DataDirectory}', and compare them with the cluster's data. Then start the member on "
-                + "a new directory, where it replaces itself"
+            $"the log or state of member {context.Self} ('{context.Settings.Name}') differs from that of the other "
+                + $"members at slot {slot}, so it stops. Keep {context.Settings.DataDirectory}: it may hold the only "
+                + "copy of acknowledged writes. Save them with 'paxosctl offline export FILE --data-dir "
+                + $"{context.Settings.DataDirectory}', and compare them with the cluster's data. Then start the "
+                + "member on a new directory, where it replaces itself"
                 + (context.Newest.IsVoter(context.Self) ? ", and run 'paxosctl alarm disarm'" : "")
         );
 
