@@ -122,10 +122,13 @@ void RunAllChecks()
 {
     testEnvironment["PAXOSTEST_SAMPLE"] = $"{FirstSeed() % 1000}";
     Parallel.Invoke(
-        () => RunDotNet($"cake --target=Publish --configuration={configuration} --analyzed", niceness: 10),
-        () => RunTests(inProcessTests));
-    Parallel.Invoke(
-        RunNativeTests,
+        () =>
+        {
+            Parallel.Invoke(
+                () => RunDotNet($"cake --target=Publish --configuration={configuration} --analyzed", niceness: 10),
+                () => RunTests(inProcessTests));
+            RunNativeTests();
+        },
         () =>
         {
             RunSimulator();
@@ -141,6 +144,8 @@ void RunNativeTests()
     testEnvironment["PAXOSTEST_CTL"] = MakeAbsolute(published + File("paxosctl")).FullPath;
     var exclusive = FindClasses("[Collection(ExclusiveCollection.Name)]");
     var light = FindClasses("""[Trait("Load", "Light")]""");
+    var heavy = FindClasses("""[Trait("Load", "Heavy")]""");
+    var halves = exclusive.Except([.. light, .. heavy]).Index().GroupBy(name => name.Index % 2, name => name.Item);
     var shared = string.Join('&', exclusive.Select(name => $"FullyQualifiedName!~.{name}."));
     InParallel<FilePath>([clusterTests, .. programTests], atATime: 2, project =>
         RunProject(project, project == clusterTests ? shared : BothSuites));
@@ -148,8 +153,9 @@ void RunNativeTests()
         () => RunTests(computingTests, atATime: 2, niceness: 15),
         () =>
         {
-            InParallel(light.Order(), atATime: 3, name => RunClasses([name], $".{name}"));
-            RunClasses(exclusive.Except(light), ".Exclusive");
+            InParallel(light, atATime: 3, name => RunClasses([name], $".{name}"));
+            RunClasses(heavy, ".Heavy");
+            InParallel(halves, atATime: 2, half => RunClasses(half, $".Exclusive{half.Key}"));
         });
 
     void RunClasses(IEnumerable<string> names, string part) =>
@@ -161,7 +167,8 @@ string[] FindClasses(string attribute) =>
 [
     .. GetFiles($"{clusterTests.GetDirectory()}/**/*Tests.cs")
         .Where(file => System.IO.File.ReadAllText(file.FullPath).Contains(attribute))
-        .Select(file => file.GetFilenameWithoutExtension().ToString()),
+        .Select(file => file.GetFilenameWithoutExtension().ToString())
+        .Order(),
 ];
 
 void RunTests(FilePath[] projects, int atATime = 1, int niceness = 0) =>
@@ -177,12 +184,16 @@ void RunProject(FilePath project, string filter, string part = "", int niceness 
     var name = project.GetFilenameWithoutExtension() + part;
     var exit = StartDotNet(
         name,
-        $"test \"{project}\" -c {configuration} --no-build --nologo --filter \"{filter}\" --logger \"trx;LogFileName={name}.trx\" "
+        $"test \"{AssemblyOf(project)}\" --nologo --filter \"{filter}\" --logger \"trx;LogFileName={name}.trx\" "
             + $"--logger \"console;verbosity=minimal\" --results-directory \"{MakeAbsolute(testResults)}\" --blame-hang-timeout 15m --blame-hang-dump-type none",
         niceness,
         testEnvironment);
     tally.Add(ReadReport(name, exit));
 }
+
+// Given a project, "dotnet test" and "dotnet run" would spend seconds in MSBuild just to find this file.
+FilePath AssemblyOf(FilePath project) =>
+    $"{project.GetDirectory()}/bin/{configuration}/net10.0/{project.GetFilenameWithoutExtension()}.dll";
 
 Counts ReadReport(string name, int exit)
 {
@@ -290,7 +301,7 @@ long FirstSeed()
 void RunSimulator()
 {
     var from = Argument("from", FirstSeed());
-    var run = $"run -c {configuration} --no-build --project {simulator} -- --from {from} --jobs 2";
+    var run = $"{AssemblyOf(simulator)} --from {from} --jobs 2";
     RunDotNet($"{run} --seeds {seeds}");
     RunDotNet($"{run} --whole --seeds {seeds / 40}");
 }

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text.RegularExpressions;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Client.Tests;
@@ -44,6 +45,8 @@ public partial class SampleTests
     [Trait("Suite", "Long")]
     public async Task A_natively_compiled_program_uses_the_client_of_a_host()
     {
+        // In CI the analyzers check both packages, and the native paxosctl uses the client.
+        Skip.IfNot(Profile.IsFull, "PAXOSTEST_PROFILE=full runs it");
         Skip.IfNot(RuntimeInformation.IsOSPlatform(OSPlatform.Linux), "The test links with gcc on Linux.");
         Programs.Require("gcc");
         var project = InRepository("tests/PaxosStore.Client.NativeProbe");

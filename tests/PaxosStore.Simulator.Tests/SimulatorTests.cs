@@ -3,16 +3,17 @@ namespace PaxosStore.Simulator.Tests;
 [Trait("Suite", "Long")]
 public class SimulatorTests
 {
+    /// <summary>The seeds are fixed, so that the counts are. CI also runs new seeds for each commit.</summary>
     [Fact]
-    public void Two_thousand_seeds_show_no_violation()
+    public void Five_hundred_seeds_show_no_violation()
     {
-        var batch = new Batch(10_000_000, 2_000, 2);
+        var batch = new Batch(10_000_000, 500, 2);
         batch.Run();
 
         Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));
         var totals = batch.Totals();
         Assert.True(
-            totals.Chosen > 20_000 && totals.Crashes > 1_000 && totals.Partitions > 1_000 && totals.Reads > 20_000,
+            totals.Chosen > 5_000 && totals.Crashes > 250 && totals.Partitions > 250 && totals.Reads > 5_000,
             $"too tame a run:\n{totals}"
         );
 

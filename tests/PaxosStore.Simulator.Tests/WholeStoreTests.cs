@@ -3,10 +3,11 @@ namespace PaxosStore.Simulator.Tests;
 [Trait("Suite", "Long")]
 public class WholeStoreTests
 {
+    /// <summary>The seeds are fixed, so that the counts are. CI also runs new seeds for each commit.</summary>
     [Fact]
-    public void Two_hundred_seeds_show_no_violation()
+    public void Forty_seeds_show_no_violation()
     {
-        var batch = new Batch(20_000_000, 200, 2, whole: true);
+        var batch = new Batch(20_000_000, 40, 2, whole: true);
         batch.Run();
 
         Assert.True(
@@ -15,7 +16,7 @@ public class WholeStoreTests
         );
         var totals = batch.Totals();
         Assert.True(
-            totals.Writes > 20_000 && totals.Reads > 4_500 && totals.WatchEvents > 4_000 && totals.Installed > 50,
+            totals.Writes > 4_000 && totals.Reads > 900 && totals.WatchEvents > 800 && totals.Installed > 10,
             $"too tame a run:\n{totals}"
         );
     }

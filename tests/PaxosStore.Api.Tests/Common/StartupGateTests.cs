@@ -29,6 +29,28 @@ public sealed class StartupGateTests : IDisposable
     }
 
     [Fact]
+    public async Task A_request_waits_for_one_whole_timeout_after_the_election()
+    {
+        _store.Stall = null;
+        _store.LeaderId = 0;
+        _store.Fault = new KvException(KvErrorCode.Timeout);
+        var reads = 0;
+
+        // The leader is elected during the first read, and the state never arrives.
+        _store.BeforeRead = () =>
+        {
+            reads++;
+            _store.LeaderId = InMemoryKvStore.Self;
+        };
+
+        var error = await Assert.ThrowsAsync<KvException>(() =>
+            new StartupGate(_store, _time).PassAsync(StartupGate.MaxHold, default).AsTask()
+        );
+
+        Assert.Equal((KvErrorCode.Timeout, 2), (error.Code, reads));
+    }
+
+    [Fact]
     public async Task A_ZooKeeper_client_that_connects_early_gets_its_session()
     {
         _store.LeaderId = 0;

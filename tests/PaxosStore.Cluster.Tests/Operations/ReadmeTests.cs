@@ -46,13 +46,27 @@ public sealed partial class ReadmeTests : IDisposable
 
         Assert.Equal([Server, AllTests], commands.Take(2).Select(command => command.Text));
 
-        // CI runs the quick suite as a step of its own, so only the full profile repeats it here.
-        await RunAsync(commands.Where(command => Profile.IsFull || command.Text != AllTests));
+        // CI runs all tests anyway, so only the full profile repeats them here.
+        var testRuns = commands.FindAll(command => command.Text.StartsWith(AllTests, StringComparison.Ordinal));
+        Assert.All(testRuns.Skip(1), AssertFilterNamesTests);
+        await RunAsync(commands.Where(command => Profile.IsFull || !testRuns.Contains(command)));
     }
 
     [SkippableFact]
     public Task The_commands_of_the_HTTP_guide_work_as_written() =>
         RunAsync([ReadCommands("README.md")[0], .. ReadCommands("docs/use/http.md")]);
+
+    /// <summary>Looks for the class, method or trait of <c>dotnet test PROJECT --filter FILTER</c>.</summary>
+    private static void AssertFilterNamesTests(PageCommand command)
+    {
+        var words = command.Text.Split(' ');
+        Assert.Equal("--filter", words[3]);
+        var declaration = words[4].Split('=') is [var trait, var value]
+            ? Regex.Escape($"""Trait("{trait}", "{value}")""")
+            : "class " + words[4].Replace(".", ".* ", StringComparison.Ordinal);
+        var files = Directory.GetFiles(Path.Combine(Repository.Root, words[2]), "*.cs", SearchOption.AllDirectories);
+        Assert.Contains(files, file => Regex.IsMatch(File.ReadAllText(file), declaration, RegexOptions.Singleline));
+    }
 
     private async Task RunAsync(IEnumerable<PageCommand> commands)
     {

@@ -14,6 +14,7 @@ namespace PaxosStore.Cluster.Tests.Pressure;
 /// runs a slice, and the full profile all. <c>PAXOSTEST_PRESSURE</c> selects attacks by a regular expression.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Heavy")]
 [Trait("Suite", "Long")]
 public sealed partial class PressureTests(ITestOutputHelper output)
 {

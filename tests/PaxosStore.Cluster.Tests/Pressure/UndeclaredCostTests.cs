@@ -24,6 +24,7 @@ namespace PaxosStore.Cluster.Tests.Pressure;
 /// way, which is 4 and 20 seconds of work, and another user must hardly notice.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Heavy")]
 [Trait("Suite", "Long")]
 public sealed class UndeclaredCostTests(ITestOutputHelper output) : IDisposable
 {

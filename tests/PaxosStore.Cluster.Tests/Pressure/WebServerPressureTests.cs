@@ -7,6 +7,7 @@ namespace PaxosStore.Cluster.Tests.Pressure;
 
 /// <summary>Callers without credentials ask the web server and TLS to keep more than the whole heap.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Heavy")]
 [Trait("Suite", "Long")]
 public sealed class WebServerPressureTests
 {

@@ -86,6 +86,9 @@ public sealed class RepairScenarios
         await cluster.StopAsync("a");
         Flip(cluster, "a");
         await cluster.ExecuteAsync("b", new EraseHistoryCommand());
+        await cluster.EventuallyAsync("the erasure on both peers", () =>
+            FindFiles(cluster, "b", Secret).Count + FindFiles(cluster, "c", Secret).Count == 0
+        );
 
         // The start replays a log that does not fit into memory itself, before the learner's actor exists.
         cluster.Start("a", Names, adjust: s => isLogLong ? s with { Paxos = s.Paxos with { LogMemoryBytes = 1 } } : s);

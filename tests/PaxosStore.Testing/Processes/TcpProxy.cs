@@ -97,7 +97,8 @@ internal sealed class TcpProxy : IDisposable
                 var held = new Queue<Task>();
                 await UntilClosedAsync(ReadAsync(source, held));
 
-                // What a process has sent before its death still arrives.
+                // The sender has closed the connection, or has died. Deliver the bytes that the proxy still delays,
+                // as a real network delivers the packets that are under way.
                 await Task.WhenAll(held);
             }
 
