@@ -112,7 +112,7 @@ public sealed class CompactedRun : IHistoryRun
         );
         if (start == end)
         {
-            return new BlockSummary(revisions, 0, 0, 0, 0, KeyRange.Prefix(new byte[] { 0xFE }), _logTime);
+            return BlockSummary.WithoutEvents(revisions, _logTime);
         }
 
         var first = _events[start];

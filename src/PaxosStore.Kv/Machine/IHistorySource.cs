@@ -90,6 +90,10 @@ public readonly record struct BlockSummary(
     /// <summary>Gets the author with the most replaced values, or null if the block has no event.</summary>
     public MainAuthor? MainAuthor { get; init; }
 
+    /// <summary>Returns the summary of a block that has no event.</summary>
+    public static BlockSummary WithoutEvents(RevisionRange revisions, TimeSpan logTime) =>
+        new(revisions, 0, 0, 0, 0, KeyRange.Prefix(new byte[] { 0xFE }), logTime);
+
     /// <summary>Returns whether the block may have an event for a range of internal keys.</summary>
     internal bool MayHave(in KeyRange range) =>
         Keys.Contains(range.Start.Span) || (!range.IsSingle && range.Contains(Keys.Start.Span));

@@ -111,6 +111,8 @@ internal sealed partial class ProcessDisk
 
     private sealed class HistoryDisk(ProcessDisk process) : IHistoryDisk
     {
+        public int SectorBytes => SimulatedFile.BlockBytes;
+
         private SimulatedDirectory Directory => process.Disk.History;
 
         public IReadOnlyList<(string Name, long Bytes)> List() => Directory.List();

@@ -81,6 +81,19 @@ internal readonly record struct BlockFrame(long Offset, BlockSummary Summary, Bl
         }
     }
 
+    /// <summary>Appends a block without events to a run, so that the file ends with a whole sector.</summary>
+    public static BlockFrame WritePadding(Stream file, FileRun run, int sectorBytes)
+    {
+        var summary = BlockSummary.WithoutEvents(run.Revisions with { After = run.Revisions.Through }, run.LogTime);
+        var offset = file.Position;
+        var headerEnd = offset + EncodeHeader(summary, default, default).Length;
+        var zeros = new byte[sectorBytes - (headerEnd % sectorBytes)];
+        var values = new BlockSection(0, zeros.Length, RawBytes: 0, Crc32C.Compute(zeros));
+        var header = EncodeHeader(summary, default, values);
+        file.Write([.. header, .. zeros]);
+        return Place(offset, header.Length, summary, default, values);
+    }
+
     /// <summary>
     /// Reads the headers in a part of a file, up to the first one that is damaged or whose block is cut off.
     /// </summary>

@@ -115,28 +115,8 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
             Close();
         }
 
-        try
-        {
-            var (file, name, _) = _open ??= Begin(historyId, summary);
-            _isFlushed = false;
-            var frame = BlockFrame.Write(file, block);
-            var run = _openRun?.Add(frame) ?? FileRun.From(this, name, frame);
-            _runs = (_openRun is null ? _runs : _runs.RemoveAt(_runs.FindLastIndex(other => other.Name == name))).Add(
-                run
-            );
-            _openRun = run;
-            SetLength(name, frame.End);
-        }
-        catch
-        {
-            if (_open is { } failed)
-            {
-                _unflushed.Add(failed.Name);
-            }
-
-            Close();
-            throw;
-        }
+        _open ??= Begin(historyId, summary);
+        WriteFrame(file => BlockFrame.Write(file, block));
     }
 
     /// <summary>Makes all blocks durable, also those of earlier processes.</summary>
@@ -146,12 +126,8 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
     /// </remarks>
     public void Flush()
     {
+        PadOpenFile();
         FlushOpenFile();
-
-        // Close the file, so that the next block begins a new one. Otherwise that block would share a disk sector with
-        // the last flushed block, and a power failure could tear both. The flushed block would be lost for good,
-        // because the snapshot that follows this flush truncates the log from which it could be rebuilt.
-        Close();
         var names = _unflushed.Where(_lengths.ContainsKey).Order(StringComparer.Ordinal).ToList();
         _unflushed.Clear();
         ForEach(names, name =>
@@ -274,6 +250,51 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
         }
 
         _isListed = true;
+    }
+
+    /// <summary>Appends a frame to the open file. An error closes the file, because its end may be torn.</summary>
+    private void WriteFrame(Func<Stream, BlockFrame> write)
+    {
+        var (file, name, _) = _open!.Value;
+        _isFlushed = false;
+        try
+        {
+            var frame = write(file);
+            var others = _openRun is null ? _runs : _runs.RemoveAt(_runs.FindLastIndex(run => run.Name == name));
+            _openRun = _openRun?.Add(frame) ?? FileRun.From(this, name, frame);
+            _runs = others.Add(_openRun);
+            SetLength(name, frame.End);
+        }
+        catch
+        {
+            _unflushed.Add(name);
+            Close();
+            throw;
+        }
+    }
+
+    /// <summary>Fills the last disk sector of the open file, so that the next block begins in a new sector.</summary>
+    /// <remarks>
+    /// Otherwise the next block would share a sector with the last flushed one, and a power failure could tear both.
+    /// The flushed block would be lost for good, because the snapshot that follows a flush truncates the log from which
+    /// it could be rebuilt. A new file would prevent that too, but a week of snapshots would leave thousands of files.
+    /// </remarks>
+    private void PadOpenFile()
+    {
+        // A full file needs no padding, because the next compaction begins a new one.
+        if (_isFlushed || _openRun is not { } run || run.End >= FileBytes)
+        {
+            return;
+        }
+
+        try
+        {
+            WriteFrame(file => BlockFrame.WritePadding(file, run, disk.SectorBytes));
+        }
+        catch (IOException)
+        {
+            // The error has closed the file, which protects its last sector as well. Its blocks must still be flushed.
+        }
     }
 
     private void FlushOpenFile()

@@ -3,6 +3,9 @@ namespace PaxosStore.Node.Disk.History;
 /// <summary>The history files, in a directory or on a simulated disk. Every method may throw an I/O error.</summary>
 internal interface IHistoryDisk
 {
+    /// <summary>Gets the size of the unit that a power failure may tear when any part of it is being written.</summary>
+    int SectorBytes { get; }
+
     /// <summary>Returns the names and the lengths of the files.</summary>
     IReadOnlyList<(string Name, long Bytes)> List();
 
@@ -22,6 +25,8 @@ internal interface IHistoryDisk
 internal sealed class HistoryDirectory(string path) : IHistoryDisk
 {
     private const FileShare Shared = FileShare.ReadWrite | FileShare.Delete;
+
+    public int SectorBytes => 4 << 10;
 
     public IReadOnlyList<(string Name, long Bytes)> List() =>
         Directory.Exists(path) ? [.. new DirectoryInfo(path).EnumerateFiles().Select(f => (f.Name, f.Length))] : [];

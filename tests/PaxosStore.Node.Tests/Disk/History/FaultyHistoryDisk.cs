@@ -5,9 +5,9 @@ namespace PaxosStore.Node.Tests.Disk.History;
 /// <summary>A disk in memory that can fill up, flip bits, and lose or tear whatever was not flushed.</summary>
 internal sealed class FaultyHistoryDisk : IHistoryDisk
 {
-    private const int SectorBytes = 512;
-
     private readonly Dictionary<string, StoredFile> _files = [];
+
+    public int SectorBytes => 512;
 
     /// <summary>Gets or sets the number of writes and flushes until one fails halfway; negative for none.</summary>
     public int FailsAfter { get; set; } = -1;

@@ -177,18 +177,42 @@ public sealed class HistoryFilesTests
     }
 
     [Fact]
-    public void No_block_is_appended_to_a_file_that_a_snapshot_relies_on()
+    public void A_snapshot_ends_a_sector_and_not_the_file()
+    {
+        var disk = new FaultyHistoryDisk();
+        using var files = Open(disk);
+        files.FileBytes = long.MaxValue;
+        foreach (var run in Truth.Runs)
+        {
+            TryWrite(files, run);
+            files.Flush();
+            Assert.Equal(0, Assert.Single(disk.List()).Bytes % disk.SectorBytes);
+        }
+
+        using var restarted = new HistoryFiles(disk, () => 0);
+        restarted.Check(Assert.Fail);
+        using var copy = Open(new FaultyHistoryDisk());
+        Copy(copy, files);
+        Assert.All([files, restarted, copy], each => Assert.Equal(0, AssertTrueOrReported(each)));
+    }
+
+    [Fact]
+    public void A_file_whose_padding_fails_is_flushed_and_ends()
     {
         var disk = new FaultyHistoryDisk();
         using var files = Open(disk);
         files.FileBytes = long.MaxValue;
         TryWrite(files, Truth.Runs[0]);
+        disk.FailsAfter = 0;
         files.Flush();
         var durable = disk.List().Single();
 
         TryWrite(files, Truth.Runs[1]);
+        disk.LosePower(new Random(1));
 
         Assert.Contains(durable, disk.List());
+        using var restarted = Open(disk);
+        Assert.True(Holds(restarted, Truth.Runs[0].Revisions));
     }
 
     private static bool Holds(HistoryFiles files, RevisionRange revisions) => !files.FindGaps(Id, revisions).Any();
