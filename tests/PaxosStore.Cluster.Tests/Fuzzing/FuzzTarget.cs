@@ -92,7 +92,10 @@ internal sealed partial record FuzzTarget(
         };
         var padding = new TxnRequest { Failure = { new RequestOp { RequestPut = put } } };
         var stopwatch = Stopwatch.StartNew();
-        while (SnapshotSlot("written") < slot)
+
+        // If the fuzzer's last request was a defragmentation, a snapshot of this very slot exists. It does not count:
+        // the member has already deleted the log and the older snapshot, so nothing is left to compare it with.
+        while (SnapshotSlot("written") <= slot)
         {
             Assert.True(stopwatch.Elapsed < MaxWait, $"the member wrote no snapshot after slot {slot}");
             KeepFiles("snapshots", "values");
