@@ -121,6 +121,7 @@ FilePath[] TestProjects(params string[] names) =>
 void RunAllChecks()
 {
     testEnvironment["PAXOSTEST_SAMPLE"] = $"{FirstSeed() % 1000}";
+    Information($"PAXOSTEST_SAMPLE={testEnvironment["PAXOSTEST_SAMPLE"]}");
     Parallel.Invoke(
         () =>
         {

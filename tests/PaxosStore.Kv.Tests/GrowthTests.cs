@@ -46,13 +46,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
     // Tokens, remembered results and past changes have their own limits, outside the quota.
     private const int CacheBytes = 8 * MiB;
 
-    /// <summary>Gets all commands, or in CI a quarter that differs from commit to commit.</summary>
-    public static TheoryData<string> Names =>
-        [
-            .. GrowthPlan
-                .All.Where((_, index) => TestEnvironment.Sample is not { } sample || (index + sample) % 4 == 0)
-                .Select(plan => plan.Name),
-        ];
+    public static TheoryData<string> Names => [.. Profile.Sample(GrowthPlan.All, oneIn: 4).Select(plan => plan.Name)];
 
     [Fact]
     public void Every_command_in_the_table_has_a_generator()

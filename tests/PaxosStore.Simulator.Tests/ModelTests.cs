@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Simulator.Tests;
@@ -20,7 +21,7 @@ public sealed partial class ModelTests : IDisposable
     public static TheoryData<string, string> Variants()
     {
         var variants = new TheoryData<string, string>();
-        foreach (var path in Directory.GetFiles(Folder, "*.pml").Order())
+        foreach (var path in Profile.Sample(Directory.GetFiles(Folder, "*.pml").Order(), oneIn: 4))
         {
             foreach (var macro in GetWeakenings(path).Prepend(Unchanged))
             {

@@ -27,7 +27,7 @@ internal static class TestEnvironment
     public static int? Seed =>
         Read("PAXOSTEST_SEED") is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
 
-    /// <summary>Gets the number that selects a sample of the slowest searches, or null to run all of them.</summary>
+    /// <summary>Gets the number that selects a sample of the slowest test cases, or null to run all.</summary>
     public static int? Sample =>
         Read("PAXOSTEST_SAMPLE") is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
 
@@ -75,4 +75,10 @@ internal static class Profile
 
     /// <summary>Returns the number of random cases of a property test, given the number for CI.</summary>
     public static int Cases(int ci) => Choose(ci / 10, ci, ci * 10);
+
+    /// <summary>Returns all cases of a slow test, or in CI a sample that differs from commit to commit.</summary>
+    /// <param name="cases">The cases, in a stable order.</param>
+    /// <param name="oneIn">The sample has one in this many cases.</param>
+    public static IEnumerable<T> Sample<T>(IEnumerable<T> cases, int oneIn) =>
+        TestEnvironment.Sample is { } sample ? cases.Where((_, index) => (index + sample) % oneIn == 0) : cases;
 }

@@ -67,7 +67,7 @@ public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) :
     [MemberData(nameof(CommonFaults))]
     public async Task One_cluster_survives_each_fault_with_embedded_members(Fault fault, bool killsLeader)
     {
-        var runsInCi = killsLeader && fault is Fault.Kill or Fault.AllKilled;
+        var runsInCi = killsLeader && Profile.Sample([Fault.Kill, Fault.AllKilled], oneIn: 2).Contains(fault);
         Skip.IfNot(Profile.IsFull || runsInCi, "scripts/akka-faults.sh runs it");
         output.WriteLine(await shared.SurviveAsync(fault, killsLeader, usesServers: false));
     }

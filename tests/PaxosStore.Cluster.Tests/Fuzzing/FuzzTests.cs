@@ -18,15 +18,11 @@ public class FuzzTests(ITestOutputHelper output)
     private const long KeptRevisions = 20_000;
     private static readonly TimeSpan Return = TimeSpan.FromSeconds(30);
 
+    public static TheoryData<string> Apis =>
+        [.. Profile.Sample(["grpc", "protobuf", "json", "url", "tls", "consul", "zookeeper", "dns"], oneIn: 2)];
+
     [SkippableTheory]
-    [InlineData("grpc")]
-    [InlineData("protobuf")]
-    [InlineData("json")]
-    [InlineData("url")]
-    [InlineData("tls")]
-    [InlineData("consul")]
-    [InlineData("zookeeper")]
-    [InlineData("dns")]
+    [MemberData(nameof(Apis))]
     public async Task A_member_survives_fuzzing(string api)
     {
         Skip.If(Target.UnderTest.IsEtcd, "the test checks PaxosStore's log messages");

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text.Json;
 using PaxosStore.Cluster.Tests.Patroni;
 using PaxosStore.Testing;
@@ -45,21 +46,28 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         RealConsul.Require();
         RealZooKeeper.Require();
 
-        // The runs mostly wait, so they share the time.
-        var unused = await Task.WhenAll(
-            DocumentRunner.RunAsync(Pages, OperateAsync),
-            RunInTurnAsync(MigrateAsync, MigrateConsulAndZooKeeperAsync),
-            DocumentRunner.RunAsync(Pages, SurviveLossesAsync)
+        Func<DocumentRunner, Task>[] scenarios =
+        [
+            OperateAsync,
+            SurviveLossesAsync,
+            MigrateConsulAndZooKeeperAsync,
+            MigrateAsync,
+        ];
+
+        // The scenarios mostly wait, so they share the time.
+        var unused = new ConcurrentBag<IEnumerable<string>>();
+        await Parallel.ForEachAsync(
+            Profile.Sample(scenarios, oneIn: 2),
+            new ParallelOptions { MaxDegreeOfParallelism = 3 },
+            async (scenario, _) => unused.Add(await DocumentRunner.RunAsync(Pages, scenario))
         );
 
-        Assert.Empty(unused[0].Intersect(unused[1]).Intersect(unused[2]).Except(DeployTests.Procedures));
+        // Only all scenarios together run every procedure.
+        if (unused.Count == scenarios.Length)
+        {
+            Assert.Empty(unused.Aggregate(Enumerable.Intersect).Except(DeployTests.Procedures));
+        }
     }
-
-    /// <summary>Runs two scenarios on machines of their own, and returns the procedures that neither has run.</summary>
-    private static async Task<IReadOnlyCollection<string>> RunInTurnAsync(
-        Func<DocumentRunner, Task> first,
-        Func<DocumentRunner, Task> second
-    ) => [.. (await DocumentRunner.RunAsync(Pages, first)).Intersect(await DocumentRunner.RunAsync(Pages, second))];
 
     private static async Task OperateAsync(DocumentRunner runner)
     {
