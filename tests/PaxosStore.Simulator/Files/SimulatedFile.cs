@@ -63,7 +63,15 @@ internal sealed class SimulatedFile
         }
     }
 
-    public void FlipBit(int offset, int bit) => _faults.Add((offset, (byte)(1 << bit)));
+    public void FlipBit(int offset, int bit)
+    {
+        // A second flip would restore the bit. The checks would then wait for the repair of a value that is intact.
+        var fault = (offset, (byte)(1 << bit));
+        if (!_faults.Contains(fault))
+        {
+            _faults.Add(fault);
+        }
+    }
 
     public void BreakSector(int offset) => _faults.Add((offset, 0));
 

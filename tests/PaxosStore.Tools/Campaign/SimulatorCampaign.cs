@@ -33,14 +33,15 @@ internal static partial class SimulatorCampaign
 
     private static async Task<bool> RunAsync(string kind, int seedsPerSecond, TimeSpan time, string[] flags)
     {
-        // Each chunk starts a process that spends its first seconds on JIT compilation, so a chunk is as large as a
-        // slow core can finish in time.
-        var chunk = seedsPerSecond * (long)Math.Clamp(time.TotalSeconds, 1, MaxChunkSeconds);
+        long chunk;
         var first = Results.NextSeed(kind);
         var clock = Stopwatch.StartNew();
         for (var from = first; clock.Elapsed < time; from += chunk)
         {
+            // Each chunk starts a process that spends its first seconds on JIT compilation, so a chunk is as large as a
+            // slow core can finish in the remaining time.
             var begun = clock.Elapsed;
+            chunk = seedsPerSecond * (long)Math.Clamp((time - begun).TotalSeconds, 1, MaxChunkSeconds);
             var result = await Programs.RunAsync(
                 Simulator,
                 [.. flags, "--seeds", $"{chunk}", "--from", $"{from}"],
