@@ -21,6 +21,9 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
     // The files that have not been read successfully yet. They may be intact, so Erase does not treat them as empty.
     private readonly HashSet<string> _unread = [];
 
+    // The files of earlier processes whose content has not been compared with its checksums yet.
+    private readonly HashSet<string> _unverified = [];
+
     // The closed files that may have blocks which only the page cache holds.
     private readonly HashSet<string> _unflushed = [];
     private volatile ImmutableList<FileRun> _runs = [];
@@ -60,14 +63,31 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
             var isSuspect = _suspects.TryRemove(name, out _);
             if (_lengths.ContainsKey(name) && !Scan(name, checksContent: isSuspect))
             {
-                // The headers show damage, so check the content too: a power failure that tore one block may have left
-                // another with a valid header and torn content. The damage must be found now, while the replay of the
-                // journal can still write those revisions again.
-                if (!isSuspect)
-                {
-                    Scan(name, checksContent: true);
-                }
+                onDamaged(name);
+            }
+        });
+    }
 
+    /// <summary>Checks the content of the files in which earlier processes have stored some revisions.</summary>
+    /// <remarks>
+    /// The replay of the journal skips the revisions that a file holds, so it must not trust the headers alone:
+    /// <list type="number">
+    /// <item>A killed process leaves a file in the page cache, and the next process begins a newer one.</item>
+    /// <item>A power failure tears the content of the older file, and leaves its headers valid.</item>
+    /// <item>If the replay skipped those revisions, the next snapshot would truncate their only source.</item>
+    /// </list>
+    /// </remarks>
+    /// <exception cref="IOException">A file can't be read, so its revisions count as missing.</exception>
+    public void Verify(ulong historyId, RevisionRange revisions, Action<string> onDamaged)
+    {
+        var names = GetRuns(historyId)
+            .Where(run => run.Revisions.After < revisions.Through && revisions.After < run.Revisions.Through)
+            .Select(run => run.Name)
+            .Where(_unverified.Contains);
+        ForEach([.. names.Distinct()], name =>
+        {
+            if (!Scan(name, checksContent: true))
+            {
                 onDamaged(name);
             }
         });
@@ -240,6 +260,7 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
             {
                 SetLength(name, bytes);
                 _unread.Add(name);
+                _unverified.Add(name);
                 _unflushed.Add(name);
             }
         }
@@ -341,6 +362,7 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
         SetLength(name, 0);
         _lengths.Remove(name);
         _unread.Remove(name);
+        _unverified.Remove(name);
     }
 
     private void SetLength(string name, long bytes)
@@ -390,6 +412,11 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
             _runs = _runs.RemoveAll(run => run.Name == name);
             _unread.Add(name);
             throw;
+        }
+
+        if (checksContent)
+        {
+            _unverified.Remove(name);
         }
 
         _unread.Remove(name);

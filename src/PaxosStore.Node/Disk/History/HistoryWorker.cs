@@ -238,6 +238,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         }
 
         _newest = (run.HistoryId, run.Revisions.Through);
+        Try(() => _files.Verify(run.HistoryId, run.Revisions, name => LogDamaged(_log, name)));
         if (_files.FindGaps(run.HistoryId, run.Revisions).Any())
         {
             _writeError = Try(() => WriteUnlessDamaged(run, stopping));

@@ -66,6 +66,9 @@ internal sealed class FaultyHistoryDisk : IHistoryDisk
         }
     }
 
+    /// <summary>Damages the content of a file's last block, and leaves all headers valid.</summary>
+    public void TearEnd(string name) => _files[name].GetBuffer()[_files[name].Length - 1] ^= 1;
+
     public void FlipBit(Random random)
     {
         if (_files.Values.Where(file => file.Length > 0).ToList() is [_, ..] files)

@@ -11,7 +11,7 @@ using PaxosStore.Testing;
 
 namespace PaxosStore.Node.Tests.Disk.History;
 
-/// <summary>Who loses what when the history files are full. Each user writes the key of its name.</summary>
+/// <summary>What is lost when the history files are full or torn. Each user writes the key of its name.</summary>
 public sealed class FullHistoryTests : IHistoryHost, IDisposable
 {
     private const int ValueBytes = 20_000;
@@ -39,6 +39,33 @@ public sealed class FullHistoryTests : IHistoryHost, IDisposable
     public bool HasCaughtUp => true;
 
     private ChangeReader Reader => ChangeReader.Unrestricted(View);
+
+    [Fact]
+    public void A_replay_rewrites_the_torn_content_of_a_file_that_is_not_the_newest()
+    {
+        var value = Put("app", 100);
+        var revision = View.Revision;
+        Delete("app");
+        ApplyInMemory("", new CompactCommand(View.Revision));
+        var compaction = _worker.GetRuns(View.Cluster.HistoryId).OfType<CompactedRun>().Single();
+        _worker.Step(CancellationToken.None);
+        var unflushed = _disk.List().Single().Name;
+
+        // The process is killed, and the next one begins a newer file.
+        _worker.Dispose();
+        _worker = Start();
+        Flood(1);
+        Assert.Equal(2, _disk.List().Count);
+
+        // The power fails, and the third process replays the compaction.
+        _worker.Dispose();
+        _disk.TearEnd(unflushed);
+        _worker = Start();
+        _worker.Add(compaction);
+        Put("restart", 1);
+
+        Assert.Equal(value, ReadAt("app", revision));
+    }
 
     [Fact]
     public void The_largest_author_loses_its_old_values_and_the_others_keep_their_undo()
@@ -166,12 +193,17 @@ public sealed class FullHistoryTests : IHistoryHost, IDisposable
 
     private void Apply(string user, KvCommand command)
     {
+        ApplyInMemory(user, command);
+        _worker.Step(CancellationToken.None);
+        Assert.Null(_worker.Error);
+    }
+
+    private void ApplyInMemory(string user, KvCommand command)
+    {
         var slot = View.AppliedSlot;
         var encoded = CommandCodec.Encode(1, slot, slot, command with { Origin = new Author(ChangeSource.Etcd, user) });
         Elapsed += TimeSpan.FromSeconds(1);
         _state.Apply(new LogBatch(slot + 1, 1, Elapsed, slot + 1, [encoded]));
-        _worker.Step(CancellationToken.None);
-        Assert.Null(_worker.Error);
     }
 
     private void Restart()
