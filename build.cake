@@ -40,6 +40,8 @@ var computingTests = TestProjects("Kv", "Simulator", "Consensus");
 // These tests start neither paxosstore nor paxosctl.
 var inProcessTests = TestProjects("Node", "Api", "Cli");
 var clusterTests = TestProjects("Cluster").Single();
+// These classes start first, so that they don't run alone at the end.
+string[] slowestClasses = ["DeployTests", "OperationsDocumentTests", "BlackboxTests"];
 var programTests = GetFiles("./tests/**/*.Tests.csproj")
     .Except<FilePath>([.. computingTests, .. inProcessTests, clusterTests], PathComparer.Default)
     .OrderBy(project => project.FullPath, StringComparer.Ordinal)
@@ -146,7 +148,9 @@ void RunNativeTests()
     var exclusive = FindClasses("[Collection(ExclusiveCollection.Name)]");
     var light = FindClasses("""[Trait("Load", "Light")]""");
     var heavy = FindClasses("""[Trait("Load", "Heavy")]""");
-    var halves = exclusive.Except([.. light, .. heavy]).Index().GroupBy(name => name.Index % 2, name => name.Item);
+    // Each run of the test host takes seconds to start, so it gets a group of classes.
+    var groups = exclusive.Except([.. light, .. heavy]).Index()
+        .GroupBy(name => slowestClasses.Contains(name.Item) ? name.Item : $"Exclusive{name.Index % 4}", name => name.Item);
     var shared = string.Join('&', exclusive.Select(name => $"FullyQualifiedName!~.{name}."));
     InParallel<FilePath>([clusterTests, .. programTests], atATime: 2, project =>
         RunProject(project, project == clusterTests ? shared : BothSuites));
@@ -156,7 +160,7 @@ void RunNativeTests()
         {
             InParallel(light, atATime: 3, name => RunClasses([name], $".{name}"));
             RunClasses(heavy, ".Heavy");
-            InParallel(halves, atATime: 2, half => RunClasses(half, $".Exclusive{half.Key}"));
+            InParallel(groups, atATime: 2, group => RunClasses(group, $".{group.Key}"));
         });
 
     void RunClasses(IEnumerable<string> names, string part) =>
@@ -169,7 +173,8 @@ string[] FindClasses(string attribute) =>
     .. GetFiles($"{clusterTests.GetDirectory()}/**/*Tests.cs")
         .Where(file => System.IO.File.ReadAllText(file.FullPath).Contains(attribute))
         .Select(file => file.GetFilenameWithoutExtension().ToString())
-        .Order(),
+        .OrderByDescending(name => slowestClasses.Contains(name))
+        .ThenBy(name => name),
 ];
 
 void RunTests(FilePath[] projects, int atATime = 1, int niceness = 0) =>

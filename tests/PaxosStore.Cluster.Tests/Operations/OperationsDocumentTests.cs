@@ -12,7 +12,6 @@ namespace PaxosStore.Cluster.Tests.Operations;
 /// restores, migration and a second region run under Patroni, and most also with one step left out.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
-[Trait("Load", "Heavy")]
 [Trait("Suite", "Long")]
 public partial class OperationsDocumentTests(ITestOutputHelper output)
 {
