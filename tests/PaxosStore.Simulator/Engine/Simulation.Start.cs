@@ -81,6 +81,8 @@ internal sealed partial class Simulation
         {
             yield return (Role.Learner, ready);
         }
+
+        node.Files?.EndFirstSteps();
     }
 
     private void StopPermanently(SimMember node, StopReason reason)

@@ -35,6 +35,7 @@ internal sealed partial class MemberFiles : IDisposable
     private StoragePolicy _policy = null!;
     private SnapshotKeeper? _keeper;
     private ImmutableArray<JournalRecord> _unwritten = [];
+    private bool _hasStarted;
 
     public MemberFiles(Simulation sim, SimMember node, Plan plan, MemberDisk disk)
     {
@@ -129,6 +130,17 @@ internal sealed partial class MemberFiles : IDisposable
     {
         Values.Appender.OnBufferFull = WakeWriter;
         _keeper = new SnapshotKeeper(this, _policy, _node.Roles, Machine, _snapshots, _loaded, _space, _log, default);
+    }
+
+    /// <summary>Enables backpressure, which the server's learner also applies only from its first message on.</summary>
+    /// <remarks>
+    /// The first steps deliver chosen values that the acceptor may evict from memory. If a sole voter dropped them, it
+    /// would have nobody to fetch them from.
+    /// </remarks>
+    public void EndFirstSteps()
+    {
+        _hasStarted = true;
+        UpdateBackPressure();
     }
 
     /// <summary>Ends the process. Its files stay as they are, also those in the page cache.</summary>
@@ -243,7 +255,7 @@ internal sealed partial class MemberFiles : IDisposable
 
     private void UpdateBackPressure()
     {
-        var isBehind = Values.Appender.BacklogBytes >= MaxBacklogBytes;
+        var isBehind = _hasStarted && Values.Appender.BacklogBytes >= MaxBacklogBytes;
         _sim.Counters.BackPressure += isBehind && !_node.Roles.IsApplyBehind ? 1 : 0;
         _node.Roles.IsApplyBehind = isBehind;
     }
