@@ -91,6 +91,7 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Transactions_that_repeat_a_large_scan_are_refused_without_effect()
     {
         AddKeys(_machine, 30_000);
@@ -269,6 +270,7 @@ public partial class ApplyCostTests
 
     /// <summary>Rules that deny take time to merge, but leave no permission that the write limit could count.</summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_delete_that_merges_many_denying_rules_for_each_token_is_refused_without_effect()
     {
         _machine.ClockOffsetMs = 0;

@@ -57,6 +57,7 @@ public sealed class DiskThreadTests
 
     /// <summary>Work arrives at the moment when the thread is about to end.</summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task No_work_is_lost_while_threads_are_replaced()
     {
         var executor = new DiskThread("test", TimeSpan.Zero);
