@@ -230,9 +230,12 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
                 .Select(_ => passwords.VerifyAsync("guess", hash, attacker.Account, leaves.Token).AsTask())
         );
         using var connection = OpenConnection();
-        using var account = connection.OpenRequest();
 
-        Assert.True(await passwords.VerifyAsync("secret", hash, account, CancellationToken.None));
+        // The request ends first, or the allocation meter would count the cancellation of the guesses against it.
+        using (var account = connection.OpenRequest())
+        {
+            Assert.True(await passwords.VerifyAsync("secret", hash, account, CancellationToken.None));
+        }
 
         await leaves.CancelAsync();
         Assert.False(await Record.ExceptionAsync(() => guesses) is KvException);
