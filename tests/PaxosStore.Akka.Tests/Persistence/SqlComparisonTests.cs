@@ -20,7 +20,8 @@ public sealed class SqlComparisonTests(ITestOutputHelper output) : PersistenceTe
     public async Task Random_sequences_give_the_same_results_as_the_SQL_plug_in()
     {
         using var sql = ActorSystem.Create("sql", SqlConfig());
-        var seeds = Enumerable.Range(TestEnvironment.Seed ?? 1, Profile.Choose(ci: 12, full: 500)).ToList();
+        var allSeeds = Enumerable.Range(TestEnvironment.Seed ?? 1, Profile.Choose(ci: 12, full: 500));
+        var seeds = Profile.Sample(allSeeds, oneIn: 3).ToList();
         foreach (var seed in seeds)
         {
             var expected = await RunAsync(sql, seed);

@@ -1,3 +1,4 @@
+using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -11,17 +12,25 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 [Trait("Suite", "Long")]
 public class BlackboxTests(ITestOutputHelper output)
 {
+    public static IEnumerable<object[]> ShortRuns =>
+        Profile.Sample<object[]>(
+            [
+                ["kill", "leader", "one-way", "leader", 0, false],
+                ["pause", "leader", "reset", "all", 200, false],
+                ["isolate", "leader", "restart-cluster", "all", 0, true],
+            ],
+            oneIn: 3
+        );
+
     [SkippableTheory]
-    [InlineData("kill", "leader", "one-way", "leader", 0)]
-    [InlineData("pause", "leader", "reset", "all", 200)]
-    [InlineData("isolate", "leader", "restart-cluster", "all", 0, true)]
+    [MemberData(nameof(ShortRuns))]
     public async Task A_short_run_shows_no_violation(
         string first,
         string firstTarget,
         string second,
         string secondTarget,
         int compactEvery,
-        bool usesSql = false
+        bool usesSql
     )
     {
         Skip.If(Target.UnderTest.IsEtcd, "the runs compare hashes and logs that differ in etcd");

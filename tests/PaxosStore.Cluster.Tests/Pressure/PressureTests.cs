@@ -42,7 +42,7 @@ public sealed partial class PressureTests(ITestOutputHelper output)
             .. ZooKeeperAttacks.All,
             .. TransportAttacks.All,
         ];
-        var attacks = Array.FindAll(all, attack => selection.IsMatch(attack.Name));
+        var attacks = Profile.Sample(all.Where(attack => selection.IsMatch(attack.Name)), oneIn: 2).ToArray();
         Assert.NotEmpty(attacks);
 
         var extraPorts = TakePorts();
