@@ -100,22 +100,23 @@ public sealed record ValueName(
     public bool Matches(ReadOnlySpan<byte> bytes) => bytes.Length == Length && LargeValue.ComputeHash(bytes) == Hash;
 
     /// <summary>
-    /// Looks the value up in a view, without a scan, and returns its bytes. Returns nothing if the view lacks it.
+    /// Looks the value up in a view, without a scan, and returns its bytes. Returns nothing if the view has no intact
+    /// copy. This method never waits for a repair.
     /// </summary>
-    /// <exception cref="KvException">The value can't be read. This method never waits for a repair.</exception>
+    /// <exception cref="KvException">The view is so old that the value's file has been deleted.</exception>
     public ReadOnlyMemory<byte> Read(KvView view)
     {
         switch (Owner)
         {
             case ValueOwner.Version:
-                return FindVersion(view)?.Value.Read(NoRepair.Instance) ?? default;
+                return FindVersion(view)?.Value.Read(new IntactCopies(this)) ?? default;
             case ValueOwner.Result when view.Sessions.GetValueOrDefault(Id)?.Find(Number) is { } result:
                 return FindIn(result);
             case ValueOwner.RetryResult when view.RetryClients.GetValueOrDefault((long)Id) is { } client:
                 return client.Results.GetValueOrDefault(Number) is { } kept ? FindIn(kept) : default;
             case ValueOwner.Restore when view.Restore is { } restore && restore.Offer.Id == Id:
                 var piece = Number >= 0 && Number < restore.Pieces.Count ? restore.Pieces[(int)Number] : default;
-                return Is(piece) ? piece.Read(NoRepair.Instance) : default;
+                return Is(piece) ? piece.Read(new IntactCopies(this)) : default;
             default:
                 return default;
         }
@@ -144,7 +145,10 @@ public sealed record ValueName(
             Owner == ValueOwner.Version
                 ? new[] { view.Find(KeyRange.InternalKey(KeySpace.User, Key.Span)) }.OfType<KeyVersion>()
                 : SnapshotVersions.All(view);
-        return versions.FirstOrDefault(version => Is(version.Value))?.Value.Read(NoRepair.Instance) ?? default;
+        return versions
+            .Where(version => Is(version.Value))
+            .Select(version => version.Value.Read(new IntactCopies(this)))
+            .FirstOrDefault(bytes => !bytes.IsEmpty);
     }
 
     /// <summary>
@@ -181,7 +185,7 @@ public sealed record ValueName(
 
     /// <summary>A result from a backup holds its values in memory, so members agree only on its encoding.</summary>
     private ReadOnlyMemory<byte> FindIn(KvResult result) =>
-        FindIn([ByteCodec.Encode(result.Load(NoRepair.Instance).Write)]);
+        FindIn([ByteCodec.Encode(result.Load(new IntactCopies(this)).Write)]);
 
     private KeyVersion? FindVersion(KvView view)
     {
@@ -206,17 +210,28 @@ public sealed record ValueName(
 
     private bool Is(StoredValue value) => value.Length == Length && value.Hash == Hash;
 
-    /// <summary>Fails at a damaged value, and does not wait for its repair.</summary>
-    private sealed class NoRepair : IValueLoader
+    /// <summary>Loads the intact copies of the named value, and leaves all other large values empty.</summary>
+    /// <remarks>
+    /// One result can hold many values. Suppose that a member had to read them all to serve one:
+    /// <list type="number">
+    /// <item>Two members each have a different damaged value in the same result.</item>
+    /// <item>Each asks the other, which fails at its own damaged value. So neither value is repaired.</item>
+    /// <item>Neither member can send its snapshot, so a third member that lags can't catch up.</item>
+    /// </list>
+    /// </remarks>
+    private sealed class IntactCopies(ValueName name) : IValueLoader
     {
-        public static readonly NoRepair Instance = new();
-
         public void Charge(long allocatedBytes, long scannedBytes) { }
 
         public ReadOnlyMemory<byte> Load(LargeValue value)
         {
+            if (value.Length != name.Length || value.Hash != name.Hash)
+            {
+                return default;
+            }
+
             var bytes = new byte[value.Length];
-            return value.TryCopyTo(bytes) ? bytes : throw new KvException(KvErrorCode.ValueDamaged);
+            return value.TryCopyTo(bytes) ? bytes : ReadOnlyMemory<byte>.Empty;
         }
     }
 }

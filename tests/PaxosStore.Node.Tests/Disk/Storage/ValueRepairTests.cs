@@ -131,6 +131,28 @@ public sealed class ValueRepairTests : IDisposable
         Assert.True(IsIntact(value));
     }
 
+    /// <summary>Whole-store seed 1503050053: two members each had another damaged value in one result.</summary>
+    [Theory]
+    [InlineData(2, true)]
+    [InlineData(1, true)]
+    [InlineData(1, false)]
+    public void A_damaged_value_does_not_keep_a_member_from_serving_an_intact_one(int secondSeed, bool hasResult)
+    {
+        var first = Put("key1", seed: 1);
+        Put("key2", secondSeed);
+        var lagging = _state.View;
+        _keepsResults = true;
+        Run(new WriteCommand(new DeleteRangeOp(Commands.Prefix("key")) { PreviousKvs = true }));
+        var (_, name) = ValueName
+            .FindAll(_state.View, value => value.Location != first.Location)
+            .Single(found => found.Name.Owner == ValueOwner.Result);
+        _ = Damage(first);
+
+        var replies = _repair.Serve([(Peers[0], new ValueRequest(0, name))], hasResult ? _state.View : lagging);
+
+        Assert.Equal(Content(secondSeed), ((ValueReply)Assert.Single(replies).Message).Data.ToArray());
+    }
+
     [Fact]
     public void The_next_peer_is_asked_after_wrong_bytes_and_a_silent_one_is_asked_last()
     {
