@@ -1,3 +1,4 @@
+using PaxosStore.Api.Etcd;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -32,7 +33,8 @@ internal sealed class ApiApplication : IAsyncDisposable
         builder.Services.AddSingleton(member.Admin);
         builder.Services.AddSingleton(member.Status);
         builder.Services.AddSingleton(member.Meter);
-        builder.AddApis(settings.Apis);
+        builder.AddApiServer(settings.Common);
+        builder.Services.AddEtcdApi(settings.Etcd);
         builder.Services.AddSingleton<IConnectionListenerFactory>(new InMemoryListener.Factory());
         builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, settings.Member));
         _app = builder.Build();
@@ -62,7 +64,7 @@ internal sealed class ApiApplication : IAsyncDisposable
     private Task StartAsync()
     {
         _app.UseBrowserPolicy(hosts: []);
-        _app.MapApis();
+        _app.MapEtcdApi();
         return _app.StartAsync();
     }
 

@@ -1,4 +1,5 @@
-using PaxosStore.Api;
+using PaxosStore.Api.Common;
+using PaxosStore.Api.Etcd;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
 using PaxosStore.Platform.Options;
@@ -6,13 +7,13 @@ using PaxosStore.Platform.Options;
 namespace PaxosStore.Embedded;
 
 /// <summary><see cref="EmbeddedOptions"/> after the server's own parsers have read and checked them.</summary>
-internal sealed record EmbeddedSettings(MemberSettings Member, ApiOptions Apis)
+internal sealed record EmbeddedSettings(MemberSettings Member, EtcdApiOptions Etcd, CommonOptions Common)
 {
     /// <exception cref="MemberStartupException">An option is invalid.</exception>
     internal static EmbeddedSettings From(EmbeddedOptions options, JournalDatabaseFactory? databases)
     {
         var values = Read(options);
-        return new EmbeddedSettings(ReadMemberSettings(values, options, databases), new ApiOptions(values));
+        return new EmbeddedSettings(ReadMemberSettings(values, options, databases), new EtcdApiOptions(values), new CommonOptions(values));
     }
 
     private static OptionValues Read(EmbeddedOptions options)

@@ -25,6 +25,7 @@ public class ArchitectureTests
         Root,
         $"{Root}.Snapshot",
         $"{Root}.Restore",
+        $"{Root}.Audit",
     ];
 
     private static readonly Assembly Library = typeof(KvStateMachine).Assembly;

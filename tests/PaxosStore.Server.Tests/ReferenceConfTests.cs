@@ -1,6 +1,6 @@
+using PaxosStore.Api.Etcd;
 using System.Text.Json;
 using Akka.Configuration;
-using PaxosStore.Api;
 using PaxosStore.Api.Common;
 using PaxosStore.Embedded;
 using PaxosStore.Kv;
@@ -22,7 +22,7 @@ public sealed class ReferenceConfTests
 
         // The only intended difference: an embedded member opens no client port unless it is asked to.
         var withoutPort = server.Member with { ListenClientUrls = [], AdvertiseClientUrls = [] };
-        Assert.Equal(Describe(withoutPort, server.Apis), Describe(embedded.Member, embedded.Apis));
+        Assert.Equal(Describe(withoutPort, server.Apis.Etcd, server.Apis.Common), Describe(embedded.Member, embedded.Etcd, embedded.Common));
     }
 
     [Fact]
@@ -64,6 +64,6 @@ public sealed class ReferenceConfTests
             AutoCompaction.Parse("periodic", OptionFile.Reference["auto-compaction-retention"].Default).Age
         );
 
-    private static string Describe(MemberSettings member, ApiOptions apis) =>
-        JsonSerializer.Serialize(new { Member = member with { AkkaOverrides = null! }, Apis = apis }, Indented);
+    private static string Describe(MemberSettings member, EtcdApiOptions etcd, CommonOptions common) =>
+        JsonSerializer.Serialize(new { Member = member with { AkkaOverrides = null! }, etcd, common }, Indented);
 }

@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Testing;
-using PaxosStore.Api;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
 
@@ -58,10 +57,11 @@ public sealed class ApiHost : IAsyncDisposable
         var port = FreePorts.One();
         store ??= new InMemoryKvStore();
         var log = FakeLogs.Warnings();
-        var options = new ApiOptions([]) { Common = { BcryptCost = 4 } };
-        configure?.Invoke(options.Etcd);
-        common?.Invoke(options.Common);
-        var builder = TestApis.CreateBuilder(options, store, log);
+        var etcd = new EtcdApiOptions();
+        var shared = new CommonOptions { BcryptCost = 4 };
+        configure?.Invoke(etcd);
+        common?.Invoke(shared);
+        var builder = TestApis.CreateBuilder(shared, etcd, store, log);
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenShared(IPAddress.Loopback, port));
         addServices?.Invoke(builder.Services);
         var app = builder.Build();
@@ -77,7 +77,7 @@ public sealed class ApiHost : IAsyncDisposable
         }
 
         app.UseBrowserPolicy(hosts: []);
-        app.MapApis();
+        app.MapEtcdApi();
         await app.StartAsync();
         return new ApiHost(app, store, port) { Log = log };
     }

@@ -1,3 +1,5 @@
+using PaxosStore.Api.Common;
+using PaxosStore.Api.Etcd;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -10,8 +12,8 @@ namespace PaxosStore.Testing;
 /// <summary>Composes the APIs as the server does, in front of an in-memory store.</summary>
 internal static class TestApis
 {
-    /// <summary>Returns a builder that lacks only its ports.</summary>
-    public static WebApplicationBuilder CreateBuilder(ApiOptions options, InMemoryKvStore store, ILoggerProvider log)
+    /// <summary>Returns a builder with the etcd API, and without ports.</summary>
+    public static WebApplicationBuilder CreateBuilder(CommonOptions common, EtcdApiOptions etcd, InMemoryKvStore store, ILoggerProvider log)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.AddProvider(log).SetMinimumLevel(LogLevel.Warning);
@@ -19,7 +21,8 @@ internal static class TestApis
             .Services.AddSingleton<IKvStore>(store)
             .AddSingleton<IStoreAdmin>(store)
             .AddSingleton<IStatusSource>(store);
-        builder.AddApis(options);
+        builder.AddApiServer(common);
+        builder.Services.AddEtcdApi(etcd);
         return builder;
     }
 }

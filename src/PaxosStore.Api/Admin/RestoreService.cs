@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Consul;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
@@ -57,7 +58,7 @@ internal sealed class RestoreService(
                 ClosesConsul = view.Auth.Apis.ClosesConsul,
                 ClosesZookeeper = view.Auth.Apis.ClosesZooKeeper,
                 AnonymousPermissions = ByteString.CopyFrom(PermissionSet.OfAnonymous(view.Auth).Encode()),
-                DefaultTokenDigest = options.Value.DefaultTokenDigest,
+                DefaultTokenDigest = options.Value.DefaultToken is { Length: > 0 } secret ? AclToken.DigestOf(secret) : "",
                 LeasedNames = { Inventory.ListLeased(view).Take(MaxLeasedNames).Order(StringComparer.Ordinal) },
                 LeasedEntries = Inventory.ListLeased(view).LongCount(),
                 PatroniReplicas = { Inventory.ListPatroniReplicas(view).Take(MaxLeasedNames) },

@@ -4,7 +4,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Consul;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Api.Common;
@@ -39,9 +38,6 @@ public sealed class CommonOptions(OptionValues values)
 
     /// <summary>The secret of the token for Consul's callers without one, or an empty string.</summary>
     public string DefaultToken { get; set; } = "";
-
-    /// <summary>Gets the digest of <see cref="DefaultToken"/>, or an empty string.</summary>
-    internal string DefaultTokenDigest => DefaultToken.Length > 0 ? AclToken.DigestOf(DefaultToken) : "";
 
     /// <summary>The client URLs of etcd that this member takes after a migration.</summary>
     public IReadOnlyList<Uri> TakeOverUrls { get; set; } = values.Get(OptionKeys.TakeOverUrls);

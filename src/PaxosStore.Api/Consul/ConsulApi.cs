@@ -14,7 +14,7 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Consul;
 
 /// <summary>Serves Consul's HTTP API and DNS from the <see cref="IKvStore"/> in the service container.</summary>
-internal static class ConsulApi
+public static class ConsulApi
 {
     /// <summary>The Consul version that the server reports to clients.</summary>
     internal const string Version = "1.8.7";
@@ -75,9 +75,10 @@ internal static class ConsulApi
         return services;
     }
 
-    /// <summary>Dedicates the given ports to the HTTP API.</summary>
-    public static void MapConsulApi(this IApplicationBuilder app, IReadOnlyCollection<int> ports)
+    /// <summary>Dedicates the ports of <see cref="ConsulOptions.Urls"/> to the HTTP API.</summary>
+    public static void MapConsulApi(this IApplicationBuilder app)
     {
+        var ports = app.ApplicationServices.GetRequiredService<ConsulOptions>().Urls.Select(url => url.Port).ToArray();
         var router = app.ApplicationServices.GetRequiredService<ConsulRouter>();
         app.MapWhen(http => ports.Contains(http.Connection.LocalPort), api => api.Run(router.ServeAsync));
     }

@@ -9,9 +9,14 @@ namespace PaxosStore.Api.Consul;
 /// <param name="Values">The member's options. <c>reference.conf</c> describes them.</param>
 public sealed record ConsulOptions(string NodeName, string Address, OptionValues Values)
 {
+    private const int DefaultPort = 8500;
+
     /// <summary>Creates the default options.</summary>
     public ConsulOptions(string nodeName, string address)
         : this(nodeName, address, []) { }
+
+    /// <summary>The listen URLs of the HTTP API.</summary>
+    public IReadOnlyList<Uri> Urls { get; private init; } = [];
 
     /// <summary>The name of the only datacenter.</summary>
     public string Datacenter { get; init; } = Values.Get<string>("consul-datacenter");
@@ -51,6 +56,26 @@ public sealed record ConsulOptions(string NodeName, string Address, OptionValues
 
     /// <summary>How long resolvers may cache the records of a node.</summary>
     public TimeSpan NodeTtl { get; init; } = Values.Get<TimeSpan>("consul-dns-node-ttl");
+
+    /// <summary>Reads and checks the options. Returns null if the API is disabled.</summary>
+    /// <exception cref="MemberStartupException">An option is invalid.</exception>
+    public static ConsulOptions? Read(OptionValues values)
+    {
+        var urls = ListenUrls.Read(values, OptionKeys.ConsulListenUrls, values.Get<bool>("consul"), DefaultPort);
+        if (urls.Length == 0)
+        {
+            return null;
+        }
+
+        var advertised = values.Get(OptionKeys.AdvertiseClientUrls).FirstOrDefault(urls[0]);
+        var dnsPort = values.Get<int>("consul-dns-port");
+        var addresses = urls.Select(DualStack.GetListenAddress).Distinct();
+        return new ConsulOptions(values.Get(OptionKeys.Name), advertised.IdnHost, values)
+        {
+            Urls = urls,
+            DnsEndPoints = dnsPort == 0 ? [] : [.. addresses.Select(address => new IPEndPoint(address, dnsPort))],
+        };
+    }
 
     /// <summary>Reads the ACL token in the file that an option names. No file or an empty one gives none.</summary>
     /// <exception cref="MemberStartupException">The file is unreadable, or holds something else.</exception>

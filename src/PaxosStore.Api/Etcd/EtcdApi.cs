@@ -1,3 +1,4 @@
+using PaxosStore.Api.Http;
 using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using Etcdserverpb;
@@ -22,10 +23,11 @@ using PaxosStore.Kv;
 namespace PaxosStore.Api.Etcd;
 
 /// <summary>
-/// The etcd API: etcd's v3 gRPC API and its JSON form. The service container must have an <see cref="IKvStore"/>, an
-/// <see cref="IStoreAdmin"/> and an <see cref="IStatusSource"/>.
+/// The etcd API: etcd's v3 gRPC API and its JSON form, with our own services and the HTTP facade on the same ports.
+/// The service container must have an <see cref="IKvStore"/>, an <see cref="IStoreAdmin"/> and an
+/// <see cref="IStatusSource"/>.
 /// </summary>
-internal static class EtcdApi
+public static class EtcdApi
 {
     // Kestrel stores twice this number in an int, so the largest int would overflow.
     private const int MaxStreamsPerConnection = 1 << 20;
@@ -38,6 +40,7 @@ internal static class EtcdApi
     public static IServiceCollection AddEtcdApi(this IServiceCollection services, EtcdApiOptions options)
     {
         services.AddSingleton(Options.Create(options));
+        services.Configure<KestrelServerOptions>(kestrel => ConfigureHttp2(kestrel, options));
         services.AddGrpc(grpc =>
         {
             grpc.MaxSendMessageSize = null;
@@ -80,7 +83,7 @@ internal static class EtcdApi
         AddService<LoadService>(services, Paxosstorepb.Load.BindService);
         AddService<ReportService>(services, Paxosstorepb.Report.BindService);
         AddService<HealthService>(services, Health.BindService);
-        return services;
+        return services.AddHttpApi(options.MaxRequestBytes);
     }
 
     private static void AddService<
@@ -94,11 +97,15 @@ internal static class EtcdApi
         );
     }
 
-    /// <summary>Maps the gRPC services, the JSON gateway, and the health, version and metrics endpoints.</summary>
+    /// <summary>
+    /// Maps the gRPC services, the JSON gateway, the HTTP facade, and the health, version and metrics endpoints. They
+    /// need the store, so start it first.
+    /// </summary>
     public static IEndpointRouteBuilder MapEtcdApi(this IEndpointRouteBuilder endpoints)
     {
         var services = endpoints.ServiceProvider;
         services.GetRequiredService<IStatusSource>().Attach(services.GetRequiredService<ApiReporter>().Describe);
+        endpoints.MapHttpApi();
         MapMetrics(endpoints);
         MapServices(endpoints);
         MapPages(endpoints);
@@ -177,7 +184,7 @@ internal static class EtcdApi
     }
 
     /// <summary>Configures HTTP/2 for etcd clients: many streams per connection, and keep-alive pings.</summary>
-    public static void ConfigureForEtcd(this KestrelServerOptions kestrel, EtcdApiOptions options)
+    private static void ConfigureHttp2(KestrelServerOptions kestrel, EtcdApiOptions options)
     {
         var http2 = kestrel.Limits.Http2;
         http2.MaxStreamsPerConnection = (int)Math.Min(options.MaxConcurrentStreams, MaxStreamsPerConnection);

@@ -361,6 +361,7 @@ internal sealed class Connection(
             switch (request)
             {
                 case Request.Write when result is RefusedResult { Code: KvErrorCode.NoSpace or KvErrorCode.NoMemory }:
+                    refusals.Count(RefusalCause.Space);
                     refusals.WriteRefusedForSpace(client.Address);
                     var refused = new Request.Refused(ZnodeError.ConnectionLoss);
                     await ReadAsync(xid, refused, result.Revision);

@@ -44,6 +44,7 @@ internal sealed class Handshake(
         var remote = GetAddress(connection);
         if (!_limit.TryAcquire(remote.Address))
         {
+            refusals.Count(RefusalCause.Connections);
             refusals.TooManyClientConnections(remote, options.MaxClientConnections);
             return;
         }

@@ -11,7 +11,7 @@ namespace PaxosStore.Api.ZooKeeper;
 public static class ZooKeeperApi
 {
     /// <summary>Registers the API's services.</summary>
-    internal static IServiceCollection AddZooKeeperApi(this IServiceCollection services, ZooKeeperOptions options)
+    public static IServiceCollection AddZooKeeperApi(this IServiceCollection services, ZooKeeperOptions options)
     {
         services
             .AddSingleton(options)
@@ -37,7 +37,7 @@ public static class ZooKeeperApi
     }
 
     /// <summary>Maps the endpoints of ZooKeeper's AdminServer.</summary>
-    internal static void MapZooKeeperCommands(this IEndpointRouteBuilder endpoints)
+    public static void MapZooKeeperCommands(this IEndpointRouteBuilder endpoints)
     {
         endpoints.Map(
             "/commands/{name?}",

@@ -11,6 +11,9 @@ public sealed class ZooKeeperOptions(OptionValues values)
     public ZooKeeperOptions()
         : this([]) { }
 
+    /// <summary>The listen URLs.</summary>
+    public IReadOnlyList<Uri> Urls { get; private init; } = [];
+
     /// <summary>The tick duration. An inactive session expires at most one tick after its timeout.</summary>
     public TimeSpan TickTime { get; set; } = values.Get<TimeSpan>("zookeeper-tick-time");
 
@@ -52,8 +55,22 @@ public sealed class ZooKeeperOptions(OptionValues values)
 
     internal int MaxTimeoutMs => GetTimeoutMs(MaxSessionTimeout, defaultTicks: 20);
 
-    /// <exception cref="MemberStartupException">Two options conflict.</exception>
-    internal void Check()
+    /// <summary>Reads and checks the options. Returns null if the API is disabled.</summary>
+    /// <exception cref="MemberStartupException">An option is invalid, or two options conflict.</exception>
+    public static ZooKeeperOptions? Read(OptionValues values)
+    {
+        var urls = ListenUrls.Read(values, OptionKeys.ZooKeeperListenUrls, values.Get<bool>("zookeeper"), DefaultPort);
+        if (urls.Length == 0)
+        {
+            return null;
+        }
+
+        var options = new ZooKeeperOptions(values) { Urls = urls, ClientPort = urls[0].Port };
+        options.Check();
+        return options;
+    }
+
+    private void Check()
     {
         if (MinTimeoutMs > MaxTimeoutMs)
         {

@@ -1,3 +1,5 @@
+using PaxosStore.Api.Etcd;
+using PaxosStore.Api.Consul;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -42,7 +44,7 @@ internal static class ServerApp
         builder.Services.AddPaxosMember(options.Member);
         builder.Services.AddHostedService<AccessReporter>();
         AddAuditLog(builder.Services, options);
-        builder.AddApis(options.Apis);
+        AddApis(builder, options.Apis);
         builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, options));
         return builder.Build();
     }
@@ -61,7 +63,32 @@ internal static class ServerApp
     {
         HttpAccessControl.Use(app, options);
         DashboardHosting.Map(app, options);
-        app.MapApis();
+        if (options.Apis.Consul is not null)
+        {
+            app.MapConsulApi();
+        }
+
+        if (options.Apis.ZooKeeper is not null)
+        {
+            app.MapZooKeeperCommands();
+        }
+
+        app.MapEtcdApi();
+    }
+
+    private static void AddApis(WebApplicationBuilder builder, ApiOptions apis)
+    {
+        builder.AddApiServer(apis.Common);
+        builder.Services.AddEtcdApi(apis.Etcd);
+        if (apis.Consul is { } consul)
+        {
+            builder.Services.AddConsulApi(consul);
+        }
+
+        if (apis.ZooKeeper is { } zooKeeper)
+        {
+            builder.Services.AddZooKeeperApi(zooKeeper);
+        }
     }
 
     private static void AddAuditLog(IServiceCollection services, ServerOptions options)

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using PaxosStore.Api;
 using PaxosStore.Api.Common;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;

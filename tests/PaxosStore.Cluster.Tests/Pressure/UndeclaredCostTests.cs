@@ -1,3 +1,4 @@
+using PaxosStore.Api.Etcd;
 using System.Diagnostics;
 using System.Net;
 using Akka.Configuration;
@@ -164,13 +165,14 @@ public sealed class UndeclaredCostTests(ITestOutputHelper output) : IDisposable
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Services.AddSingleton(member.Store).AddSingleton(member.Admin).AddSingleton(member.Status);
-        builder.AddApis(new ApiOptions([]));
+        builder.AddApiServer(new CommonOptions());
+        builder.Services.AddEtcdApi(new EtcdApiOptions());
         builder.Services.AddSingleton(
             new ServiceBinding(methods => methods.AddUnary<StatusRequest>("test.Slow", "Burn", Handle))
         );
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenShared(IPAddress.Loopback, _port));
         var app = builder.Build();
-        app.MapApis();
+        app.MapEtcdApi();
         await app.StartAsync();
         return app;
 

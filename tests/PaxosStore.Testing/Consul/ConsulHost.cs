@@ -1,9 +1,10 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Api.Etcd;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Testing;
-using PaxosStore.Api;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Platform.Options;
@@ -25,12 +26,13 @@ public sealed class ConsulHost : IAsyncDisposable
         values.Read("name", "n1");
         values.Read("consul-listen-urls", $"{Address}");
         values.Read("consul-dns-port", $"{DnsEndPoint.Port}");
-        var apis = new ApiOptions(values);
-        var options = apis.Consul! with { RunsChecks = runsChecks };
+        var options = ConsulOptions.Read(values)! with { RunsChecks = runsChecks };
         options = configure?.Invoke(options) ?? options;
         Store.Members = [new(InMemoryKvStore.Self, "n1", [$"http://{options.Address}:2380"], [], IsNonVoting: false)];
 
-        var builder = TestApis.CreateBuilder(apis with { Consul = options }, Store, _log);
+        var common = new CommonOptions { ServedApis = [ClientApi.Etcd, ClientApi.Consul] };
+        var builder = TestApis.CreateBuilder(common, new EtcdApiOptions(), Store, _log);
+        builder.Services.AddConsulApi(options);
         builder.Logging.SetMinimumLevel(LogLevel.None).AddFilter("PaxosStore", LogLevel.Warning);
         builder.WebHost.ConfigureKestrel(kestrel =>
             kestrel.Listen(IPAddress.Loopback, Address.Port, SharedPort.UseHttp1)
@@ -45,7 +47,8 @@ public sealed class ConsulHost : IAsyncDisposable
             }
         );
         _app.UseBrowserPolicy(hosts: []);
-        _app.MapApis();
+        _app.MapConsulApi();
+        _app.MapEtcdApi();
     }
 
     /// <summary>The services of the API.</summary>

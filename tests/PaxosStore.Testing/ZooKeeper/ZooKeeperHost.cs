@@ -1,11 +1,11 @@
+using PaxosStore.Kv.Auth;
+using PaxosStore.Api.Etcd;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Logging.Testing;
-using PaxosStore.Api;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.ZooKeeper;
-using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Testing;
 
@@ -19,18 +19,19 @@ public sealed class ZooKeeperHost : IAsyncDisposable
 
     private ZooKeeperHost(InMemoryKvStore store, Action<ZooKeeperOptions>? configure)
     {
-        var values = new OptionValues();
-        values.Read("zookeeper", "true");
-        var options = new ApiOptions(values);
-        configure?.Invoke(options.ZooKeeper!);
-        var builder = TestApis.CreateBuilder(options, store, Log);
+        var options = new ZooKeeperOptions();
+        configure?.Invoke(options);
+        var common = new CommonOptions { ServedApis = [ClientApi.Etcd, ClientApi.ZooKeeper] };
+        var builder = TestApis.CreateBuilder(common, new EtcdApiOptions(), store, Log);
+        builder.Services.AddZooKeeperApi(options);
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
             kestrel.Listen(IPAddress.Loopback, Port, listen => listen.UseZooKeeper());
             kestrel.ListenShared(IPAddress.Loopback, Http.Port);
         });
         _app = builder.Build();
-        _app.MapApis();
+        _app.MapZooKeeperCommands();
+        _app.MapEtcdApi();
     }
 
     /// <summary>Gets the port of ZooKeeper's protocol.</summary>

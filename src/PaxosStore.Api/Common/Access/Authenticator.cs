@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Options;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -274,20 +273,8 @@ internal sealed class Authenticator(
         return store.View.Cluster.Incarnation;
     }
 
-    /// <summary>A member without a leader removes no token, so it checks both kinds of expiry itself.</summary>
-    private Caller? BySecret(KvView view, string secret)
-    {
-        var records = new CatalogView(view);
-        return
-            records.TokenOf(secret)?.Record is { } token
-            && !token.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
-            && !records.IsOverdue(token, store.LogTimeEstimate)
-            ? new Caller(token.User, view.Auth.Revision)
-            {
-                Kind = token.AuthMethod.Length > 0 ? CallerKind.Login : CallerKind.User,
-            }
-            : null;
-    }
+    private Caller? BySecret(KvView view, string secret) =>
+        TokenSecrets.Identify(view, secret, time.GetUtcNow().ToUnixTimeMilliseconds(), store.LogTimeEstimate);
 
     private async ValueTask<CallerView> IdentifyBySecretAsync(
         KvView view,

@@ -1,10 +1,10 @@
+using PaxosStore.Kv;
 using System.Buffers.Text;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Api.Common;
@@ -29,7 +29,7 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
     private static readonly ConditionalWeakTable<X509Certificate2, StrongBox<string?>> CommonNames = [];
 
     /// <summary>
-    /// Gets the secret of a long-lived <see cref="AclToken"/>, or an empty string for the anonymous token.
+    /// Gets the secret of a long-lived token, or an empty string for the anonymous token.
     /// It takes precedence over all other credentials.
     /// </summary>
     internal string? Secret { get; init; }
@@ -53,7 +53,7 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
             return CertifiedUser;
         }
 
-        return new CatalogView(view).TokenOf(secret)?.Record.User
+        return TokenSecrets.FindUser(view, secret)
             ?? CertifiedUser
             ?? (Guid.TryParse(secret, out _) ? $"token:{Tokens.Id(secret)[..HashDigits]}" : null);
     }

@@ -43,6 +43,16 @@ internal sealed class RefusalLog : ILogger
         }
     }
 
+    /// <summary>Counts a refusal for which an API logs a message of its own.</summary>
+    public void Count(RefusalCause cause)
+    {
+        lock (_gate)
+        {
+            ref var tally = ref _tallies[(int)cause];
+            tally = new Tally(tally.Total + 1, IsRecent(tally) ? tally.InEpisode + 1 : 1, _time.GetTimestamp());
+        }
+    }
+
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => _logger.BeginScope(state);
 
@@ -75,10 +85,8 @@ internal sealed class RefusalLog : ILogger
             nameof(Common.Log.ConnectionClosedForMemory) => RefusalCause.Memory,
             nameof(Common.Log.ConnectionEvicted) => RefusalCause.Connections,
             nameof(Common.Log.ConnectionLimitReached) => RefusalCause.Connections,
-            nameof(ZooKeeper.Log.TooManyClientConnections) => RefusalCause.Connections,
             nameof(Common.Log.TableFull) => RefusalCause.Capacity,
             nameof(Common.Log.StoreFull) => RefusalCause.Space,
-            nameof(ZooKeeper.Log.WriteRefusedForSpace) => RefusalCause.Space,
             nameof(Common.Log.ReplyNotRead) => RefusalCause.Stalled,
             nameof(Common.Log.ValueFreed) => RefusalCause.Stalled,
             _ => null,
@@ -88,15 +96,6 @@ internal sealed class RefusalLog : ILogger
         new(_tallies[(int)cause].Total, KeyValuePair.Create("cause", (object?)cause.ToString().ToLowerInvariant()));
 
     private bool IsRecent(Tally tally) => tally.Total > 0 && _time.GetElapsedTime(tally.LastAt) < Refusals.ReportedFor;
-
-    private void Count(RefusalCause cause)
-    {
-        lock (_gate)
-        {
-            ref var tally = ref _tallies[(int)cause];
-            tally = new Tally(tally.Total + 1, IsRecent(tally) ? tally.InEpisode + 1 : 1, _time.GetTimestamp());
-        }
-    }
 
     private readonly record struct Tally(long Total, long InEpisode, long LastAt);
 }

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Options;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Common;
 
@@ -68,10 +67,7 @@ internal sealed class ApiReporter(
         options.Value.DefaultToken is { Length: > 0 } secret
         && store.HasState
         && !store.View.Auth.IsOpen(ClientApi.Consul)
-        && (
-            new CatalogView(store.View).TokenOf(secret)?.Record.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
-            ?? true
-        );
+        && TokenSecrets.IsUnknownOrExpired(store.View, secret, time.GetUtcNow().ToUnixTimeMilliseconds());
 
     private ServingStatus Summarize(TimeSpan now)
     {

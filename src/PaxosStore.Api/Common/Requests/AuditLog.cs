@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Audit;
 using System.Buffers;
 using System.Diagnostics.Metrics;
 using System.Text;
@@ -6,13 +7,9 @@ using System.Text.Json;
 using System.Threading.Channels;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
-using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Restore;
-using PaxosStore.Kv.Users;
 
 namespace PaxosStore.Api.Common;
 
@@ -33,7 +30,6 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
     public const int MaxQueuedLines = 2_048;
 
     private const int MaxRememberedWrites = 8_192;
-    private const string LoginOperation = "acl login";
 
     private static readonly JsonWriterOptions Json = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
@@ -97,14 +93,14 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
             return;
         }
 
-        if (Describe(command) is var (operation, subject))
+        if (AuditedCommands.Describe(command) is var (operation, subject))
         {
             // Part of the queue is reserved for the actions of administrators. Logins and logouts may not use it, or
             // any holder of a JWT could flood the queue until those actions go unrecorded.
-            var usesReserve = operation != LoginOperation && sender.LastCaller?.Kind is null or CallerKind.User;
+            var usesReserve = operation != AuditedCommands.LoginOperation && sender.LastCaller?.Kind is null or CallerKind.User;
             RecordAdministration(sender.Client, operation, subject, isCertain: result is not null, usesReserve);
         }
-        else if (result?.Revision != before && command is not (LeaseKeepAliveCommand or SessionRenewCommand))
+        else if (result?.Revision != before && !AuditedCommands.IsRenewal(command))
         {
             RecordWrite(sender.Client, result?.Revision);
         }
@@ -173,50 +169,6 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
             json.WriteString("reason", reason);
         });
     }
-
-    private static (string Operation, string Subject)? Describe(KvCommand command) =>
-        command switch
-        {
-            UserAddCommand add => ("user add", add.Name),
-            UserDeleteCommand delete => ("user delete", delete.Name),
-            UserPasswordCommand change => ("user passwd", change.Name),
-            UserRoleCommand role => (role.Grant ? "user grant-role" : "user revoke-role", $"{role.User} {role.Role}"),
-            RoleAddCommand add => ("role add", add.Name),
-            RoleDeleteCommand delete => ("role delete", delete.Name),
-            RoleGrantCommand grant => (
-                "role grant-permission",
-                $"{grant.Role} {grant.Permission.Access} {Describe(grant.Permission.Range)}"
-            ),
-            RoleRevokeCommand revoke => ("role revoke-permission", $"{revoke.Role} {Describe(revoke.Range)}"),
-            AuthSwitchCommand auth => (auth.Enable ? "auth enable" : "auth disable", "Etcd"),
-            ApiSwitchCommand api => (api.Close ? "auth enable" : "auth disable", api.Api.ToString()),
-            AclTokenCommand { Mode: AclTokenMode.Create, Token: { AuthMethod: not "" } token } => (
-                LoginOperation,
-                $"{token.AuthMethod} {token.Accessor}"
-            ),
-            AclTokenCommand token => ("acl token write", token.Token.Accessor),
-            AclPolicyCommand policy => ("acl policy write", policy.Policy.Name),
-            AclDeleteCommand delete => (delete.IsToken ? "acl token delete" : "acl policy delete", delete.Id),
-            AclRoleCommand role => ("acl role write", role.Role.Name),
-            AclRoleDeleteCommand delete => ("acl role delete", delete.Id),
-            AclAuthMethodCommand method => ("acl auth-method write", method.Method.Name),
-            AclAuthMethodDeleteCommand delete => ("acl auth-method delete", delete.Name),
-            AclBindingRuleCommand rule => ("acl binding-rule write", rule.Rule.Id),
-            AclBindingRuleDeleteCommand delete => ("acl binding-rule delete", delete.Id),
-            ConsulRootCommand root => ("consul root", root.Root),
-            CompactCommand compact => ("compact", $"{compact.Revision}"),
-            AlarmCommand alarm => (alarm.Raise ? "alarm raise" : "alarm disarm", alarm.Kind.ToString()),
-            RestoreCommitCommand restore => ("restore", $"{restore.Id:x}"),
-            EraseHistoryCommand => ("erase-history", ""),
-            SuspendCommand suspend => (suspend.Retires ? "migrate back" : "migrate suspend", ""),
-            SwitchCommand migration => ("migrate switch", $"{migration.RestoreId:x}"),
-            ConsulMigrationCommand migration => ("migrate consul", $"{migration.Index}"),
-            _ => null,
-        };
-
-    private static string Describe(in KeyRange range) =>
-        Encoding.UTF8.GetString(range.Start.Span)
-        + (range.End is { } end ? $"..{Encoding.UTF8.GetString(end.Span)}" : "");
 
     private static string Format(string kind, DateTimeOffset at, Author? author, Action<Utf8JsonWriter> writeFields)
     {

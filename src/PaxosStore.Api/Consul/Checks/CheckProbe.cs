@@ -1,7 +1,6 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
 using Grpc.Core;
-using Grpc.Health.V1;
 using Grpc.Net.Client;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Consul;
@@ -142,10 +141,9 @@ internal sealed class CheckProbe(IProbeTargetResolver resolver, ConsulOptions op
                 CompressionProviders = [],
             }
         );
-        var request = new HealthCheckRequest { Service = parts.Length > 1 ? parts[1] : "" };
-        var reply = await new Health.HealthClient(channel).CheckAsync(request, cancellationToken: timeout);
-        return reply.Status == HealthCheckResponse.Types.ServingStatus.Serving
+        var status = await GrpcHealth.CheckAsync(channel, parts.Length > 1 ? parts[1] : "", timeout);
+        return status == GrpcHealth.Status.Serving
             ? new ProbeResult(CheckStatus.Passing, $"gRPC check {definition.GRPC}: success")
-            : new ProbeResult(CheckStatus.Critical, $"gRPC check {definition.GRPC}: {reply.Status}");
+            : new ProbeResult(CheckStatus.Critical, $"gRPC check {definition.GRPC}: {status}");
     }
 }

@@ -37,7 +37,7 @@ internal sealed class GrpcMessages(GrpcMetrics metrics, IOptions<EtcdApiOptions>
     internal IMessage Parse(in ReadOnlySequence<byte> bytes, IMessage request, RequestAccount account)
     {
         metrics.BytesReceived.Add(bytes.Length);
-        if (!account.TryChargeInput(DecodingCost.OfProtobuf(bytes, request)))
+        if (!account.TryChargeInput(ProtobufCost.Of(bytes, request)))
         {
             throw EtcdErrors.FromStore(KvErrorCode.Overloaded);
         }
