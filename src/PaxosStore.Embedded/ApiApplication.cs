@@ -1,4 +1,3 @@
-using PaxosStore.Api.Etcd;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -8,6 +7,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api;
 using PaxosStore.Api.Common;
+using PaxosStore.Api.Etcd;
 using PaxosStore.Node;
 
 namespace PaxosStore.Embedded;

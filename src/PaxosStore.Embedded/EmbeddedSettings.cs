@@ -13,7 +13,11 @@ internal sealed record EmbeddedSettings(MemberSettings Member, EtcdApiOptions Et
     internal static EmbeddedSettings From(EmbeddedOptions options, JournalDatabaseFactory? databases)
     {
         var values = Read(options);
-        return new EmbeddedSettings(ReadMemberSettings(values, options, databases), new EtcdApiOptions(values), new CommonOptions(values));
+        return new EmbeddedSettings(
+            ReadMemberSettings(values, options, databases),
+            new EtcdApiOptions(values),
+            new CommonOptions(values)
+        );
     }
 
     private static OptionValues Read(EmbeddedOptions options)

@@ -17,7 +17,11 @@ public static class TokenSecrets
     public static Caller? Identify(KvView view, string secret, long unixMs, TimeSpan logTime)
     {
         var records = new CatalogView(view);
-        if (records.TokenOf(secret)?.Record is not { } token || token.HasExpired(unixMs) || records.IsOverdue(token, logTime))
+        if (
+            records.TokenOf(secret)?.Record is not { } token
+            || token.HasExpired(unixMs)
+            || records.IsOverdue(token, logTime)
+        )
         {
             return null;
         }

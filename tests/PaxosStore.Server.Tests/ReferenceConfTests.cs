@@ -1,7 +1,7 @@
-using PaxosStore.Api.Etcd;
 using System.Text.Json;
 using Akka.Configuration;
 using PaxosStore.Api.Common;
+using PaxosStore.Api.Etcd;
 using PaxosStore.Embedded;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
@@ -22,7 +22,10 @@ public sealed class ReferenceConfTests
 
         // The only intended difference: an embedded member opens no client port unless it is asked to.
         var withoutPort = server.Member with { ListenClientUrls = [], AdvertiseClientUrls = [] };
-        Assert.Equal(Describe(withoutPort, server.Apis.Etcd, server.Apis.Common), Describe(embedded.Member, embedded.Etcd, embedded.Common));
+        Assert.Equal(
+            Describe(withoutPort, server.Apis.Etcd, server.Apis.Common),
+            Describe(embedded.Member, embedded.Etcd, embedded.Common)
+        );
     }
 
     [Fact]
@@ -65,5 +68,16 @@ public sealed class ReferenceConfTests
         );
 
     private static string Describe(MemberSettings member, EtcdApiOptions etcd, CommonOptions common) =>
-        JsonSerializer.Serialize(new { Member = member with { AkkaOverrides = null! }, etcd, common }, Indented);
+        JsonSerializer.Serialize(
+            new
+            {
+                Member = member with
+                {
+                    AkkaOverrides = null!,
+                },
+                etcd,
+                common,
+            },
+            Indented
+        );
 }

@@ -10,7 +10,7 @@ public class SolutionLayoutTests
     public void Only_two_files_are_compiled_by_another_project() =>
         Assert.Equal(
             [
-                ("PaxosStore.Cli", "../PaxosStore.Api/Admin/EntryWire.cs"),
+                ("PaxosStore.Cli", "../PaxosStore.Api.Etcd/Admin/EntryWire.cs"),
                 ("PaxosStore.Client", "../PaxosStore.Platform/Dialer.cs"),
             ],
             Items("Compile").Where(item => item.Include.Contains("..", StringComparison.Ordinal)).Order()

@@ -1,9 +1,9 @@
-using PaxosStore.Api.Common;
-using PaxosStore.Api.Etcd;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api;
+using PaxosStore.Api.Common;
+using PaxosStore.Api.Etcd;
 using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
 
@@ -13,7 +13,12 @@ namespace PaxosStore.Testing;
 internal static class TestApis
 {
     /// <summary>Returns a builder with the etcd API, and without ports.</summary>
-    public static WebApplicationBuilder CreateBuilder(CommonOptions common, EtcdApiOptions etcd, InMemoryKvStore store, ILoggerProvider log)
+    public static WebApplicationBuilder CreateBuilder(
+        CommonOptions common,
+        EtcdApiOptions etcd,
+        InMemoryKvStore store,
+        ILoggerProvider log
+    )
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Logging.AddProvider(log).SetMinimumLevel(LogLevel.Warning);

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Text;
-using PaxosStore.Api.Admin;
+using PaxosStore.Api.Etcd.Admin;
 using PaxosStore.Cli.History;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using PaxosStore.Api.Admin;
+using PaxosStore.Api.Etcd.Admin;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;

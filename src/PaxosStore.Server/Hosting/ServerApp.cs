@@ -1,5 +1,3 @@
-using PaxosStore.Api.Etcd;
-using PaxosStore.Api.Consul;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -11,6 +9,8 @@ using Microsoft.Extensions.Logging.Console;
 using OpenTelemetry.Metrics;
 using PaxosStore.Api;
 using PaxosStore.Api.Common;
+using PaxosStore.Api.Consul;
+using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Node;
 using PaxosStore.Server.Logging;

@@ -1,4 +1,3 @@
-using PaxosStore.Api.Etcd;
 using System.Diagnostics;
 using System.Net;
 using Akka.Configuration;
@@ -11,6 +10,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Api;
 using PaxosStore.Api.Common;
+using PaxosStore.Api.Etcd;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node;

@@ -1,5 +1,3 @@
-using PaxosStore.Kv.Auth;
-using PaxosStore.Api.Etcd;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -7,6 +5,8 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
+using PaxosStore.Api.Etcd;
+using PaxosStore.Kv.Auth;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Testing;

@@ -1,11 +1,11 @@
-using PaxosStore.Kv.Auth;
-using PaxosStore.Api.Etcd;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Api.Common;
+using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;
+using PaxosStore.Kv.Auth;
 
 namespace PaxosStore.Testing;
 

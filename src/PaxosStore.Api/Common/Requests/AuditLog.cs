@@ -1,4 +1,3 @@
-using PaxosStore.Kv.Audit;
 using System.Buffers;
 using System.Diagnostics.Metrics;
 using System.Text;
@@ -6,6 +5,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Threading.Channels;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Audit;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
@@ -97,7 +97,8 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
         {
             // Part of the queue is reserved for the actions of administrators. Logins and logouts may not use it, or
             // any holder of a JWT could flood the queue until those actions go unrecorded.
-            var usesReserve = operation != AuditedCommands.LoginOperation && sender.LastCaller?.Kind is null or CallerKind.User;
+            var usesReserve =
+                operation != AuditedCommands.LoginOperation && sender.LastCaller?.Kind is null or CallerKind.User;
             RecordAdministration(sender.Client, operation, subject, isCertain: result is not null, usesReserve);
         }
         else if (result?.Revision != before && !AuditedCommands.IsRenewal(command))

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Admin;
+namespace PaxosStore.Api.Etcd.Admin;
 
 /// <summary>
 /// Converts the parts of <c>history.proto</c> that travel both ways. <c>paxosctl</c> compiles this file too, because it

@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Http;
+namespace PaxosStore.Api.Etcd.Http;
 
 /// <summary>The operations of the HTTP facade.</summary>
 internal enum HttpOperation

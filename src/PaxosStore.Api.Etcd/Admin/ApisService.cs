@@ -1,6 +1,5 @@
 using Grpc.Core;
 using Microsoft.Extensions.Options;
-using PaxosStore.Api.Etcd;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -9,7 +8,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Users;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Admin;
+namespace PaxosStore.Api.Etcd.Admin;
 
 /// <summary>Shows and changes the settings that keep the APIs apart. See <c>apis.proto</c>.</summary>
 internal sealed class ApisService(IKvStore store, IOptions<CommonOptions> options) : Apis.ApisBase

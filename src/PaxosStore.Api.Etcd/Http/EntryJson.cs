@@ -4,7 +4,7 @@ using System.Text.Json;
 using System.Text.Unicode;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Http;
+namespace PaxosStore.Api.Etcd.Http;
 
 /// <summary>
 /// Writes keys and values as JSON. Bytes that are UTF-8 become a string in <c>key</c> or <c>value</c>. Other bytes

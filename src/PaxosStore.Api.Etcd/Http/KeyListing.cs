@@ -5,7 +5,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Http;
+namespace PaxosStore.Api.Etcd.Http;
 
 /// <summary>
 /// Lists a prefix in pages. The link to the next page names the revision of the first one, so all pages together show

@@ -1,4 +1,3 @@
-using PaxosStore.Api.Http;
 using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using Etcdserverpb;
@@ -13,8 +12,9 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using PaxosStore.Api.Admin;
+using PaxosStore.Api.Etcd.Admin;
 using PaxosStore.Api.Etcd.Calls;
+using PaxosStore.Api.Etcd.Http;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Api.Etcd.Metrics;
 using PaxosStore.Api.Etcd.Services;

@@ -1,4 +1,3 @@
-using PaxosStore.Kv.Consul;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
@@ -6,6 +5,7 @@ using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
@@ -13,7 +13,7 @@ using PaxosStore.Kv.Restore;
 using Paxosstorepb;
 using StepKind = Paxosstorepb.RestoreStepRequest.StepOneofCase;
 
-namespace PaxosStore.Api.Admin;
+namespace PaxosStore.Api.Etcd.Admin;
 
 /// <summary>Passes the steps of a restore or a migration to the log. See <c>restore.proto</c>.</summary>
 internal sealed class RestoreService(
@@ -58,7 +58,9 @@ internal sealed class RestoreService(
                 ClosesConsul = view.Auth.Apis.ClosesConsul,
                 ClosesZookeeper = view.Auth.Apis.ClosesZooKeeper,
                 AnonymousPermissions = ByteString.CopyFrom(PermissionSet.OfAnonymous(view.Auth).Encode()),
-                DefaultTokenDigest = options.Value.DefaultToken is { Length: > 0 } secret ? AclToken.DigestOf(secret) : "",
+                DefaultTokenDigest = options.Value.DefaultToken is { Length: > 0 } secret
+                    ? AclToken.DigestOf(secret)
+                    : "",
                 LeasedNames = { Inventory.ListLeased(view).Take(MaxLeasedNames).Order(StringComparer.Ordinal) },
                 LeasedEntries = Inventory.ListLeased(view).LongCount(),
                 PatroniReplicas = { Inventory.ListPatroniReplicas(view).Take(MaxLeasedNames) },

@@ -6,7 +6,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 
-namespace PaxosStore.Api.Http;
+namespace PaxosStore.Api.Etcd.Http;
 
 /// <summary>
 /// Serves watches as server-sent events. One event holds all changes of one revision, and has that revision as its ID.

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 
-namespace PaxosStore.Api.Http;
+namespace PaxosStore.Api.Etcd.Http;
 
 /// <summary>Log messages of the HTTP facade. Client errors are not logged.</summary>
 internal static partial class Log

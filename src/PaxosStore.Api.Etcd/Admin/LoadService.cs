@@ -3,7 +3,7 @@ using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv.Memory;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Admin;
+namespace PaxosStore.Api.Etcd.Admin;
 
 /// <summary>Serves this member's <see cref="RequestTable"/>. See <c>history.proto</c>.</summary>
 internal sealed class LoadService(RequestMonitor monitor) : Load.LoadBase

@@ -1,6 +1,5 @@
 using Grpc.Core;
 using Microsoft.Extensions.Options;
-using PaxosStore.Api.Etcd;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
@@ -11,7 +10,7 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Admin;
+namespace PaxosStore.Api.Etcd.Admin;
 
 /// <summary>
 /// Serves the history with its authors, and reverts. See <c>history.proto</c>. An administrator passes all znode ACLs

@@ -5,7 +5,7 @@ using Microsoft.Net.Http.Headers;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Http;
+namespace PaxosStore.Api.Etcd.Http;
 
 /// <summary>
 /// The headers <c>If-Match</c> and <c>If-None-Match</c> of RFC 9110, section 13. The ETag of a key is the revision of

@@ -2,7 +2,7 @@ using PaxosStore.Kv.History;
 using PaxosStore.Kv.Primitives;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Admin;
+namespace PaxosStore.Api.Etcd.Admin;
 
 /// <summary>Converts the server's side of the messages of <c>history.proto</c>.</summary>
 internal static class HistoryWire

@@ -1,13 +1,12 @@
 using System.Security.Cryptography;
 using Grpc.Core;
-using PaxosStore.Api.Etcd;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Admin;
+namespace PaxosStore.Api.Etcd.Admin;
 
 /// <summary>Lets clients retry a write at any member without applying it twice. See <c>retry.proto</c>.</summary>
 internal sealed class RetryService : Retry.RetryBase

@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.WebUtilities;
 using PaxosStore.Kv.Primitives;
 using static Microsoft.AspNetCore.Http.StatusCodes;
 
-namespace PaxosStore.Api.Http;
+namespace PaxosStore.Api.Etcd.Http;
 
 /// <summary>An error of the HTTP facade, which the client gets as the problem details of RFC 9457.</summary>
 /// <param name="status">The HTTP status.</param>

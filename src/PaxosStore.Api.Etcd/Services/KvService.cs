@@ -2,7 +2,7 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
-using PaxosStore.Api.Admin;
+using PaxosStore.Api.Etcd.Admin;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv.Keys;

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Paxosstorepb;
 
-namespace PaxosStore.Api.Admin;
+namespace PaxosStore.Api.Etcd.Admin;
 
 /// <summary>Serves the observation of the <see cref="HealthMonitor"/>. See <c>report.proto</c>.</summary>
 internal sealed class ReportService(HealthMonitor monitor) : Report.ReportBase

@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Http;
+namespace PaxosStore.Api.Etcd.Http;
 
 /// <summary>Gets, puts and deletes one key.</summary>
 /// <param name="maxWriteBytes">The most bytes that the key and the value of a write may have together.</param>

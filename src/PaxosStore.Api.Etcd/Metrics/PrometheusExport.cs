@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using OpenTelemetry.Metrics;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api.Etcd.Metrics;
 
 /// <summary>Configures OpenTelemetry's Prometheus exporter with the metric names of Go's servers.</summary>
 internal static class PrometheusExport
