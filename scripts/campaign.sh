@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the programs and creates the namespaces for the campaigns of tests/PaxosStore.Tools, or starts
-# that of scripts/life. See --help.
+# that of tests/System/life. See --help.
 set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -23,7 +23,7 @@ isolated() {
 }
 
 main() {
-  [ "${1:-}" != life ] || exec "$repo/scripts/life/life.sh" "${@:2}"
+  [ "${1:-}" != life ] || exec "$repo/tests/System/life/life.sh" "${@:2}"
   build PaxosStore.Tools
   [ $# -gt 0 ] || set -- --help
   case " $* " in

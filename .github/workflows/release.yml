@@ -29,7 +29,7 @@ jobs:
       - run: scripts/lock-packages.sh --locked-mode
       - run: dotnet test
       - run: dotnet cake --target=Release --release-version="${GITHUB_REF_NAME#v}"
-      - run: sudo --preserve-env=PATH scripts/check-release.sh archive alone tools
+      - run: sudo --preserve-env=PATH tests/System/check-release.sh archive alone tools
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: ${{ matrix.runner }}

@@ -71,7 +71,7 @@ internal sealed class SampleNode(string sample, string name, string directory) :
     /// <summary>Drops the packets of this node's connections to another node, or lets them pass again.</summary>
     public async Task FilterAsync(SampleNode other, bool isCut)
     {
-        Assert.True(FaultTools.PacketFilter, "Partitions need a network namespace. Run scripts/akka-faults.sh.");
+        Assert.True(FaultTools.PacketFilter, "Partitions need a network namespace. Run tests/System/akka-faults.sh.");
         foreach (var port in (int[])[other.Port, other.ManagementPort, other.PeerPort])
         {
             var rule = $"OUTPUT -p tcp --dport {port} -m owner --gid-owner {Group} -j DROP";

@@ -4,7 +4,7 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.AkkaNet.Tests.Samples;
 
-/// <summary>Runs the Akka samples in separate processes. scripts/akka-faults.sh runs all 21 faults.</summary>
+/// <summary>Runs the Akka samples in separate processes. tests/System/akka-faults.sh runs all 21 faults.</summary>
 [Trait("Suite", "Long")]
 public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) : IClassFixture<SharedSample>
 {
@@ -68,7 +68,7 @@ public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) :
     public async Task One_cluster_survives_each_fault_with_embedded_members(Fault fault, bool killsLeader)
     {
         var runsInCi = killsLeader && Profile.Sample([Fault.Kill, Fault.AllKilled], oneIn: 2).Contains(fault);
-        Skip.IfNot(Profile.IsFull || runsInCi, "scripts/akka-faults.sh runs it");
+        Skip.IfNot(Profile.IsFull || runsInCi, "tests/System/akka-faults.sh runs it");
         output.WriteLine(await shared.SurviveAsync(fault, killsLeader, usesServers: false));
     }
 }
@@ -84,7 +84,7 @@ public sealed class ServerSampleTests(SharedSample shared, ITestOutputHelper out
     [InlineData(Fault.StoreOutage, false)]
     public async Task One_cluster_survives_each_fault_with_servers(Fault fault, bool killsLeader)
     {
-        Skip.IfNot(Profile.IsFull, "scripts/akka-faults.sh runs it");
+        Skip.IfNot(Profile.IsFull, "tests/System/akka-faults.sh runs it");
         output.WriteLine(await shared.SurviveAsync(fault, killsLeader, usesServers: true));
     }
 }

@@ -23,7 +23,10 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     public async Task Objects_are_created_patched_listed_watched_and_deleted_while_the_leader_is_killed()
     {
         Skip.IfNot(Profile.IsFull, "PAXOSTEST_PROFILE=full runs it");
-        Skip.IfNot(File.Exists(KubeApiServer.Program), "'scripts/real-programs.sh kubernetes' installs kube-apiserver");
+        Skip.IfNot(
+            File.Exists(KubeApiServer.Program),
+            "'tests/System/real-programs.sh kubernetes' installs kube-apiserver"
+        );
         await using var cluster = await TestCluster.StartAsync("kubernetes");
         await cluster.RunAsync(async () =>
         {

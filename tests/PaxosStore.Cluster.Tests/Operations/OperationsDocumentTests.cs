@@ -24,7 +24,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
 
     private static readonly string[] Hosts = [N1, N2, N3];
 
-    // Any page may have a procedure, and each must run. scripts/kubernetes.sh runs those of its page.
+    // Any page may have a procedure, and each must run. tests/System/kubernetes.sh runs those of its page.
     internal static readonly string[] Pages =
     [
         .. Directory

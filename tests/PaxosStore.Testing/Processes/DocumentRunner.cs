@@ -4,13 +4,13 @@ using System.Text.RegularExpressions;
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
-/// Runs the procedures of documentation pages verbatim, on the machines of scripts/machines.sh. The operator's own
+/// Runs the procedures of documentation pages verbatim, on the machines of tests/System/machines.sh. The operator's own
 /// machine has a directory that holds only a release archive at first.
 /// </summary>
 internal sealed partial class DocumentRunner : IAsyncDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
-    private static readonly string Library = Path.Combine(Repository.Root, "scripts", "machines.sh");
+    private static readonly string Library = Path.Combine(Repository.Root, "tests", "System", "machines.sh");
 
     private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-documents-").FullName;
     private readonly Dictionary<string, string> _procedures;

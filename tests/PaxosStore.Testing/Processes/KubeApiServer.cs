@@ -27,7 +27,7 @@ internal sealed class KubeApiServer : IDisposable
         _client.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", Token);
     }
 
-    /// <summary>Gets the path at which scripts/real-programs.sh installs kube-apiserver.</summary>
+    /// <summary>Gets the path at which tests/System/real-programs.sh installs kube-apiserver.</summary>
     public static string Program { get; } =
         Path.Combine(Repository.Root, "artifacts/tools/kubernetes/bin/kube-apiserver");
 

@@ -2,10 +2,10 @@
 # The campaign "life". Start it with scripts/campaign.sh life; see --help.
 set -euo pipefail
 
-repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-life=$repo/scripts/life
+repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+life=$repo/tests/System/life
 logs=$repo/artifacts/campaign/life
-source "$repo/scripts/real-programs/lib/launch.sh"
+source "$repo/tests/System/real-programs/lib/launch.sh"
 
 usage() {
   cat <<TEXT
@@ -21,12 +21,12 @@ If the steps need more than TIME, the run takes longer.
 The exit code is 1 if a step fails, a client sees a violation, or something grows from one rest to a later one.
 artifacts/campaign/life gets summary.txt, samples.csv, plot.svg and the logs, and after a failure the members' data.
 
-The script needs what scripts/real-programs.sh needs, iptables, and 2 GB of disk.
+The script needs what tests/System/real-programs.sh needs, iptables, and 2 GB of disk.
 
 Environment:
   PAXOSTEST_SERVER       run this server instead of building one
   PAXOSTEST_CTL          run this paxosctl instead of building one
-  PAXOSTEST_NEXT_SERVER  upgrade to this server, which scripts/life/build-next.sh has built
+  PAXOSTEST_NEXT_SERVER  upgrade to this server, which tests/System/life/build-next.sh has built
 TEXT
 }
 

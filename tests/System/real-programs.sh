@@ -2,8 +2,8 @@
 # Runs real programs against three members, kills the member that a client uses, and restores a backup. See --help.
 set -euo pipefail
 
-repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-scenarios=$repo/scripts/real-programs
+repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+scenarios=$repo/tests/System/real-programs
 records=$scenarios/runs.json
 source "$scenarios/lib/launch.sh"
 
@@ -11,8 +11,8 @@ usage() {
   cat <<TEXT
 Runs real programs against three members, kills the member that a client uses, and restores a backup.
 
-  scripts/real-programs.sh [program...]      the default is all programs, one after the other
-  scripts/real-programs.sh report            only write the recorded runs into the compatibility page
+  tests/System/real-programs.sh [program...]      the default is all programs, one after the other
+  tests/System/real-programs.sh report            only write the recorded runs into the compatibility page
 
 TEXT
   for file in "$scenarios"/*.sh; do
@@ -22,7 +22,7 @@ TEXT
 
 Each member and each client host has a network namespace of its own, and no traffic leaves the run. Consul's clients
 connect through the agent. Each step prints "ok" or "FAILED"; the exit code is 1 if a program failed. Each
-run is recorded in scripts/real-programs/runs.json, and in its row of docs/reference/compatibility.md.
+run is recorded in tests/System/real-programs/runs.json, and in its row of docs/reference/compatibility.md.
 
 The script needs root on Debian 12, micromamba, jq and what scripts/install-test-tools.sh installs. It puts the programs
 into artifacts/tools, from conda-forge and Debian. Logs stay in artifacts/real-programs. Each program takes one or two

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # The first process of the node: starts Kubernetes, and runs each scenario in a namespace of its own.
 set -euo pipefail
-source "$repo/scripts/kubernetes/node.sh"
-source "$repo/scripts/kubernetes/scenarios.sh"
+source "$repo/tests/System/kubernetes/node.sh"
+source "$repo/tests/System/kubernetes/scenarios.sh"
 
 # A scenario reports on descriptor 3. All other output goes to its log.
 exec 3>&1

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Starts a real kube-apiserver on a member that has the heap of a 1 GB container and holds 1.5 GB of secrets.
 
-    scripts/large-secrets.py "$(scripts/publish.sh)" PATH/TO/kube-apiserver
+    tests/System/large-secrets.py "$(scripts/publish.sh)" PATH/TO/kube-apiserver
 
 It passes if kube-apiserver becomes ready and caches all secrets, while a lease of 5 s lives. kube-apiserver needs about
 8 GB of memory for that. conda-forge has it in kubernetes-server. The run uses the local ports 2379, 2380, 6443.

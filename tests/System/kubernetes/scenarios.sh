@@ -78,8 +78,8 @@ waits_empty() {
 start_writer() {
   page credentials
   rm -f writing
-  python3 "$repo/scripts/kubernetes/writer.py" "$(service_address)" "paxosstore.$namespace.svc" ca.crt "$(<password)" \
-    "${1:-10}" >writer.out &
+  python3 "$repo/tests/System/kubernetes/writer.py" "$(service_address)" "paxosstore.$namespace.svc" ca.crt \
+    "$(<password)" "${1:-10}" >writer.out &
   writer=$!
   eventually test -e writing
 }

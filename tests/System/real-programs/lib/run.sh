@@ -5,7 +5,7 @@
 set -Eeuo pipefail
 
 if [ $$ != 1 ]; then
-  echo "run.sh needs namespaces of its own; use scripts/real-programs.sh" >&2
+  echo "run.sh needs namespaces of its own; use tests/System/real-programs.sh" >&2
   exit 1
 fi
 

@@ -37,7 +37,7 @@ install_scenario() {
 
   # A separate shell keeps "set -e" in force, which bash suspends inside a condition.
   if ! bash -euo pipefail -c 'source "$1"; source "$2"; install_program' install \
-    "$repo/scripts/real-programs/lib/install.sh" "$1" >"$2/install.log" 2>&1; then
+    "$repo/tests/System/real-programs/lib/install.sh" "$1" >"$2/install.log" 2>&1; then
     tail -n 3 "$2/install.log"
     echo "FAILED  the installation; see $2/install.log"
     return 1
@@ -48,5 +48,5 @@ install_scenario() {
 # When the first process of these namespaces ends, the kernel removes all their processes, links and mounts.
 launch_scenario() {
   setpriv --pdeathsig KILL unshare --net --mount --ipc --pid --mount-proc --kill-child \
-    bash "$repo/scripts/real-programs/lib/run.sh" "$1" "$2" </dev/null
+    bash "$repo/tests/System/real-programs/lib/run.sh" "$1" "$2" </dev/null
 }

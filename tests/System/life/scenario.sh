@@ -1,4 +1,4 @@
-# The steps of the campaign "life". scripts/real-programs/lib/run.sh runs them.
+# The steps of the campaign "life". tests/System/real-programs/lib/run.sh runs them.
 #
 # A restart would hide a leak. So during the rounds, m1 keeps its process and m2 its directory.
 

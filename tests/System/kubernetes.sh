@@ -2,8 +2,8 @@
 # Runs the commands of docs/operate/containers.md on a real one-node Kubernetes. See --help.
 set -euo pipefail
 
-repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-parts=$repo/scripts/kubernetes
+repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+parts=$repo/tests/System/kubernetes
 # Outside the checkout, because tools that walk the tree would follow the links of the Debian root.
 work=/var/cache/paxosstore-kubernetes
 mapfile -t known < <(sed -n 's/^scenario_\(\w*\)() {$/\1/p' "$parts/scenarios.sh" | tr _ -)
@@ -12,7 +12,7 @@ usage() {
   cat <<TEXT
 Runs the commands of docs/operate/containers.md on a real one-node Kubernetes, while a client writes.
 
-  scripts/kubernetes.sh [--archive FILE] [scenario...]
+  tests/System/kubernetes.sh [--archive FILE] [scenario...]
 
   --archive FILE  build the image from this release archive; the default is to run "dotnet cake --target=Release"
 
@@ -149,7 +149,7 @@ if [ -z "$archive" ]; then
   archive=$(echo "$repo"/artifacts/release/paxosstore-*-linux-*.tar.gz)
 fi
 
-source "$repo/scripts/real-programs/lib/install.sh"
+source "$repo/tests/System/real-programs/lib/install.sh"
 install_from_conda kubernetes-node kubernetes-{server,node,client}=1.34 kubernetes-helm=4 coredns
 echo "building the image; the log is $work/image.log"
 build_images >"$work/image.log" 2>&1

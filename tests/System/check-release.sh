@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Checks the output of "dotnet cake --target=Release" and the compose file, without a container engine.
-#   sudo scripts/check-release.sh [archive] [alone] [hosts] [package] [tools] [compose]     (default: all)
+#   sudo tests/System/check-release.sh [archive] [alone] [hosts] [package] [tools] [compose]     (default: all)
 # Network namespaces stand in for containers, and /etc/hosts for their DNS. The script runs in namespaces of its own, so
 # it uses no port of the machine and leaves no process behind.
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 release=$root/artifacts/release
 [ $# -gt 0 ] || set -- archive alone hosts package tools compose
 
@@ -110,7 +110,7 @@ check_alone() {
 
 # Installs three hosts from the archive, as docs/operate/install.md says for a cluster without a bucket.
 check_hosts() (
-  . "$root/scripts/machines.sh"
+  . "$root/tests/System/machines.sh"
   create_network
   trap 'print_journals >"$work/hosts.log"; destroy_all' EXIT
   boot 10.0.0.1 10.0.0.2 10.0.0.3
@@ -134,7 +134,7 @@ check_package() {
 }
 
 use_package() {
-  . "$root/scripts/machines.sh"
+  . "$root/tests/System/machines.sh"
   mount -t tmpfs tmpfs /run
   create_network
   trap 'print_journals >"$work/package.log"; destroy_all' EXIT

@@ -1,6 +1,6 @@
 # Installs programs in artifacts/tools, without changing the system's packages.
 
-tools=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)/artifacts/tools
+tools=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../../.." && pwd)/artifacts/tools
 
 # install_programs_of SCENARIO...
 install_programs_of() {

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Installs the packages in artifacts/release into new console projects outside the repository, and runs the first
 # example of each guide. The client's examples run on PaxosStore and on etcd, which must be on the PATH.
-#   scripts/check-packages.sh [first of five free ports, default 23790]
+#   tests/System/check-packages.sh [first of five free ports, default 23790]
 set -euo pipefail
-root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 port=${1:-23790}
 command -v etcd >/dev/null || { echo "Install etcd first (Debian: apt-get install etcd-server)." >&2; exit 1; }
 [ -d "$root/artifacts/release/packages" ] || { echo "Run 'dotnet cake --target=Pack' first." >&2; exit 1; }
