@@ -7,7 +7,7 @@
 //   Docs      build the site in artifacts/docs; a broken link fails
 //   Ci        run all pre-merge checks; the last line is "N passed, N failed, N skipped"
 
-#load "scripts/release.cake"
+#load "scripts/cake/release.cake"
 
 using System.Collections.Concurrent;
 using System.Threading.Tasks;
