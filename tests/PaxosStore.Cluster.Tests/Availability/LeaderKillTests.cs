@@ -10,6 +10,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>Verifies that the cluster recovers from SIGKILL under load without lost writes or stale reads.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class LeaderKillTests(ITestOutputHelper output)
 {

@@ -7,6 +7,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>Verifies that a leader does not serve stale reads after a pause.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class LeaderPauseTests
 {

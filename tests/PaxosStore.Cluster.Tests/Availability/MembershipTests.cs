@@ -11,6 +11,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 /// Verifies that membership changes under load cause no lost writes, stale reads or long write outages.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class MembershipTests(ITestOutputHelper output)
 {

@@ -11,6 +11,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 
 /// <summary>Verifies that a read replica serves all APIs, and that the voters do not depend on it.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public sealed class ReadReplicaTests : IDisposable
 {

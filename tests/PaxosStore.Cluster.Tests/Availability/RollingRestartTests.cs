@@ -11,6 +11,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 /// Verifies that a rolling restart loses no writes and that clients need at most one retry on another member.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class RollingRestartTests(ITestOutputHelper output)
 {

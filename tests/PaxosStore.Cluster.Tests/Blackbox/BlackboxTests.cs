@@ -9,6 +9,7 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 /// Performs short black-box runs with two faults each. Use <c>scripts/campaign.sh blackbox</c> for longer runs.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class BlackboxTests(ITestOutputHelper output)
 {

@@ -10,6 +10,7 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 /// Tests a large state: write latency during snapshots, snapshot transfer to a new member under load, and restart time.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class BigStateTests(ITestOutputHelper output)
 {

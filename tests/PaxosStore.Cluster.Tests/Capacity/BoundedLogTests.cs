@@ -9,6 +9,7 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 
 /// <summary>Verifies that disk and memory usage depend on the live data, not on the number of writes.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class BoundedLogTests(ITestOutputHelper output)
 {

@@ -12,6 +12,7 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 /// Verifies that history does not exhaust the quota, and that sessions and health checks survive a full store.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public sealed class FullStoreTests
 {

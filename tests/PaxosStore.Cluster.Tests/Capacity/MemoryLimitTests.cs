@@ -8,6 +8,7 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 
 /// <summary>A member with the default quota refuses writes before it reaches its memory limit.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class MemoryLimitTests(ITestOutputHelper output)
 {

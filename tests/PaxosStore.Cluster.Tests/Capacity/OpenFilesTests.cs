@@ -5,6 +5,7 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 
 /// <summary>The managed runtime raises the limit by itself, so only a native server can fail here.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public sealed class OpenFilesTests
 {

@@ -14,6 +14,7 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 /// The full profile has 10,000 watchers.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class ReplicaScaleTests(ITestOutputHelper output)
 {

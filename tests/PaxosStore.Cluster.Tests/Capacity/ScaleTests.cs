@@ -13,6 +13,7 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 /// full size.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class ScaleTests(ITestOutputHelper output)
 {

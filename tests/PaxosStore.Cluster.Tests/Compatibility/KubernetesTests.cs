@@ -10,6 +10,7 @@ namespace PaxosStore.Cluster.Tests.Compatibility;
 
 /// <summary>Verifies that kube-apiserver sees every change in order while the leader is killed.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public sealed class KubernetesTests(ITestOutputHelper output)
 {

@@ -10,6 +10,7 @@ namespace PaxosStore.Cluster.Tests.Fuzzing;
 /// The full profile attacks each API for ten minutes.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class FuzzTests(ITestOutputHelper output)
 {

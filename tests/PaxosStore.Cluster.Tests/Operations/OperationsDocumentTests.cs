@@ -12,6 +12,7 @@ namespace PaxosStore.Cluster.Tests.Operations;
 /// restores, migration and a second region run under Patroni, and most also with one step left out.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public partial class OperationsDocumentTests(ITestOutputHelper output)
 {

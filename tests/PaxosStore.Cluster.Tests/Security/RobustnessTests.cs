@@ -8,6 +8,7 @@ namespace PaxosStore.Cluster.Tests.Security;
 
 /// <summary>Verifies that a member keeps serving, with stable memory usage, while its ports are attacked.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class RobustnessTests
 {

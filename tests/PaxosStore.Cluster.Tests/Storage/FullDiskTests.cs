@@ -14,6 +14,7 @@ namespace PaxosStore.Cluster.Tests.Storage;
 /// Verifies that a member with a full disk keeps serving reads and resumes voting when space is freed.
 /// </summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public class FullDiskTests(ITestOutputHelper output)
 {

@@ -12,6 +12,7 @@ namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>Follows values near the highest request limit through everything that stores or carries them.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public sealed class LargeValueTests
 {

@@ -11,6 +11,7 @@ namespace PaxosStore.Cluster.Tests.Storage;
 
 /// <summary>Large values lie in files: a store may exceed the memory, and a damaged value is never served.</summary>
 [Collection(ExclusiveCollection.Name)]
+[Trait("Load", "Medium")]
 [Trait("Suite", "Long")]
 public sealed class ValueFileTests(ITestOutputHelper output)
 {

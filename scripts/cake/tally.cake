@@ -1,0 +1,84 @@
+// Counts the results and the times of the checks. A failed check does not stop the others.
+
+using System.Collections.Concurrent;
+using System.Xml.Linq;
+
+var tally = new Tally();
+var durations = new ConcurrentBag<(string Name, TimeSpan Time)>();
+
+void RequireGreen(Action checks)
+{
+    checks();
+    tally.RequireGreen();
+}
+
+Counts ReadReport(string name, int exit)
+{
+    var report = (FilePath)(testResults + File(name + ".trx"));
+    if (!FileExists(report))
+        return new Counts(0, 1, 0) { Failures = [$"{name} left no report: exit code {exit}"] };
+    var run = XDocument.Load(report.FullPath);
+    var results = run.Descendants().Where(e => e.Name.LocalName == "UnitTestResult").ToArray();
+    foreach (var result in results.Where(e => e.Attribute("duration") is not null))
+    {
+        var method = ((string)result.Attribute("testName")).Split('(')[0];
+        durations.Add((System.IO.Path.GetFileNameWithoutExtension(method), TimeSpan.Parse((string)result.Attribute("duration"))));
+    }
+
+    var counters = run.Descendants().Single(e => e.Name.LocalName == "Counters");
+    int Count(string attribute) => (int)counters.Attribute(attribute);
+    var counts = new Counts(Count("passed"), Count("failed") + Count("error") + Count("timeout") + Count("aborted"), Count("total") - Count("executed"))
+    {
+        Failures = results.Where(e => (string)e.Attribute("outcome") == "Failed").Select(Describe).ToArray(),
+    };
+    return exit == 0 || counts.Failed > 0 ? counts : counts with { Failed = 1, Failures = [$"{name} ended with exit code {exit}"] };
+}
+
+// Shows where to shorten CI. The times overlap: commands run in parallel, and they include their test classes.
+void PrintSlowest()
+{
+    var sums = durations.GroupBy(d => d.Name, (name, parts) => (Name: name, Seconds: parts.Sum(d => d.Time.TotalSeconds)));
+    Information("The slowest commands and test classes:");
+    foreach (var (name, seconds) in sums.OrderByDescending(sum => sum.Seconds).Take(60))
+        Information("{0}", $"{seconds,6:F0} s  {name}");
+}
+
+// Formats a failed test as its name and its truncated error message.
+string Describe(XElement result)
+{
+    var message = result.Descendants().FirstOrDefault(e => e.Name.LocalName == "Message")?.Value ?? "";
+    return $"{(string)result.Attribute("testName")}\n{(message.Length > 1500 ? message[..1500] + " ..." : message)}";
+}
+
+record Counts(int Passed, int Failed, int Skipped)
+{
+    public string[] Failures { get; init; } = [];
+}
+
+class Tally
+{
+    private readonly object gate = new();
+    private Counts sum = new(0, 0, 0);
+
+    public void Add(Counts more)
+    {
+        lock (gate)
+        {
+            sum = new(sum.Passed + more.Passed, sum.Failed + more.Failed, sum.Skipped + more.Skipped)
+            {
+                Failures = [.. sum.Failures, .. more.Failures],
+            };
+        }
+    }
+
+    /// <summary>Returns the failures and then the totals, so that the end of the log explains the result.</summary>
+    public string Report() => string.Join("\n", [.. sum.Failures.Select(f => "failed: " + f), ToString()]);
+
+    public void RequireGreen()
+    {
+        if (sum.Failed > 0 || sum.Passed == 0)
+            throw new CakeException(ToString());
+    }
+
+    public override string ToString() => $"{sum.Passed} passed, {sum.Failed} failed, {sum.Skipped} skipped";
+}
