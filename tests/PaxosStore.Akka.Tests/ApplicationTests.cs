@@ -80,6 +80,7 @@ public sealed class ApplicationTests : StoreTestKit
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_downing_provider_names_a_damaged_record_and_goes_on_when_it_is_deleted()
     {
         const string key = "akka/clusters/My-Shop/roster";

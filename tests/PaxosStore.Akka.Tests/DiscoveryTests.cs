@@ -30,6 +30,7 @@ public sealed class DiscoveryTests : StoreTestKit
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_registration_expires_during_an_outage_and_returns_after_it()
     {
         var reader = DiscoveryOf(StartSystem($"{Section}.register = off", Store));
@@ -44,6 +45,7 @@ public sealed class DiscoveryTests : StoreTestKit
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_node_repairs_its_registration_when_someone_deletes_or_overwrites_it()
     {
         const string key = "akka/services/my-shop/node-1:9000";

@@ -113,6 +113,7 @@ public sealed class LeaseTests : StoreTestKit
 
     // akka.net #6973 and #7196: two nodes ran the same singleton.
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_duplicate_holder_is_told_of_its_loss_and_fenced_out()
     {
         var old = LeaseOf(StartSystem(ShortHeartbeatTimeoutConfig));
@@ -160,6 +161,7 @@ public sealed class LeaseTests : StoreTestKit
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_lease_of_a_terminated_system_expires_although_its_client_lives_on()
     {
         var system = StartSystem(ShortHeartbeatTimeoutConfig);

@@ -42,6 +42,7 @@ public sealed class CertificateRequirementTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_migration_from_Consul_does_not_drop_client_certificates()
     {
         await using var theirs = await ConsulHost.StartAsync();

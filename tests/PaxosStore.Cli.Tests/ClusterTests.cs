@@ -211,6 +211,7 @@ public sealed class ClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_that_is_down_does_not_hide_the_error_of_one_that_runs()
     {
         _api.Store.Stall = new TaskCompletionSource();

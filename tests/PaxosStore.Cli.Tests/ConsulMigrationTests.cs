@@ -85,6 +85,7 @@ public sealed class ConsulMigrationTests
     }
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task ACLs_are_migrated_with_their_IDs_and_secrets()
     {
         RealConsul.Require();

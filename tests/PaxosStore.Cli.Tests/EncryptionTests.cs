@@ -16,6 +16,7 @@ public sealed class EncryptionTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [SkippableTheory]
+    [Trait("Suite", "Long")]
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(65_536)]
@@ -108,6 +109,7 @@ public sealed class EncryptionTests : IDisposable
     }
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task A_backup_goes_through_pipes_and_age_and_a_wrong_key_changes_nothing()
     {
         Programs.Require("age");

@@ -28,6 +28,7 @@ public sealed class RecoverTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_confirmed_recovery_keeps_the_old_directory_as_it_is()
     {
         var old = await WriteAsync();

@@ -267,6 +267,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData("default token")]
     [InlineData("anonymous token")]
     [InlineData("token of a prepared query")]
@@ -292,6 +293,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_permission_that_is_revoked_after_the_first_check_does_not_come_back()
     {
         var saved = _folder.At("before");

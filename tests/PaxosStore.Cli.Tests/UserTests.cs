@@ -53,6 +53,7 @@ public sealed class UserTests : IAsyncLifetime
 
     /// <summary>Signing in needs a quorum, and an operator needs the applied slot to choose a survivor.</summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Status_shows_the_survivor_of_a_lost_quorum()
     {
         var stopped = $"http://127.0.0.1:{FreePorts.One()}";

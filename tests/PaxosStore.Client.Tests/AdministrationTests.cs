@@ -6,6 +6,7 @@ namespace PaxosStore.Client.Tests;
 public class AdministrationTests
 {
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Members_can_be_added_changed_and_removed()
     {
         await using var server = await StartStoreAsync();
@@ -38,6 +39,7 @@ public class AdministrationTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_quota_holds_in_memory_and_over_the_network()
     {
         await using var server = await StartStoreAsync(options => options.Settings["quota-backend-bytes"] = "100000");

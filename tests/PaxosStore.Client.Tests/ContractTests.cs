@@ -187,6 +187,7 @@ public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLi
     }
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task A_key_with_a_time_to_live_expires_unless_it_is_replaced()
     {
         var store = await StartAsync();

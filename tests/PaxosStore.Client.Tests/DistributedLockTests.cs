@@ -112,6 +112,7 @@ public abstract class DistributedLockTests
     }
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task An_outage_is_an_error_and_not_contention()
     {
         var error = await Record.ExceptionAsync(() =>

@@ -73,6 +73,7 @@ public sealed class EmbeddedTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_backup_from_the_hosts_client_restores_another_host()
     {
         using (var host = await StartAsync("a", $"ListenPeerUrl={FreeUrl()}"))
@@ -92,6 +93,7 @@ public sealed class EmbeddedTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_member_feeds_the_configuration_before_hosted_services_are_created()
     {
         var peer = $"ListenPeerUrl={FreeUrl()}";
@@ -170,6 +172,7 @@ public sealed class EmbeddedTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_hosts_thread_pool_and_log_filters_stay_as_they_were()
     {
         ThreadPool.GetMinThreads(out var minBefore, out _);

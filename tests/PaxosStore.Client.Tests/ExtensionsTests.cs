@@ -71,6 +71,7 @@ public class ExtensionsTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Optional_configuration_does_not_wait_for_the_request_timeout()
     {
         using var faulty = new FaultyClient(FreeUrl());
@@ -111,6 +112,7 @@ public class ExtensionsTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_held_lock_survives_a_password_change_that_reaches_the_configuration()
     {
         await using var server = await StartStoreAsync();
@@ -136,6 +138,7 @@ public class ExtensionsTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_leader_service_outlasts_a_full_store()
     {
         await using var api = await ApiHost.StartAsync();

@@ -33,6 +33,7 @@ public class NewStoreTests
 
     /// <summary>Both hosts have the same incarnation, so the client has only the revision, as on etcd.</summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_watch_fails_when_the_revision_has_gone_back()
     {
         await using var old = await ApiHost.StartAsync();

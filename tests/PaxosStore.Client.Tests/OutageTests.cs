@@ -25,6 +25,7 @@ public class OutageTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_try_takes_a_free_lock_while_its_member_hangs()
     {
         await using var hanging = await ApiHost.StartAsync();

@@ -17,6 +17,7 @@ public class RetryTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_outcome_is_unknown_if_a_lost_reply_was_too_large_to_cache()
     {
         await using var server = await StartStoreAsync();
@@ -36,6 +37,7 @@ public class RetryTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_refusal_after_an_ambiguous_attempt_is_unknown()
     {
         await using var server = await StartStoreAsync();
@@ -77,6 +79,7 @@ public class RetryTests
     }
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task A_write_that_is_unsafe_to_repeat_passes_over_a_host_that_is_down()
     {
         Skip.IfNot(OperatingSystem.IsLinux(), "only Linux drops the packets for a full backlog");
@@ -99,6 +102,7 @@ public class RetryTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_write_fails_over_from_an_unresponsive_member()
     {
         await using var server = await StartStoreAsync();
@@ -113,6 +117,7 @@ public class RetryTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_large_request_gets_more_time_before_it_is_repeated()
     {
         var attempts = 0;
@@ -159,6 +164,7 @@ public class RetryTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task An_observer_reports_the_difference_after_a_compaction()
     {
         await using var server = await StartStoreAsync();

@@ -102,6 +102,7 @@ public class RolesTests
     /// A message that waits for the disk counts towards the backlog even without a new record, such as a repeated vote.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public void Repeated_messages_do_not_pile_up_behind_a_write()
     {
         Accept(1);

@@ -45,7 +45,7 @@ public class ReadableKeysTests
                     Assert.Equal(expected.Count, readable.Count(range));
                     Assert.Equal(expected.DefaultIfEmpty().Max(), readable.LastChange(range));
                 },
-                iter: 500
+                iter: Profile.Cases(500)
             );
 
     private static async Task<CallerView> CreateAsync(byte[][] keys, Permission[] grants)

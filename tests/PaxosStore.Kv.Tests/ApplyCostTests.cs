@@ -254,6 +254,7 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_policy_that_multiplies_over_its_tokens_is_refused_without_effect()
     {
         AddTokens(_machine, 200);
@@ -300,6 +301,7 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_policy_change_decodes_each_role_once_however_many_tokens_have_it()
     {
         _machine.ClockOffsetMs = 0;
@@ -339,6 +341,7 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_session_whose_checks_exceed_the_budget_is_refused()
     {
         const int Checks = 150;

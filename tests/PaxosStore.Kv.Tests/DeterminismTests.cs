@@ -16,6 +16,7 @@ public class DeterminismTests
     /// equal.
     /// </summary>
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]

@@ -135,6 +135,7 @@ public class NeighbourTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void One_caller_cannot_take_all_sessions_and_gets_its_part_back_when_they_end()
     {
         _machine.Configure(quotaBytes: 32 << 20, Retention.Default);
@@ -171,6 +172,7 @@ public class NeighbourTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_user_who_signs_in_without_end_loses_only_its_own_tokens()
     {
         _machine.Configure(quotaBytes: 32 << 20, Retention.Default);
@@ -186,6 +188,7 @@ public class NeighbourTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void An_address_that_registers_without_end_loses_only_its_own_results()
     {
         _machine.Configure(quotaBytes: 32 << 20, Retention.Default);

@@ -9,6 +9,7 @@ public class SegmentLogTests
     private const int FileBytes = 4096;
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_power_failure_loses_at_most_the_interrupted_write()
     {
         for (var seed = 1UL; seed <= 700; seed++)

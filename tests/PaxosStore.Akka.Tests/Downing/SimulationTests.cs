@@ -275,6 +275,7 @@ public sealed class SimulationTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void After_any_mix_of_faults_exactly_one_cluster_lives() => WithCluster(minSize: 3, (world, _) =>
         {
             var restore = world.Backup();

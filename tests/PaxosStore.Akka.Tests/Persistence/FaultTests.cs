@@ -51,6 +51,7 @@ public sealed class FaultTests : PersistenceTestKit
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(1_600_000)]
     [InlineData(5_000_000)]
     public async Task What_is_too_large_is_refused_with_the_limit_and_the_actor_continues(int size)

@@ -5,6 +5,7 @@ namespace PaxosStore.AkkaNet.Tests.Persistence;
 public sealed class RecoveryTests : PersistenceTestKit
 {
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_recovery_reads_many_pages_while_the_store_compacts_after_each()
     {
         var notebook = await Notebook.OpenAsync(App);
@@ -31,6 +32,7 @@ public sealed class RecoveryTests : PersistenceTestKit
 
     /// <summary>A recovery reads the snapshots, the head, the first keys, their events, and so on.</summary>
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(1, true)]
     [InlineData(2, true)]
     [InlineData(3, false)]

@@ -29,6 +29,7 @@ public sealed class SecondWriterTests : PersistenceTestKit
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Of_fifty_writers_one_wins_and_the_failures_of_the_others_stop_nobody()
     {
         var writers = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => Notebook.OpenAsync(App)));

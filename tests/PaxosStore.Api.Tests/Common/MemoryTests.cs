@@ -132,6 +132,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_list_of_events_is_charged_for_one_filter_at_a_time()
     {
         for (var number = 0; number < 60; number++)
@@ -144,6 +145,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_client_that_does_not_read_its_reply_is_evicted_for_one_that_does()
     {
         await PutAsync(keys: 1, valueBytes: 10 * MiB);
@@ -257,6 +259,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Watchers_whose_events_do_not_fit_at_once_wait_for_their_turn()
     {
         var clients = Enumerable.Range(0, 10).Select(_ => new EtcdClient(_others.Http.ToString())).ToList();
@@ -280,6 +283,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Watchers_of_one_large_delete_do_not_wait_for_each_other_forever()
     {
         const int Keys = 20_000;
@@ -398,6 +402,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Unfinished_requests_without_credentials_do_not_evict_that_of_a_user()
     {
         await _etcd.Auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" });
@@ -422,6 +427,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_request_of_many_empty_fields_is_refused_before_it_is_decoded()
     {
         var txn = new TxnRequest { Compare = { Enumerable.Repeat(new Compare(), 500_000) } };
@@ -434,6 +440,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_read_of_many_keys_returns_them_all_and_releases_its_memory()
     {
         await PutAsync(ManyKeys, valueBytes: 1);

@@ -51,6 +51,7 @@ public sealed class StreamedReplyTests : IAsyncLifetime
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData("range", false)]
     [InlineData("range", true)]
     [InlineData("range stream", false)]
@@ -83,6 +84,7 @@ public sealed class StreamedReplyTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_Consul_reply_may_be_larger_than_the_memory_also_if_its_values_are_cold()
     {
         var consul = new ConsulClient(_consul.Address);

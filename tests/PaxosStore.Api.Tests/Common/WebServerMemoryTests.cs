@@ -42,6 +42,7 @@ public class WebServerMemoryTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_of_512_MB_serves_2000_streams_with_a_token_of_8_KB_and_gets_their_memory_back()
     {
         await using var api = await ApiHost.StartAsync();
@@ -162,6 +163,7 @@ public class WebServerMemoryTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_stream_whose_deadline_passes_while_its_reply_waits_writes_nothing_more()
     {
         var ended = new TaskCompletionSource();

@@ -95,6 +95,7 @@ public class ConsulAclTests
 
     /// <summary>Compares the status, and how many items each answer has.</summary>
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task Policies_allow_refuse_and_filter_as_with_consul()
     {
         RealConsul.Require();

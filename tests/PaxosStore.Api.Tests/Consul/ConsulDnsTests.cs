@@ -77,6 +77,7 @@ public class ConsulDnsTests : ConsulTestBase
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(30, RecordType.A, 512, 3, 0)]
     [InlineData(100, RecordType.Srv, 8192, 100, 100)]
     [InlineData(400, RecordType.Srv, DnsProbe.Tcp, 400, 0)]

@@ -269,6 +269,7 @@ public sealed class ConsulLoginTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_keys_at_a_JWKS_address_are_shared_follow_a_rotation_and_outlast_a_failure()
     {
         var (published, downloads) = (Jwks(Key), 0);

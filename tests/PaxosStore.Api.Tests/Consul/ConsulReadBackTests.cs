@@ -18,6 +18,7 @@ public class ConsulReadBackTests
     private static readonly string[] OwnFields = ["ID", "Hash", "CreateTime", "CreateIndex", "ModifyIndex"];
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task Objects_read_back_as_from_Consul()
     {
         RealConsul.Require();

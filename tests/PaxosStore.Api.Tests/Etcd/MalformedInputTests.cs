@@ -91,6 +91,7 @@ public sealed class MalformedInputTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_connection_that_resets_each_stream_after_its_reply_stays_open()
     {
         await Parallel.ForAsync(

@@ -353,6 +353,7 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Only_the_matching_watcher_gets_an_event_among_thousands_on_one_stream()
     {
         const int watchers = 5000;

@@ -199,6 +199,7 @@ public sealed class KeyTests : FacadeTest
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Fifty_connections_that_count_by_compare_and_set_lose_no_increment()
     {
         await PutAsync("/kv/counter", "0");

@@ -45,6 +45,7 @@ public sealed class WatchTests : FacadeTest
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_client_that_reads_late_gets_every_revision_once()
     {
         await using var events = await WatchAsync("/watch?prefix=k");
@@ -94,6 +95,7 @@ public sealed class WatchTests : FacadeTest
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_without_a_leader_sends_its_watchers_away()
     {
         await using var events = await WatchAsync("/watch");

@@ -57,6 +57,7 @@ public sealed class ZooKeeperAdminTests : ZooKeeperTest
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_without_a_leader_answers_four_letter_words_and_closes_idle_connections()
     {
         var idle = await ConnectAsync();

@@ -148,6 +148,7 @@ public sealed class ZooKeeperAdmissionTests : ZooKeeperTest
         Assert.Single(host.Log.Lines(), line => line.Contains(text, StringComparison.Ordinal));
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Reconnects_without_a_sign_in_renew_a_session_for_one_timeout_at_most()
     {
         var host = await AddSaslHostAsync();

@@ -46,6 +46,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Every_damaged_body_gets_a_reply_with_its_xid()
     {
         ZkRequest[] templates =
@@ -155,6 +156,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     /// a reply would be lost or duplicated.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Events_and_replies_arrive_in_zxid_order_under_concurrent_writes()
     {
         const int rounds = 300;
@@ -236,6 +238,7 @@ public sealed class ZooKeeperConnectionTests : ZooKeeperTest
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Many_large_pipelined_reads_all_succeed()
     {
         var client = await ConnectAsync();

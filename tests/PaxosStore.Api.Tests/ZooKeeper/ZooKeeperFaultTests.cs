@@ -71,6 +71,7 @@ public sealed class ZooKeeperFaultTests : ZooKeeperTest
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task An_event_never_precedes_the_reply_that_sets_its_watch_ClickHouse_18217()
     {
         var writer = await ConnectAsync();

@@ -20,6 +20,7 @@ public sealed class ZooKeeperLimitTests : ZooKeeperTest
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_multi_that_compares_many_identities_with_a_long_acl_too_often_is_rejected()
     {
         var client = await ConnectAsync();

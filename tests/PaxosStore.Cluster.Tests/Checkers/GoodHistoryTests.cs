@@ -1,15 +1,16 @@
+using PaxosStore.Testing;
 using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 
 namespace PaxosStore.Cluster.Tests.Checkers;
 
 /// <summary>
-/// Verifies that the checkers accept a thousand histories of a correct store, and reject them once an event is
+/// Verifies that the checkers accept random histories of a correct store, and reject them once an event is
 /// falsified.
 /// </summary>
 public class GoodHistoryTests
 {
-    private const int HistoryCount = 1_000;
+    private static readonly int HistoryCount = Profile.Cases(1_000);
 
     [Fact]
     public void Every_checker_accepts_correct_histories()

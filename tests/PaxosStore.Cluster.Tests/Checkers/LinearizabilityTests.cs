@@ -105,6 +105,7 @@ public class LinearizabilityTests
         );
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]

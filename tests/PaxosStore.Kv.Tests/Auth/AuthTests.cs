@@ -250,6 +250,7 @@ public class AuthTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void The_token_with_the_earliest_deadline_is_evicted_at_the_limit()
     {
         var auth = AuthState.Initial;

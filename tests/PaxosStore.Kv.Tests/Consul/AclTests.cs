@@ -36,7 +36,7 @@ public class AclTests
         Access[] strongestFirst = [Access.None, Access.ReadWrite, Access.Read];
         var policies = new Dictionary<string, AclRule[]>();
         var (role, identities) = ("", Array.Empty<AclGrant>());
-        for (var round = 0; round < 3_000; round++)
+        for (var round = 0; round < Profile.Cases(3_000); round++)
         {
             // One change at a time, so that no later one makes up for a missed update.
             switch (random.Next(8))

@@ -413,6 +413,7 @@ public class CatalogTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_command_does_not_keep_all_records_that_it_has_decoded()
     {
         for (var number = 0; number < 10; number++)

@@ -221,6 +221,7 @@ public class RevertTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Any_history_can_be_read_and_reverted()
     {
         var reverted = 0;

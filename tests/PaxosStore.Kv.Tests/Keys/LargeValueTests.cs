@@ -135,6 +135,7 @@ public sealed class LargeValueTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_restore_needs_memory_only_for_its_keys_and_its_largest_value()
     {
         Assert.All(Enumerable.Range(0, 20), key => Put($"{key}", MiB));

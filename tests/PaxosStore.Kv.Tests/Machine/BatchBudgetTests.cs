@@ -38,6 +38,7 @@ public class BatchBudgetTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Scans_spend_the_share_even_if_they_return_and_write_nothing()
     {
         _machine.Run(new ConsulRootCommand(""));

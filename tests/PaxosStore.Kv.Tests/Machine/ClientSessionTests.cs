@@ -160,6 +160,7 @@ public class ClientSessionTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void The_memory_of_one_session_is_bounded()
     {
         var machine = new StateMachineHarness();

@@ -63,6 +63,7 @@ public class IncarnationTests
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(1970)]
     [InlineData(2027)]
     [InlineData(2300)]

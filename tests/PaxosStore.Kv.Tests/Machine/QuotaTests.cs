@@ -19,6 +19,7 @@ public sealed class QuotaTests
     private readonly StateMachineHarness _machine = new();
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void History_never_fills_a_store_that_compacts_automatically()
     {
         Configure(Automatic);
@@ -101,6 +102,7 @@ public sealed class QuotaTests
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(0)]
     [InlineData(1_000)]
     public void Quota_decisions_do_not_depend_on_snapshots_or_pins(long revisions)

@@ -64,6 +64,7 @@ public sealed class MemoryAccountTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Small_holders_that_cancel_each_other_faster_than_they_end_are_refused_but_other_users_are_not()
     {
         var flood = Enumerable.Range(0, 1_500).Select(_ => Open(0)).ToList();
@@ -101,6 +102,7 @@ public sealed class MemoryAccountTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Stalled_backups_are_cancelled_before_their_old_versions_exceed_the_account()
     {
         var backups = new List<KvBackup>();

@@ -156,6 +156,7 @@ public class CompactionTests
     /// and nothing else.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Old_views_never_return_wrong_results_during_trimming()
     {
         var machine = new StateMachineHarness();
@@ -228,6 +229,7 @@ public class CompactionTests
     /// with Compacted.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Watchers_get_every_event_or_Compacted_during_trimming()
     {
         var machine = new StateMachineHarness();

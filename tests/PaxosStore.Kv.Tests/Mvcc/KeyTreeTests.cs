@@ -14,6 +14,7 @@ public class KeyTreeTests
     /// level. Each published root must still agree with its model at the end.
     /// </summary>
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(5, 1)]
     [InlineData(40, 1)]
     [InlineData(300, 2)]

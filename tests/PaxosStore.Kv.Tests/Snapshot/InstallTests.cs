@@ -320,6 +320,7 @@ public class InstallTests
     /// Compacted.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Watchers_miss_nothing_while_states_are_installed()
     {
         var behind = new StateMachineHarness();

@@ -43,6 +43,7 @@ public class ReadBackPropertyTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Every_reachable_state_round_trips()
     {
         var states = Profile.Choose(quick: 800, ci: 2_400, full: 100_000);

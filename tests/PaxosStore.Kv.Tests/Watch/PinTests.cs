@@ -10,6 +10,7 @@ public class PinTests
 {
     /// <summary>A slow snapshot of a busy machine equals the snapshot of an idle machine in the same state.</summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_snapshot_of_a_pinned_view_is_complete_despite_concurrent_compactions()
     {
         var busy = new StateMachineHarness();

@@ -11,6 +11,7 @@ public class ResumeTests
     private readonly StateMachineHarness _machine = new();
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(10, 20_000, 500)]
     [InlineData(200, 20_000, 2_500)]
     [InlineData(10_000, 10_000, 60_000)]

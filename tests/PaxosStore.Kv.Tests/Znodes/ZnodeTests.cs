@@ -88,6 +88,7 @@ public class ZnodeTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Counting_a_quota_is_charged_by_the_size_of_its_tree()
     {
         const string RootStats = "/zookeeper/quota/zookeeper_stats";

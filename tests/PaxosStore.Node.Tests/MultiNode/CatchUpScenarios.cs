@@ -4,6 +4,7 @@ using PaxosStore.Sql;
 namespace PaxosStore.Node.Tests.MultiNode;
 
 /// <summary>A member that lags gets the values that its peers have evicted from memory.</summary>
+[Trait("Suite", "Long")]
 public sealed class CatchUpScenarios
 {
     private static readonly string[] Names = ["a", "b", "c"];
@@ -55,7 +56,6 @@ public sealed class CatchUpScenarios
     /// Akka's usual check: it serializes each local message that is not marked, and fails if it can't.
     /// </summary>
     [Fact]
-    [Trait("Suite", "Long")]
     public async Task Members_bootstrap_catch_up_and_heal_with_serialize_messages_on()
     {
         await using var cluster = new InProcessCluster("snapshot-count = 40");

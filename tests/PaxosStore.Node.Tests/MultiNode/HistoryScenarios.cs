@@ -8,6 +8,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Node.Tests.MultiNode;
 
 /// <summary>The history files outlive compactions, restarts and members, until they expire or are erased.</summary>
+[Trait("Suite", "Long")]
 public class HistoryScenarios
 {
     private const string FrequentSnapshots = "snapshot-count = 40";
@@ -16,7 +17,6 @@ public class HistoryScenarios
     private static readonly EntryFilter Key = new(KeySpace.User, "key"u8.ToArray(), IsPrefix: false);
 
     [Fact]
-    [Trait("Suite", "Long")]
     public async Task The_history_survives_a_restart_and_the_replacement_of_every_member()
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
@@ -94,7 +94,6 @@ public class HistoryScenarios
     }
 
     [Fact]
-    [Trait("Suite", "Long")]
     public async Task A_member_that_cannot_write_its_history_serves_on_and_copies_it_later()
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, Three);
@@ -134,7 +133,6 @@ public class HistoryScenarios
     }
 
     [Fact]
-    [Trait("Suite", "Long")]
     public async Task The_history_expires()
     {
         await using var cluster = await InProcessCluster.FormAsync("history-retention = 1s", "a");

@@ -11,6 +11,7 @@ using PaxosStore.Node.Tests.Lifecycle.Startup;
 namespace PaxosStore.Node.Tests.MultiNode;
 
 /// <summary>A member repairs its damaged values, and keeps its directory.</summary>
+[Trait("Suite", "Long")]
 public sealed class RepairScenarios
 {
     private const string Options = "snapshot-count = 20";
@@ -68,7 +69,6 @@ public sealed class RepairScenarios
     }
 
     [Theory]
-    [Trait("Suite", "Long")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_replay_that_needs_a_value_which_all_peers_have_compacted_takes_their_snapshot(bool isLogLong)
@@ -163,7 +163,6 @@ public sealed class RepairScenarios
     }
 
     [Fact]
-    [Trait("Suite", "Long")]
     public async Task The_scrub_replaces_a_damaged_snapshot()
     {
         await using var cluster = await FormAsync(["a"]);

@@ -12,6 +12,7 @@ using PaxosStore.Testing;
 namespace PaxosStore.Server.Tests;
 
 /// <summary>A real server exports its telemetry in the standard formats.</summary>
+[Trait("Suite", "Long")]
 public sealed class TelemetryTests : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("paxosstore-telemetry-");
@@ -81,7 +82,6 @@ public sealed class TelemetryTests : IDisposable
     }
 
     [Fact]
-    [Trait("Suite", "Long")]
     public async Task The_exporter_speaks_grpc_with_the_certificates_of_its_variables()
     {
         using var authority = new TestAuthority("collectors");

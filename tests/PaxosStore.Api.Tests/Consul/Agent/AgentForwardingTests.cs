@@ -58,6 +58,7 @@ public sealed class AgentForwardingTests : AgentTestBase
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData("")]
     [InlineData(RealConsul.ManagementToken)]
     public async Task Dns_answers_have_the_size_of_the_servers(string defaultToken)

@@ -84,6 +84,7 @@ public sealed class ServerClientTests
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData("http", "write https:// in --servers")]
     [InlineData("no authority", "--ca-file must hold")]
     [InlineData("no certificate", "set --cert-file and --key-file")]

@@ -128,6 +128,7 @@ public sealed class AuthContractTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Using_a_token_extends_its_lifetime()
     {
         var used = (await SignInAsync("reader")).Token;

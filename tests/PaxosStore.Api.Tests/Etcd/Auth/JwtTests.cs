@@ -40,6 +40,7 @@ public sealed class JwtTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData("RS256")]
     [InlineData("PS512")]
     [InlineData("ES256")]

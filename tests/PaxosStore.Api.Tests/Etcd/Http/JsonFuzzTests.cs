@@ -98,6 +98,7 @@ public sealed class JsonFuzzTests
     /// Clients disconnect in the middle of a body or send invalid HTTP. The server ends their calls and logs nothing.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_truncated_body_ends_only_its_own_call()
     {
         (string Path, string Body)[] calls =

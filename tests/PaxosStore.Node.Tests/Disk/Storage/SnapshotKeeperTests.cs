@@ -181,6 +181,7 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_failed_copy_of_garbage_is_reported_until_an_idle_member_has_repeated_it_after_a_pause()
     {
         Put(64);

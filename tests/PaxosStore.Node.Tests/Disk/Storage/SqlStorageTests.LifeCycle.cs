@@ -101,6 +101,7 @@ public sealed partial class SqlStorageTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_rows_of_a_recovered_directory_stay_until_the_operator_deletes_the_file_for_them()
     {
         await using var site = new Site(await DatabaseAsync("SQLite.MS"));

@@ -21,6 +21,7 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
     public void Dispose() => Directory.Delete(_path, recursive: true);
 
     [SkippableTheory]
+    [Trait("Suite", "Long")]
     [InlineData("SQLite.MS")]
     [InlineData("PostgreSQL.15")]
     public async Task Writes_survive_a_restart(string provider)
@@ -51,6 +52,7 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_damaged_row_hides_no_later_write_from_a_recovery()
     {
         var sql = await DatabaseAsync("SQLite.MS");
@@ -104,6 +106,7 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
     }
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task Members_can_start_concurrently_on_one_empty_database()
     {
         var sql = await DatabaseAsync("PostgreSQL.15");
@@ -256,6 +259,7 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
     }
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task A_missing_privilege_is_named()
     {
         var sql = await DatabaseAsync("PostgreSQL.15");
@@ -266,6 +270,7 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_file_that_is_no_database_is_named()
     {
         var file = Path.Combine(_path, "any.db");

@@ -11,6 +11,7 @@ public sealed class ValueReuseTests : IDisposable
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("paxosstore-reuse-");
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_restart_writes_no_value_again()
     {
         await using var cluster = await InProcessCluster.FormAsync("", "a");

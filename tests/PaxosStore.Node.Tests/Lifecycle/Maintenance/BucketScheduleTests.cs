@@ -20,6 +20,7 @@ public sealed class BucketScheduleTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_year_of_backups_thins_out_to_hours_days_and_weeks()
     {
         var now = UploadHourly(Start, 52 * 7 * 24);

@@ -108,6 +108,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Offline_commands_refuse_a_later_level_even_without_the_identity_file()
     {
         await using var cluster = new InProcessCluster();
@@ -122,6 +123,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_does_not_start_from_a_backup_of_a_later_level()
     {
         await using var cluster = new InProcessCluster();
@@ -133,6 +135,7 @@ public sealed class FeatureLevelTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_leader_forgets_removed_members()
     {
         await using var cluster = await InProcessCluster.FormAsync("", "a");

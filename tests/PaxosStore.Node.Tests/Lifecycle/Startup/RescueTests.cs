@@ -8,6 +8,7 @@ using PaxosStore.Node.Tests.MultiNode;
 namespace PaxosStore.Node.Tests.Lifecycle.Startup;
 
 /// <summary><c>export</c> and <c>recover</c> save every intact write of a directory that may no longer vote.</summary>
+[Trait("Suite", "Long")]
 public sealed class RescueTests(RescueTests.Original original)
     : IClassFixture<RescueTests.Original>,
         IAsyncLifetime,
@@ -101,7 +102,6 @@ public sealed class RescueTests(RescueTests.Original original)
     }
 
     [Theory]
-    [Trait("Suite", "Long")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_damaged_piece_in_all_snapshots_stops_a_rescue_only_at_the_commit(bool commits)

@@ -27,6 +27,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_downgrade_preserves_snapshots_in_a_newer_format()
     {
         await StartAsync();
@@ -37,6 +38,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_that_never_received_data_cannot_recover_as_a_new_cluster()
     {
         await StartAsync();
@@ -100,6 +102,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_reports_failed_snapshots_and_repeats_them_without_another_write()
     {
         await StartAsync();
@@ -160,6 +163,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_member_that_joins_does_not_restore_a_cluster_of_its_own()
     {
         await StartAsync();
@@ -215,6 +219,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_restore_and_a_recovery_need_no_request_to_bootstrap()
     {
         var first = await StartAsync();
@@ -234,6 +239,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_lost_and_found_directory_does_not_count_as_data()
     {
         Directory.CreateDirectory(Path.Combine(Home, "lost+found"));
@@ -265,6 +271,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_restore_with_the_old_flags_makes_a_new_cluster_id()
     {
         var old = await StartAsync();
@@ -304,6 +311,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_recovery_adds_the_requested_bump()
     {
         await StartAsync();
@@ -316,6 +324,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(false, "without --storage-connection")]
     [InlineData(true, "with --storage-connection")]
     public async Task Changing_the_storage_type_is_rejected(bool beginsWithSql, string step)
@@ -325,6 +334,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_new_member_does_not_adopt_the_sql_journal_of_another_member()
     {
         await StartAsync(settings => settings with { Sql = Database });
@@ -341,6 +351,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_restored_member_that_lost_its_directory_bootstraps_no_cluster_beside_its_sql_journal()
     {
         await StartAsync();
@@ -371,6 +382,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Changing_the_database_is_rejected()
     {
         await StartAsync(settings => settings with { Sql = Database });
@@ -379,6 +391,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(false)]
     [InlineData(true)]
     public async Task A_member_with_a_database_recovers(bool hasLostIdentity)
@@ -396,6 +409,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Recovery_works_without_an_identity_file_and_changes_no_old_file()
     {
         await StartAsync();

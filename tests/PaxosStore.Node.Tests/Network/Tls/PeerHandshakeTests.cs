@@ -26,6 +26,7 @@ public sealed class PeerHandshakeTests : IDisposable
     /// crashes during a handshake, would then stop all the others.
     /// </summary>
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_member_reconnects_after_an_untrusted_certificate_or_an_aborted_handshake(bool sendsCertificate)

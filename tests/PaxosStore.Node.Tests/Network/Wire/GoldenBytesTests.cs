@@ -255,6 +255,7 @@ public sealed class GoldenBytesTests : TestKit
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [MemberData(nameof(Names))]
     public void Corrupt_bytes_throw_only_expected_exceptions(string name)
     {

@@ -23,6 +23,7 @@ public sealed class JournalCodecTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Every_single_byte_change_is_detected_or_harmless()
     {
         for (var at = 0; at < Batch.Length; at++)

@@ -187,6 +187,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     /// While this member's disk is full, the remaining majority continues and keeps sending it values.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public void The_backlog_is_bounded_on_a_full_disk_and_drains_when_space_is_freed()
     {
         var acceptor = Start();
@@ -240,6 +241,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_start_without_free_space_deletes_the_writes_that_a_base_has_replaced()
     {
         JournalWrite[] writes =
