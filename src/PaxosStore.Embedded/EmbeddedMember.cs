@@ -1,6 +1,8 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Backups;
 using PaxosStore.Client;
+using PaxosStore.Formats.S3;
 using PaxosStore.Node;
 
 namespace PaxosStore.Embedded;
@@ -9,6 +11,7 @@ namespace PaxosStore.Embedded;
 public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
 {
     private readonly PaxosMember _member;
+    private readonly ScheduledBackups? _backups;
     private readonly ApiApplication _api;
     private readonly Lazy<Task> _stop;
 
@@ -16,11 +19,15 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
         EmbeddedOptions options,
         ILoggerFactory loggers,
         IMeterFactory? meters,
-        JournalDatabaseFactory? databases
+        JournalDatabaseFactory? databases,
+        BackupBucketFactory? buckets
     )
     {
-        var settings = EmbeddedSettings.From(options, databases);
-        _member = PaxosMember.Start(settings.Member, loggers.CreateLogger("PaxosStore.Node"), meters);
+        var settings = EmbeddedSettings.From(options, databases, buckets);
+        var log = loggers.CreateLogger("PaxosStore.Node");
+        _backups = settings.Backups is { } schedule ? new ScheduledBackups(schedule, log) : null;
+        _member = PaxosMember.Start(settings.Member, log, meters, _backups);
+        _backups?.Start(_member);
         _api = new ApiApplication(_member, settings, options.User, loggers);
         _stop = new Lazy<Task>(() => Task.Run(StopCoreAsync));
     }
@@ -76,6 +83,7 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
     private async Task StopCoreAsync()
     {
         await using (_member)
+        await using (_backups)
         {
             await _api.DisposeAsync();
         }

@@ -3,6 +3,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Client;
+using PaxosStore.Formats.S3;
 using PaxosStore.Node;
 
 namespace PaxosStore.Embedded;
@@ -31,7 +32,8 @@ public static class EmbeddedServiceCollectionExtensions
                 provider.GetRequiredService<IOptions<EmbeddedOptions>>().Value,
                 provider.GetRequiredService<ILoggerFactory>(),
                 provider.GetService<IMeterFactory>(),
-                provider.GetService<JournalDatabaseFactory>()
+                provider.GetService<JournalDatabaseFactory>(),
+                provider.GetService<BackupBucketFactory>()
             ));
             services.AddSingleton(provider =>
                 EmbeddedMember.CreateClient(

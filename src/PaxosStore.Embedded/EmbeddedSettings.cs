@@ -1,5 +1,7 @@
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
+using PaxosStore.Backups;
+using PaxosStore.Formats.S3;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
 using PaxosStore.Platform.Options;
@@ -7,14 +9,24 @@ using PaxosStore.Platform.Options;
 namespace PaxosStore.Embedded;
 
 /// <summary><see cref="EmbeddedOptions"/> after the server's own parsers have read and checked them.</summary>
-internal sealed record EmbeddedSettings(MemberSettings Member, EtcdApiOptions Etcd, CommonOptions Common)
+internal sealed record EmbeddedSettings(
+    MemberSettings Member,
+    BackupSettings? Backups,
+    EtcdApiOptions Etcd,
+    CommonOptions Common
+)
 {
     /// <exception cref="MemberStartupException">An option is invalid.</exception>
-    internal static EmbeddedSettings From(EmbeddedOptions options, JournalDatabaseFactory? databases)
+    internal static EmbeddedSettings From(
+        EmbeddedOptions options,
+        JournalDatabaseFactory? databases = null,
+        BackupBucketFactory? buckets = null
+    )
     {
         var values = Read(options);
         return new EmbeddedSettings(
             ReadMemberSettings(values, options, databases),
+            BackupSettings.Read(values, buckets),
             new EtcdApiOptions(values),
             new CommonOptions(values)
         );

@@ -80,7 +80,7 @@ public sealed class TemporaryStore : IAsyncDisposable
     }
 
     private static EmbeddedMember StartMember(EmbeddedOptions options) =>
-        new(options, NullLoggerFactory.Instance, meters: null, databases: null);
+        new(options, NullLoggerFactory.Instance, meters: null, databases: null, buckets: null);
 
     // The listeners stay open until all ports are chosen, so that the ports differ.
     private static string[] FindFreeUrls(int count)

@@ -116,9 +116,6 @@ public sealed record MemberSettings
     /// <summary>The size limit of the history files; 0 or less for no files.</summary>
     public required long HistoryBytes { get; init; }
 
-    /// <summary>The schedule of backups; null for none.</summary>
-    public BackupSettings? Backups { get; init; }
-
     /// <summary>The time without a heartbeat after which a member may start an election.</summary>
     public TimeSpan ElectionTimeout => Paxos.ElectionTimeout;
 
@@ -172,7 +169,7 @@ public sealed record MemberSettings
 
     /// <summary>
     /// Reads and checks the section <c>paxosstore</c>, for applications that host a member and keep its options in
-    /// their own configuration.
+    /// their own configuration. The options of the APIs and of scheduled backups are left to the host.
     /// </summary>
     /// <exception cref="MemberStartupException">
     /// A value is missing, is not readable or contradicts another one.
@@ -240,7 +237,6 @@ public sealed record MemberSettings
             SnapshotCount = values.Get<int>("snapshot-count"),
             HistoryRetention = values.Get<TimeSpan>("history-retention"),
             HistoryBytes = values.Get<long>("history-max-bytes"),
-            Backups = BackupSettings.Read(values),
             PublicOptions = values.DescribePublic(),
             RequestTimeout = values.Get<TimeSpan>("request-timeout"),
             Paxos = new PaxosOptions

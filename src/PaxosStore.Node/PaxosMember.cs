@@ -49,7 +49,6 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly TaskCompletionSource<string> _failed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _housekeeping;
-    private readonly Task _backups;
     private readonly ActorSystem _system;
     private volatile bool _isTerminating;
     private int _disposed;
@@ -60,7 +59,8 @@ public sealed class PaxosMember : IAsyncDisposable
         DataDirectory directory,
         bool throttler,
         IMeterFactory? meters,
-        TimeProvider time
+        TimeProvider time,
+        IBackupSchedule? backups
     )
     {
         _settings = start.Settings;
@@ -71,7 +71,8 @@ public sealed class PaxosMember : IAsyncDisposable
         _context = new MemberContext(_settings, time, meters);
         _context.SetIdentity(start.Identity);
         _store = new PaxosKvStore(_context, _state, () => directory.Bytes + directory.Values.Bytes);
-        _admin = new StoreAdmin(_context, _store);
+        _admin = new StoreAdmin(_context, _store, backups);
+        Local = new LocalState(_context, _store);
         _history = new HistoryThread(_context, directory, maxQueuedBytes: _state.Memory.MaxStateBytes / 4, log);
         _state.Clock = () => _context.Elapsed;
         _state.HistoryStore = _history.Worker;
@@ -88,14 +89,12 @@ public sealed class PaxosMember : IAsyncDisposable
         _status = new StatusBuilder(_context, _store, directory.Space, _history.Worker, _values, _repair, _tls)
         {
             BootstrapAdvice = start.WaitReason,
+            Backups = backups,
         };
         _system = CreateSystem();
         _ = FailOnTerminationAsync(_system);
         StartActors(_system, start);
         _housekeeping = RunHousekeepingAsync();
-        _backups = _settings.Backups is { } backups
-            ? new BackupScheduler(backups, _context, _store, log).RunAsync(Ready, _stopping.Token)
-            : Task.CompletedTask;
         if (_settings.Sql is { IsServer: true } sql)
         {
             _ = DatabaseMonitor.RunAsync(sql, _context.Facts, log, _stopping.Token);
@@ -113,6 +112,9 @@ public sealed class PaxosMember : IAsyncDisposable
 
     /// <summary>Gets the status of this member, and the last ones of its peers.</summary>
     public IStatusSource Status => _status;
+
+    /// <summary>Gets this member's own copy of the state, for scheduled backups.</summary>
+    public LocalState Local { get; }
 
     /// <summary>Gets the meter of the journal and the peer connections.</summary>
     public Meter Meter => _context.Metrics.Meter;
@@ -145,8 +147,12 @@ public sealed class PaxosMember : IAsyncDisposable
     /// <see cref="Ready"/>.
     /// </summary>
     /// <exception cref="MemberStartupException">The member can't start.</exception>
-    public static PaxosMember Start(MemberSettings settings, ILogger log, IMeterFactory? meters = null) =>
-        Start(settings, log, throttler: false, meters);
+    public static PaxosMember Start(
+        MemberSettings settings,
+        ILogger log,
+        IMeterFactory? meters = null,
+        IBackupSchedule? backups = null
+    ) => Start(settings, log, throttler: false, meters, tick: null, backups);
 
     /// <summary>Returns whether a member has already started in a data directory.</summary>
     public static bool HasMember(string dataDirectory) =>
@@ -157,7 +163,8 @@ public sealed class PaxosMember : IAsyncDisposable
         ILogger log,
         bool throttler,
         IMeterFactory? meters = null,
-        SharedTick? tick = null
+        SharedTick? tick = null,
+        IBackupSchedule? backups = null
     )
     {
         ArgumentNullException.ThrowIfNull(settings);
@@ -165,7 +172,7 @@ public sealed class PaxosMember : IAsyncDisposable
         try
         {
             var start = MemberStart.Begin(settings, directory, log);
-            return new PaxosMember(start, log, directory, throttler, meters, tick ?? TimeProvider.System);
+            return new PaxosMember(start, log, directory, throttler, meters, tick ?? TimeProvider.System, backups);
         }
         catch
         {
@@ -215,7 +222,7 @@ public sealed class PaxosMember : IAsyncDisposable
         await _housekeeping.ConfigureAwait(false);
 
         // A disk that hangs must not prevent the stop.
-        await Task.WhenAny(Task.WhenAll(_backups, _history.Stopped), Task.Delay(StopTimeout)).ConfigureAwait(false);
+        await Task.WhenAny(_history.Stopped, Task.Delay(StopTimeout)).ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
         RecordJournalEnd();
         await KeepCorruptJournalAsync().ConfigureAwait(false);

@@ -21,7 +21,8 @@ public static class PaxosStoreHosting
                 provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Node"),
                 throttler: false,
                 provider.GetService<IMeterFactory>(),
-                provider.GetService<SharedTick>()
+                provider.GetService<SharedTick>(),
+                provider.GetService<IBackupSchedule>()
             )
         );
         services.AddSingleton(provider => provider.GetRequiredService<PaxosMember>().Store);

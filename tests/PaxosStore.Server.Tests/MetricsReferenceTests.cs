@@ -6,14 +6,14 @@ public sealed partial class MetricsReferenceTests
 {
     private const string Name = "(?:paxosstore|etcd|grpc_server|process)_[a-z_]+";
 
-    private static readonly string[] Projects = ["src/PaxosStore.Api", "src/PaxosStore.Node"];
+    private static readonly string[] Projects = ["Api", "Api.Consul", "Api.Etcd", "Api.ZooKeeper", "Backups", "Node"];
 
     /// <summary>Reads the sources, because no single member exports all metrics.</summary>
     [Fact]
     public void The_reference_page_lists_exactly_the_metrics_of_the_code()
     {
         var defined = Projects
-            .Select(project => Path.Combine(Repository.Root, project))
+            .Select(project => Path.Combine(Repository.Root, "src", $"PaxosStore.{project}"))
             .SelectMany(folder => Directory.GetFiles(folder, "*.cs", SearchOption.AllDirectories))
             .SelectMany(file => Literal().Matches(File.ReadAllText(file)))
             .Select(literal => literal.Value);

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using PaxosStore.Formats.Age;
 using PaxosStore.Formats.S3;
+using PaxosStore.S3;
 
 namespace PaxosStore.Cli.Snapshots;
 
@@ -84,7 +85,7 @@ internal static partial class BackupListing
 
     private static List<ListedBackup> ListDirectory(string path) =>
         [
-            .. from extension in (string[])[".snapshot", BackupBucket.Extension]
+            .. from extension in (string[])[".snapshot", BackupName.Extension]
             from file in new DirectoryInfo(path).EnumerateFiles($"*{extension}")
             let name = NameRegex().Match(file.Name).Groups
             let backup = new ListedBackup(

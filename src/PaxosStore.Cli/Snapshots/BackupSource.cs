@@ -5,6 +5,7 @@ using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats;
 using PaxosStore.Formats.Age;
 using PaxosStore.Formats.S3;
+using PaxosStore.S3;
 
 namespace PaxosStore.Cli.Snapshots;
 

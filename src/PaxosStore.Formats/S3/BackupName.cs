@@ -22,6 +22,9 @@ namespace PaxosStore.Formats.S3;
 /// <param name="Macs">The MACs, separated by dots.</param>
 public readonly partial record struct BackupName(DateTimeOffset Time, long Revision, string Digest, string Macs = "")
 {
+    /// <summary>The end of the name of an encrypted backup.</summary>
+    public const string Extension = ".snapshot.age";
+
     private const string TimeFormat = "yyyyMMdd'T'HHmmss.fff'Z'";
     private const int HashBytes = 16;
 
@@ -59,7 +62,7 @@ public readonly partial record struct BackupName(DateTimeOffset Time, long Revis
     {
         var message = GetMessage(folder, bytes);
         var macs = recipients.Select(recipient => ComputeMac(recipient, message)).Order(StringComparer.Ordinal);
-        return folder.Append($"{Claim}-{string.Join('.', macs)}{BackupBucket.Extension}");
+        return folder.Append($"{Claim}-{string.Join('.', macs)}{Extension}");
     }
 
     /// <summary>Returns whether the holder of one of the recipients has given this name to such an object.</summary>

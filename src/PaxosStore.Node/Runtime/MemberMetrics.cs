@@ -105,7 +105,7 @@ internal sealed class MemberMetrics
     public void RecordPingFailure(MemberId member) => _failedPings.Add(1, To(member));
 
     /// <summary>Creates a counter whose series exists from the start, so that a rate sees its first increase.</summary>
-    public Counter<long> Counter(string name, string description)
+    private Counter<long> Counter(string name, string description)
     {
         var counter = _meter.CreateCounter<long>(name, description: description);
         counter.Add(0);

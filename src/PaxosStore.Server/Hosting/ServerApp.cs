@@ -42,6 +42,11 @@ internal static class ServerApp
         builder.Services.AddSingleton<ClientTls>(provider => provider.GetRequiredService<ClientCertificates>());
         builder.Services.AddHostedService<MemoryReleaser>();
         builder.Services.AddPaxosMember(options.Member);
+        if (options.Backups is { } backups)
+        {
+            builder.Services.AddScheduledBackups(backups);
+        }
+
         builder.Services.AddHostedService<AccessReporter>();
         AddAuditLog(builder.Services, options);
         AddApis(builder, options.Apis);

@@ -1,7 +1,9 @@
 using System.Runtime.CompilerServices;
 using PaxosStore.Api.Common;
+using PaxosStore.Backups;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
+using PaxosStore.S3;
 using PaxosStore.Sql;
 
 namespace PaxosStore.Server.Options;
@@ -20,6 +22,9 @@ internal sealed record ServerOptions
 
     /// <summary>The options of the APIs.</summary>
     internal required ApiOptions Apis { get; init; }
+
+    /// <summary>The schedule of backups; null for none.</summary>
+    internal required BackupSettings? Backups { get; init; }
 
     /// <summary>The Unix sockets that serve the etcd API.</summary>
     internal required IReadOnlyList<Uri> SocketUrls { get; init; }
@@ -73,6 +78,7 @@ internal sealed record ServerOptions
         var options = new ServerOptions
         {
             Member = member,
+            Backups = BackupSettings.Read(values, server => new BackupBucket(server)),
             Values = values,
             ClientTls = ClientTlsOptions.Read(values),
             Apis = new ApiOptions(values),

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Akka.Configuration;
 using Microsoft.Extensions.Logging.Testing;
+using PaxosStore.Backups;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
@@ -23,6 +24,7 @@ internal sealed class InProcessCluster : IAsyncDisposable
     private readonly string _root = Directory.CreateTempSubdirectory("paxosstore-cluster-").FullName;
     private readonly ConcurrentDictionary<string, string> _urls = new();
     private readonly ConcurrentDictionary<string, PaxosMember> _members = new();
+    private readonly ConcurrentDictionary<string, ScheduledBackups?> _backups = new();
     private readonly ConcurrentDictionary<string, FakeLogger> _logs = new();
     private readonly CancellationTokenSource _end = new(TimeSpan.FromSeconds(90));
 
@@ -84,7 +86,8 @@ internal sealed class InProcessCluster : IAsyncDisposable
         IEnumerable<string> members,
         bool existing = false,
         Func<MemberSettings, MemberSettings>? adjust = null,
-        string options = ""
+        string options = "",
+        BackupSettings? schedule = null
     )
     {
         var settings = MemberSettings.FromConfig(
@@ -106,11 +109,11 @@ internal sealed class InProcessCluster : IAsyncDisposable
                 """
             )
         );
-        return _members[name] = PaxosMember.Start(
-            adjust?.Invoke(settings) ?? settings,
-            _logs.GetOrAdd(name, _ => new FakeLogger()),
-            throttler: HasThrottler
-        );
+        var log = _logs.GetOrAdd(name, _ => new FakeLogger());
+        var backups = _backups[name] = schedule is null ? null : new ScheduledBackups(schedule, log);
+        var member = PaxosMember.Start(adjust?.Invoke(settings) ?? settings, log, HasThrottler, backups: backups);
+        backups?.Start(member);
+        return _members[name] = member;
     }
 
     /// <summary>Adds a member through another one and starts it.</summary>
@@ -161,6 +164,11 @@ internal sealed class InProcessCluster : IAsyncDisposable
 
     public async Task StopAsync(string name)
     {
+        if (_backups.GetValueOrDefault(name) is { } backups)
+        {
+            await backups.DisposeAsync();
+        }
+
         if (_members.TryRemove(name, out var member))
         {
             await member.DisposeAsync();

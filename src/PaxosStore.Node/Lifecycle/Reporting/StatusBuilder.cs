@@ -41,6 +41,8 @@ internal sealed class StatusBuilder(
     /// <summary>Gets the remedy for an empty directory that must not bootstrap a cluster, or null.</summary>
     public string? BootstrapAdvice { get; init; }
 
+    public IBackupSchedule? Backups { get; init; }
+
     /// <summary>Gets the users that <see cref="AskAbout"/> has named in the last seconds.</summary>
     public IReadOnlyList<string> AskedUsers =>
         [.. _questions.Where(asked => context.Elapsed - asked.At < QuestionLifetime).Select(asked => asked.User)];
@@ -116,26 +118,9 @@ internal sealed class StatusBuilder(
             PeerTls = tls?.GetStatus(),
             Storage = DescribeStorage(facts, sample),
             Process = sample.Process with { Uptime = now },
-            Backups = context.Settings.Backups is { } schedule
-                ? new BackupStatus(schedule.Interval, now - facts.LastBackupAt, facts.BackupError)
-                {
-                    Revision = facts.BackupRevision,
-                    IsRequested = facts.IsBackupRequestedAfter(
-                        schedule.Bucket is null ? facts.LastBackupAt : facts.OwnUploadAt
-                    ),
-                }
-                : null,
-            Bucket = context.Settings.Backups is { Bucket: not null } uploads
-                ? new BucketStatus(uploads.Interval, now - facts.LastUpload?.At, facts.UploadError)
-                {
-                    Revision = facts.LastUpload?.Revision ?? 0,
-                    Folder = facts.LastUpload?.Folder,
-                    Keep = uploads.Keep,
-                    Retention = uploads.Retention,
-                }
-                : null,
             State = facts.HasCaughtUp ? StateStatus.Of(applied.View) : null,
         };
+        status = Backups?.Describe(status) ?? status;
         return _describeApis?.Invoke(status, users) ?? status;
     }
 

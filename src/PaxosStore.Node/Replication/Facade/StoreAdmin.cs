@@ -11,7 +11,8 @@ using PaxosStore.Platform.Options;
 namespace PaxosStore.Node.Replication.Facade;
 
 /// <summary>Implements membership changes, leadership transfer and backups.</summary>
-internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IStoreAdmin
+internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, IBackupSchedule? backups = null)
+    : IStoreAdmin
 {
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan CatchUpTimeout = TimeSpan.FromSeconds(3);
@@ -251,7 +252,7 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store) : IS
         return new KvBackup(pin, context.GetOrigin(pin.View));
     }
 
-    public void RequestBackup() => context.Facts.Update(facts => facts.WithBackupRequest(context.Elapsed));
+    public void RequestBackup() => backups?.Request();
 
     /// <summary>Applies a membership change and waits until it is done. Retries if another comes first.</summary>
     /// <param name="change">

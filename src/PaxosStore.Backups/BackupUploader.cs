@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging;
 using PaxosStore.Formats.S3;
-using PaxosStore.Node.Runtime;
+using PaxosStore.Node;
 
-namespace PaxosStore.Node.Lifecycle.Maintenance;
+namespace PaxosStore.Backups;
 
 /// <summary>
 /// Keeps one backup for each interval in the bucket. The members coordinate only through what the bucket holds, so any
@@ -15,7 +15,8 @@ namespace PaxosStore.Node.Lifecycle.Maintenance;
 internal sealed partial class BackupUploader(
     BackupSettings settings,
     BackupScheduler scheduler,
-    MemberContext context,
+    PaxosMember member,
+    Published<BackupFacts> shared,
     ILogger log
 )
 {
@@ -32,13 +33,14 @@ internal sealed partial class BackupUploader(
     /// <summary>Runs until the member stops, and then throws <see cref="OperationCanceledException"/>.</summary>
     public async Task RunAsync(BucketAddress root, CancellationToken stopping)
     {
-        await context.Facts.WaitAsync(facts => facts.HasCaughtUp, stopping);
-        await context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != 0, stopping);
+        await member.Local.WaitUntilCaughtUpAsync(stopping);
+        await member.Local.WaitAsync(view => view.Cluster.Incarnation != 0, stopping);
         while (true)
         {
-            var (incarnation, before) = (context.View.Cluster.Incarnation, context.Facts.Value);
+            var (incarnation, before) = (member.Local.View.Cluster.Incarnation, shared.Value);
+            var status = member.Store.Status;
             var wait = await TryStepAsync(
-                root.Append($"{context.ClusterId:x16}-{incarnation:x16}"),
+                root.Append($"{status.ClusterId:x16}-{incarnation:x16}"),
                 incarnation,
                 stopping
             );
@@ -47,7 +49,8 @@ internal sealed partial class BackupUploader(
             // changes, or after a rolling restart the new leader would still wait as a follower.
             await scheduler.WaitAsync(
                 (incarnation, before.BackupRequestedAt),
-                end => context.Facts.WaitAsync(facts => facts.Leader != before.Leader, wait, end),
+                end => member.Local.WaitForLeaderChangeAsync(status.LeaderId, end),
+                wait,
                 stopping
             );
         }
@@ -57,16 +60,16 @@ internal sealed partial class BackupUploader(
     {
         try
         {
-            using var bucket = new BackupBucket(folder);
+            using var bucket = settings.Buckets!(folder);
             var wait = await StepAsync(bucket, folder, incarnation, stopping);
-            context.Facts.Update(facts => facts with { UploadError = null });
+            shared.Update(facts => facts with { UploadError = null });
             return wait;
         }
         catch (Exception e)
         {
             // No fault in an upload may end the schedule or stop the member.
             stopping.ThrowIfCancellationRequested();
-            context.Facts.Update(facts => facts with { UploadError = e.Message });
+            shared.Update(facts => facts with { UploadError = e.Message });
             LogFailed(log, e.Message);
             return settings.RetryDelay;
         }
@@ -74,18 +77,18 @@ internal sealed partial class BackupUploader(
 
     /// <summary>Uploads a backup if it is this member's turn. Returns the time until the next step.</summary>
     private async Task<TimeSpan> StepAsync(
-        BackupBucket bucket,
+        IBackupBucket bucket,
         BucketAddress folder,
         ulong incarnation,
         CancellationToken stopping
     )
     {
-        _firstSeen = _firstSeen.Incarnation == incarnation ? _firstSeen : (incarnation, context.Elapsed);
+        _firstSeen = _firstSeen.Incarnation == incarnation ? _firstSeen : (incarnation, BackupFacts.Now);
         var backups = await ListAsync(bucket, folder, stopping);
         var now = DateTimeOffset.UtcNow;
         var newest = backups
             .Where(backup => backup.Time <= now + MaxClockSkew)
-            .Select(backup => (At: (TimeSpan?)context.Elapsed - (now - backup.Time), backup.Name.Revision))
+            .Select(backup => (At: (TimeSpan?)BackupFacts.Now - (now - backup.Time), backup.Name.Revision))
             .FirstOrDefault();
 
         // If the bucket's clock is behind, only the member's own one shows that its upload is recent.
@@ -103,19 +106,20 @@ internal sealed partial class BackupUploader(
             }
         }
 
-        context.Facts.Update(facts =>
+        shared.Update(facts =>
             facts with
             {
                 LastUpload = newest.At is { } at ? (at, newest.Revision, $"{folder}") : null,
             }
         );
 
-        var members = context.Newest.Members.Select(member => member.Id.Value);
-        var delay = BucketSchedule.GetDelay(context.Self.Value, context.Facts.Value.Leader, members, settings.Interval);
+        var status = member.Store.Status;
+        var members = status.Members.Select(other => other.Id);
+        var delay = BucketSchedule.GetDelay(status.MemberId, status.LeaderId, members, settings.Interval);
 
         // Only its own upload answers a request: a peer's backup that began earlier may seem later by its clock.
-        var requestedAt = context.Facts.Value.BackupRequestedAt;
-        var isRequested = context.Facts.Value.IsBackupRequestedAfter(_uploaded?.StartedAt);
+        var requestedAt = shared.Value.BackupRequestedAt;
+        var isRequested = shared.Value.IsBackupRequestedAfter(_uploaded?.StartedAt);
 
         // The pause after a failure keeps a bucket that loses every object from getting one upload after the other.
         if (deleted is { } address && !isRequested)
@@ -126,14 +130,14 @@ internal sealed partial class BackupUploader(
         }
 
         var dueAt = (newest.At + settings.Interval) ?? _firstSeen.At;
-        if (!isRequested && dueAt + delay - context.Elapsed is { Ticks: > 0 } remaining)
+        if (!isRequested && dueAt + delay - BackupFacts.Now is { Ticks: > 0 } remaining)
         {
             // Without a look in between, doctor would report a deleted backup for the rest of the interval.
             return remaining < settings.RetryDelay ? remaining : settings.RetryDelay;
         }
 
         // Retries must not evict the local backups, which are the only ones while uploads fail.
-        var maxAge = context.Facts.Value.UploadError is null ? settings.Interval / 2 : 2 * settings.Interval;
+        var maxAge = shared.Value.UploadError is null ? settings.Interval / 2 : 2 * settings.Interval;
         var taken = await scheduler.GetAsync(
             known =>
                 known.Incarnation == incarnation
@@ -151,13 +155,13 @@ internal sealed partial class BackupUploader(
     }
 
     private async Task<List<BucketBackup>> ListAsync(
-        BackupBucket bucket,
+        IBackupBucket bucket,
         BucketAddress folder,
         CancellationToken stopping
     ) => BucketSchedule.SelectOwn(await bucket.ListAsync(folder, stopping), folder, settings);
 
     private async Task<BucketAddress> UploadAsync(
-        BackupBucket bucket,
+        IBackupBucket bucket,
         BucketAddress folder,
         TakenBackup taken,
         CancellationToken stopping
@@ -175,7 +179,7 @@ internal sealed partial class BackupUploader(
         await bucket.UploadAsync(address, file, stopping);
         _uploaded = taken;
         _uploadedTo = address;
-        context.Facts.Update(facts =>
+        shared.Update(facts =>
             facts with
             {
                 LastUpload = (taken.StartedAt, revision, $"{folder}"),
@@ -188,7 +192,7 @@ internal sealed partial class BackupUploader(
     }
 
     private async Task PruneAsync(
-        BackupBucket bucket,
+        IBackupBucket bucket,
         BucketAddress folder,
         BucketAddress latest,
         CancellationToken stopping
@@ -196,17 +200,18 @@ internal sealed partial class BackupUploader(
     {
         // The longest retention of any voter applies. Delete nothing until each voter has reported its settings,
         // because a silent one may be configured to keep more backups.
-        var facts = context.Facts.Value;
-        var peers = context.Newest.Voters.Where(id => id != context.Self).Select(id => facts.GetPeer(id).Last).ToList();
+        var seen = member.Status.Observe();
+        var peers = seen
+            .Members.Where(other => !other.IsNonVoting && other.Id != seen.Own.Id)
+            .Select(voter => seen.Peers.Select(peer => peer.Status).FirstOrDefault(status => status.Id == voter.Id))
+            .ToList();
         if (peers.Contains(null))
         {
             LogNotPruned(log);
             return;
         }
 
-        var longest = peers
-            .Select(peer => peer!.Value.Status.Bucket ?? default)
-            .Aggregate(settings, BucketSchedule.Extend);
+        var longest = peers.Select(peer => peer!.Bucket ?? default).Aggregate(settings, BucketSchedule.Extend);
         foreach (var backup in BucketSchedule.SelectExpired(await ListAsync(bucket, folder, stopping), latest, longest))
         {
             var couldDelete = _mayDelete;

@@ -4,7 +4,7 @@ using PaxosStore.Formats.Age;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 
-namespace PaxosStore.Node.Lifecycle.Maintenance;
+namespace PaxosStore.Backups;
 
 /// <summary>A backup, the time at which its state was current, and the revision of that state.</summary>
 internal readonly record struct BackupFile(string Path, DateTimeOffset Time, long Revision);

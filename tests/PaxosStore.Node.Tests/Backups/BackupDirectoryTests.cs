@@ -1,10 +1,10 @@
 using System.Security.Cryptography;
+using PaxosStore.Backups;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Lifecycle.Maintenance;
 
-namespace PaxosStore.Node.Tests.Lifecycle.Maintenance;
+namespace PaxosStore.Node.Tests.Backups;
 
 public sealed class BackupDirectoryTests : IDisposable
 {

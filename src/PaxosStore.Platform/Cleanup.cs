@@ -1,7 +1,7 @@
-namespace PaxosStore.Node;
+namespace PaxosStore.Platform;
 
 /// <summary>Deletes files that are no longer needed.</summary>
-internal static class Cleanup
+public static class Cleanup
 {
     /// <summary>
     /// Runs a step on every file. The oldest file comes first in each round, so if the first error ended the round,

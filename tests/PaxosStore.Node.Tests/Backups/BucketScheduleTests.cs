@@ -1,13 +1,13 @@
+using PaxosStore.Backups;
 using PaxosStore.Formats.S3;
-using PaxosStore.Node.Lifecycle.Maintenance;
 
-namespace PaxosStore.Node.Tests.Lifecycle.Maintenance;
+namespace PaxosStore.Node.Tests.Backups;
 
 public sealed class BucketScheduleTests
 {
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
     private static readonly DateTimeOffset Start = new(2026, 1, 5, 0, 30, 0, TimeSpan.Zero);
-    private static readonly BackupSettings Settings = TestMember.Settings("backup-dir = b").Backups!;
+    private static readonly BackupSettings Settings = BackupSchedulerTests.Read("backup-dir = b")!;
 
     private readonly List<BucketBackup> _bucket = [];
 

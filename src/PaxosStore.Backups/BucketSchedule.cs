@@ -1,6 +1,6 @@
 using PaxosStore.Formats.S3;
 
-namespace PaxosStore.Node.Lifecycle.Maintenance;
+namespace PaxosStore.Backups;
 
 /// <summary>Decides when a member uploads a backup, and which backups leave the bucket.</summary>
 internal static class BucketSchedule

@@ -4,10 +4,9 @@ using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Replication.Facade;
-using PaxosStore.Node.Runtime;
+using PaxosStore.Node;
 
-namespace PaxosStore.Node.Lifecycle.Maintenance;
+namespace PaxosStore.Backups;
 
 /// <summary>A verified backup, the <see cref="ClusterMetadata.Incarnation"/> of its data, and its start.</summary>
 internal sealed record TakenBackup(BackupFile File, ulong Incarnation, TimeSpan StartedAt);
@@ -16,24 +15,28 @@ internal sealed record TakenBackup(BackupFile File, ulong Incarnation, TimeSpan 
 internal sealed partial class BackupScheduler
 {
     private readonly BackupSettings _settings;
-    private readonly MemberContext _context;
-    private readonly PaxosKvStore _store;
+    private readonly PaxosMember _member;
+    private readonly Published<BackupFacts> _facts;
     private readonly ILogger _log;
     private readonly Counter<long> _failures;
     private readonly Published<Progress> _progress;
 
-    public BackupScheduler(BackupSettings settings, MemberContext context, PaxosKvStore store, ILogger log)
+    public BackupScheduler(BackupSettings settings, PaxosMember member, Published<BackupFacts> facts, ILogger log)
     {
         _settings = settings;
-        _context = context;
-        _store = store;
+        _member = member;
+        _facts = facts;
         _log = log;
-        _progress = new Published<Progress>(new Progress(), TimeProvider.System);
-        _failures = context.Metrics.Counter("paxosstore_backup_failures_total", "Scheduled backups that failed.");
+        _progress = new Published<Progress>(new Progress());
+        _failures = member.Meter.CreateCounter<long>(
+            "paxosstore_backup_failures_total",
+            description: "Scheduled backups that failed."
+        );
+        _failures.Add(0);
     }
 
     private BackupDirectory Files =>
-        new(_settings.Directory, _context.Settings.Name, _context.Identity.DirectoryId, () =>
+        new(_settings.Directory, _member.Local.MemberName, _member.Local.DirectoryId, () =>
             new DriveInfo(_settings.Directory).AvailableFreeSpace
         )
         {
@@ -41,21 +44,20 @@ internal sealed partial class BackupScheduler
         };
 
     /// <summary>Runs the schedule, and the uploads if there is a bucket, until the member stops.</summary>
-    /// <param name="ready">Completes when the member serves requests.</param>
     /// <param name="stopping">Ends the task without an exception.</param>
-    public async Task RunAsync(Task ready, CancellationToken stopping)
+    public async Task RunAsync(CancellationToken stopping)
     {
         try
         {
             await OwnThread.RunAsync(() => Resume(stopping), stopping);
 
             // A normal start is no failure, but a member that never gets a quorum must report its missing backups.
-            await Task.WhenAny(ready, Task.Delay(_settings.RetryDelay, stopping));
+            await Task.WhenAny(_member.Ready, Task.Delay(_settings.RetryDelay, stopping));
             await Task.WhenAll(
                 FollowAuthenticationAsync(stopping),
                 ScheduleAsync(stopping),
                 _settings.Bucket is { } bucket
-                    ? new BackupUploader(_settings, this, _context, _log).RunAsync(bucket, stopping)
+                    ? new BackupUploader(_settings, this, _member, _facts, _log).RunAsync(bucket, stopping)
                     : Task.CompletedTask
             );
         }
@@ -81,19 +83,33 @@ internal sealed partial class BackupScheduler
     /// <summary>Waits until the data needs a backup at once, or until another wait ends.</summary>
     /// <param name="known">The incarnation of the data and the last request, as the caller has seen them.</param>
     /// <param name="other">The other wait.</param>
+    /// <param name="timeout">The longest wait.</param>
     /// <param name="stopping">Ends the wait with an exception.</param>
-    public async Task WaitAsync(
+    public Task WaitAsync(
         (ulong Incarnation, TimeSpan? RequestedAt) known,
         Func<CancellationToken, Task> other,
+        TimeSpan timeout,
+        CancellationToken stopping
+    ) =>
+        WaitForRequestAsync(
+            known.RequestedAt,
+            [other, end => _member.Local.WaitAsync(view => view.Cluster.Incarnation != known.Incarnation, end)],
+            timeout,
+            stopping
+        );
+
+    /// <summary>Waits for a new request, the end of any other wait, or the timeout.</summary>
+    private async Task WaitForRequestAsync(
+        TimeSpan? known,
+        Func<CancellationToken, Task>[] others,
+        TimeSpan timeout,
         CancellationToken stopping
     )
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stopping);
-        await Task.WhenAny(
-            _context.Applied.WaitAsync(applied => applied.View.Cluster.Incarnation != known.Incarnation, end.Token),
-            _context.Facts.WaitAsync(facts => facts.BackupRequestedAt != known.RequestedAt, end.Token),
-            other(end.Token)
-        );
+        end.CancelAfter(timeout);
+        var request = _facts.WaitAsync(facts => facts.BackupRequestedAt != known, end.Token);
+        await Task.WhenAny(others.Select(wait => wait(end.Token)).Append(request));
         await end.CancelAsync();
         stopping.ThrowIfCancellationRequested();
     }
@@ -103,9 +119,9 @@ internal sealed partial class BackupScheduler
     {
         while (true)
         {
-            await _context.Applied.WaitAsync(applied => !applied.View.Auth.Enabled, stopping);
-            await _context.Applied.WaitAsync(applied => applied.View.Auth.Enabled, stopping);
-            _context.Facts.Update(facts => facts.WithBackupRequest(_context.Elapsed));
+            await _member.Local.WaitAsync(view => !view.Auth.Enabled, stopping);
+            await _member.Local.WaitAsync(view => view.Auth.Enabled, stopping);
+            _facts.Update(facts => facts.WithBackupRequest());
         }
     }
 
@@ -115,18 +131,20 @@ internal sealed partial class BackupScheduler
         var first = 0UL;
         while (true)
         {
-            var (facts, incarnation) = (_context.Facts.Value, _context.View.Cluster.Incarnation);
-            first = first == 0 && facts.HasCaughtUp ? incarnation : first;
+            var hasCaughtUp = _member.Store.HasState;
+            var (facts, incarnation) = (_facts.Value, _member.Local.View.Cluster.Incarnation);
+            first = first == 0 && hasCaughtUp ? incarnation : first;
             var covered = _progress.Value.Latest is { Incarnation: not 0 } latest ? latest.Incarnation : first;
             var isUrgent =
                 _progress.Value.IsRequested
                 || facts.BackupRequestedAt > facts.LastBackupAt
                 || (covered != 0 && covered != incarnation);
-            if (!isUrgent && facts.LastBackupAt + _settings.Interval - _context.Elapsed is { Ticks: > 0 } remaining)
+            if (!isUrgent && facts.LastBackupAt + _settings.Interval - BackupFacts.Now is { Ticks: > 0 } remaining)
             {
                 await WaitAsync(
                     (incarnation, facts.BackupRequestedAt),
-                    end => _progress.WaitAsync(progress => progress.IsRequested, remaining, end),
+                    end => _progress.WaitAsync(progress => progress.IsRequested, end),
+                    remaining,
                     stopping
                 );
             }
@@ -134,8 +152,9 @@ internal sealed partial class BackupScheduler
             {
                 // Retry early once the member has caught up, or on a new request. A new cluster whose members had to
                 // wait for each other would otherwise have no backup until RetryDelay ends.
-                await _context.Facts.WaitAsync(
-                    now => now.HasCaughtUp != facts.HasCaughtUp || now.BackupRequestedAt != facts.BackupRequestedAt,
+                await WaitForRequestAsync(
+                    facts.BackupRequestedAt,
+                    hasCaughtUp ? [] : [_member.Local.WaitUntilCaughtUpAsync],
                     _settings.RetryDelay,
                     stopping
                 );
@@ -153,7 +172,7 @@ internal sealed partial class BackupScheduler
             var files = Files.List().FindAll(file => BackupDirectory.IsEncrypted(file.Path) == isEncrypted);
             if (files.Find(file => file.Time <= now) is { Path: not null } newest)
             {
-                RecordBackup(_context.Elapsed - (now - newest.Time), newest.Revision);
+                RecordBackup(BackupFacts.Now - (now - newest.Time), newest.Revision);
                 BackupDirectory.Verify(newest.Path, stopping);
             }
         }
@@ -170,11 +189,11 @@ internal sealed partial class BackupScheduler
         var isConfirmed = false;
         try
         {
-            var startedAt = _context.Elapsed;
+            var startedAt = BackupFacts.Now;
             var time = DateTimeOffset.UtcNow;
 
             // Without this read, a member that is cut off would save its stale state as a fresh backup.
-            var view = await _store.ReadAsync(ReadConsistency.Linearizable, stopping);
+            var view = await _member.Store.ReadAsync(ReadConsistency.Linearizable, stopping);
             isConfirmed = true;
             if (view.HasAlarm(AlarmKind.Corrupt))
             {
@@ -201,9 +220,9 @@ internal sealed partial class BackupScheduler
 
     private void BackUp(TimeSpan startedAt, DateTimeOffset time, CancellationToken stopping)
     {
-        using var pin = _store.Pin();
+        using var pin = _member.Local.Pin();
         var (revision, incarnation) = (pin.View.Revision, pin.View.Cluster.Incarnation);
-        var backup = new KvBackup(pin, _context.GetOrigin(pin.View));
+        var backup = new KvBackup(pin, _member.Local.GetOrigin(pin.View));
         var file = Files.Write(backup, revision, time, stopping);
         RecordBackup(startedAt, revision);
         LogWritten(_log, file.Path, revision, backup.Length);
@@ -212,12 +231,12 @@ internal sealed partial class BackupScheduler
     }
 
     private void RecordBackup(TimeSpan? at, long revision) =>
-        _context.Facts.Update(facts => facts with { LastBackupAt = at, BackupRevision = revision, BackupError = null });
+        _facts.Update(facts => facts with { LastBackupAt = at, BackupRevision = revision, BackupError = null });
 
     private void CountFailure(string reason)
     {
         _failures.Add(1);
-        _context.Facts.Update(facts => facts with { BackupError = reason });
+        _facts.Update(facts => facts with { BackupError = reason });
     }
 
     private void RecordFailure(string reason)

@@ -2,7 +2,7 @@ using PaxosStore.Formats.Age;
 using PaxosStore.Formats.S3;
 using PaxosStore.Platform.Options;
 
-namespace PaxosStore.Node;
+namespace PaxosStore.Backups;
 
 /// <summary>The schedule of a member's backups.</summary>
 /// <param name="Directory">The full path of the directory that receives the backups.</param>
@@ -16,16 +16,21 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
     public IReadOnlyList<AgeRecipient> Recipients { get; init; } = [];
 
     /// <summary>Gets the folder to which backups are uploaded, or null. It needs <see cref="Recipients"/>.</summary>
-    public BucketAddress? Bucket { get; init; }
+    public BucketAddress? Bucket { get; private init; }
 
     /// <summary>Gets which older backups stay in the bucket.</summary>
     public BackupRetention Retention { get; init; }
 
+    /// <summary>Gets the source of clients for <see cref="Bucket"/>. It is set whenever the bucket is.</summary>
+    internal BackupBucketFactory? Buckets { get; private init; }
+
     internal TimeSpan RetryDelay => Interval < MaxRetryDelay ? Interval : MaxRetryDelay;
 
     /// <summary>Returns the schedule, or null if the options have none.</summary>
+    /// <param name="values">The options.</param>
+    /// <param name="buckets">Null if the program has no client for S3.</param>
     /// <exception cref="MemberStartupException">The options are invalid.</exception>
-    internal static BackupSettings? Read(OptionValues values)
+    public static BackupSettings? Read(OptionValues values, BackupBucketFactory? buckets)
     {
         if (values.Get<string>("backup-dir") is not { Length: > 0 } directory)
         {
@@ -43,18 +48,25 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
         {
             Recipients = [.. (values.Get<string[]>("backup-recipients") ?? []).Select(ParseRecipient)],
             Bucket = values.Get<string>("backup-bucket") is { Length: > 0 } bucket ? ParseBucket(bucket) : null,
+            Buckets = buckets,
             Retention = new BackupRetention(
                 values.Get<int>("backup-keep-hourly"),
                 values.Get<int>("backup-keep-daily"),
                 values.Get<int>("backup-keep-weekly")
             ),
         };
-        return settings is { Bucket: not null, Recipients: [] }
-            ? throw new MemberStartupException(
+        return settings switch
+        {
+            { Bucket: not null, Recipients: [] } => throw new MemberStartupException(
                 "backup-bucket needs a key, because a backup holds all secrets: create one with 'paxosctl snapshot "
                     + "keygen backup.key', and set --backup-recipients"
-            )
-            : settings;
+            ),
+            { Bucket: not null, Buckets: null } => throw new MemberStartupException(
+                "backup-bucket needs a client for S3: add the package PaxosStore.S3, and call "
+                    + "services.AddPaxosStoreS3()"
+            ),
+            _ => settings,
+        };
     }
 
     // The error messages omit the invalid text, because an operator may have pasted a private key by mistake.

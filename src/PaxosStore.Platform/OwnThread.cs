@@ -1,11 +1,13 @@
-namespace PaxosStore.Node;
+namespace PaxosStore.Platform;
 
 /// <summary>Keeps long or blocking work off the thread pool, which serves requests and applies the log.</summary>
-internal static class OwnThread
+public static class OwnThread
 {
+    /// <summary>Runs work on a new thread.</summary>
     public static Task RunAsync(Action work, CancellationToken cancellation) =>
         Task.Factory.StartNew(work, cancellation, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
+    /// <summary>Runs work on a new thread, and returns its result.</summary>
     public static Task<T> RunAsync<T>(Func<T> work, CancellationToken cancellation) =>
         Task.Factory.StartNew(work, cancellation, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 }

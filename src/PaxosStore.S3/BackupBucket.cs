@@ -5,31 +5,13 @@ using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
 using Amazon.SecurityToken;
+using PaxosStore.Formats.S3;
 
-namespace PaxosStore.Formats.S3;
+namespace PaxosStore.S3;
 
-/// <summary>An object whose name claims that it is a backup.</summary>
-/// <param name="Address">The object.</param>
-/// <param name="Time">When its state was current.</param>
-/// <param name="Bytes">Its size.</param>
-public readonly record struct BucketBackup(BucketAddress Address, DateTimeOffset Time, long Bytes)
+/// <summary>A bucket behind the AWS SDK. Credentials come by AWS's default chain.</summary>
+public sealed class BackupBucket(BucketAddress server) : IBackupBucket
 {
-    /// <summary>Gets when the bucket received it, by the bucket's clock.</summary>
-    public DateTimeOffset Stored { get; init; } = Time;
-
-    /// <summary>Gets its name, which the caller must verify.</summary>
-    public BackupName Name { get; init; }
-}
-
-/// <summary>
-/// Lists and transfers backups, which are objects with a <see cref="BackupName"/>. Credentials come by AWS's default
-/// chain. Every failure is an <see cref="IOException"/> whose message has the next step, and no credentials.
-/// </summary>
-public sealed class BackupBucket(BucketAddress server) : IDisposable
-{
-    /// <summary>The end of the name of an encrypted backup.</summary>
-    public const string Extension = ".snapshot.age";
-
     private const int MinPartBytes = 5 << 20;
     private const int MaxParts = 10_000;
 
@@ -38,7 +20,7 @@ public sealed class BackupBucket(BucketAddress server) : IDisposable
 
     private AmazonS3Client? _client;
 
-    /// <summary>Lists the backups in a folder and below it, newest first.</summary>
+    /// <inheritdoc/>
     public async Task<List<BucketBackup>> ListAsync(BucketAddress folder, CancellationToken cancellation)
     {
         var found = new List<BucketBackup>();
@@ -60,7 +42,7 @@ public sealed class BackupBucket(BucketAddress server) : IDisposable
         return [.. found.OrderByDescending(backup => (backup.Time, backup.Name.Time))];
     }
 
-    /// <summary>Uploads a file in parts. The object exists only after the server has all of them.</summary>
+    /// <inheritdoc/>
     public async Task UploadAsync(BucketAddress target, Stream file, CancellationToken cancellation)
     {
         var upload = await WriteAsync((s3, limit) => s3.InitiateMultipartUploadAsync(target.Bucket, target.Path, limit))
@@ -132,7 +114,7 @@ public sealed class BackupBucket(BucketAddress server) : IDisposable
             CallAsync("read", source, call, RequestTimeout, cancellation);
     }
 
-    /// <summary>Deletes an object. Returns false if the credentials may not.</summary>
+    /// <inheritdoc/>
     public async Task<bool> TryDeleteAsync(BucketAddress target, CancellationToken cancellation)
     {
         try

@@ -1,6 +1,8 @@
+using PaxosStore.Backups;
 using PaxosStore.Node.Tests.MultiNode;
+using PaxosStore.Platform.Options;
 
-namespace PaxosStore.Node.Tests.Lifecycle.Maintenance;
+namespace PaxosStore.Node.Tests.Backups;
 
 public sealed class BackupSchedulerTests
 {
@@ -63,21 +65,32 @@ public sealed class BackupSchedulerTests
 
     [Theory]
     [InlineData("backup-keep = 3", "set --backup-dir")]
-    [InlineData("backup-dir = b, backup-bucket = \"s3://b\"", "backup-bucket needs a key")]
-    [InlineData("backup-dir = b, backup-bucket = \"s3://user:secret@b\"", "expected s3://BUCKET/FOLDER")]
+    [InlineData("backup-dir = b, backup-bucket = s3://b", "backup-bucket needs a key")]
+    [InlineData("backup-dir = b, backup-bucket = s3://user:secret@b", "expected s3://BUCKET/FOLDER")]
     [InlineData("backup-dir = b, backup-recipients = age1typo", "expected public keys")]
     [InlineData("backup-dir = b, backup-keep = 0", "at least 1")]
     [InlineData("backup-dir = b, backup-interval = 3600", "with its unit")]
     [InlineData("backup-dir = b, backup-interval = 9999h", "from 1s to 720h")]
     public void Invalid_schedules_are_refused(string options, string expected)
     {
-        var error = Assert.Throws<MemberStartupException>(() => TestMember.Settings(options));
+        var error = Assert.Throws<MemberStartupException>(() => Read(options));
 
         Assert.Contains(expected, error.Message, StringComparison.Ordinal);
     }
 
+    internal static BackupSettings? Read(string options)
+    {
+        var values = new OptionValues();
+        foreach (var parts in options.Split(", ").Select(option => option.Split(" = ")))
+        {
+            values.Read(OptionFile.Reference[parts[0]], parts[1], parts[0]);
+        }
+
+        return BackupSettings.Read(values, buckets: null);
+    }
+
     private static void Start(InProcessCluster cluster, string name, string[] members, BackupSettings schedule) =>
-        cluster.Start(name, members, adjust: settings => settings with { Backups = schedule });
+        cluster.Start(name, members, schedule: schedule);
 
     private static MemberStatus? Member(InProcessCluster cluster, string observer, string name) =>
         cluster[observer]
