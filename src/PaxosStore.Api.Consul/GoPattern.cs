@@ -59,7 +59,7 @@ internal sealed class GoPattern : IDisposable
 
     public void Dispose()
     {
-        _account.Release(_chargedBytes);
+        _account.Memory.Release(_chargedBytes);
         _chargedBytes = 0;
     }
 
@@ -84,7 +84,7 @@ internal sealed class GoPattern : IDisposable
     {
         if (bytes > 0)
         {
-            _account.ChargeOrThrow(bytes);
+            _account.Memory.ChargeOrThrow(bytes);
             _chargedBytes += bytes;
         }
     }

@@ -44,7 +44,7 @@ internal sealed class Connection(
     private bool _isCurrent;
 
     private RequestFrames Frames =>
-        field ??= new RequestFrames(options.MaxRequestBytes, bytes => account.ChargeInput(_inputBytes += bytes));
+        field ??= new RequestFrames(options.MaxRequestBytes, bytes => account.Memory.ChargeInput(_inputBytes += bytes));
 
     /// <summary>Serves requests until the connection closes.</summary>
     /// <exception cref="KvException">A request failed in the store, or the session has expired or moved.</exception>
@@ -78,7 +78,7 @@ internal sealed class Connection(
         while (next < _calls.Count && !_isClosing)
         {
             var request = _calls[next].Request;
-            account.Subject = request.GetType();
+            account.Memory.Subject = request.GetType();
             account.Clock.Operation = request.GetType().Name;
             using var activity =
                 request is Request.Ping ? null : ApiDiagnostics.StartRequest("zookeeper", request.GetType().Name);
@@ -119,7 +119,7 @@ internal sealed class Connection(
         memory.OnReaderIdle();
         _calls.Clear();
         _inputBytes = 0;
-        account.EndInput();
+        account.Memory.EndInput();
     }
 
     /// <summary>
@@ -148,7 +148,7 @@ internal sealed class Connection(
         {
             if (Frames.Take(ref bytes) is not { } call)
             {
-                account.ChargeInput(_inputBytes + bytes.Length);
+                account.Memory.ChargeInput(_inputBytes + bytes.Length);
                 transport.Input.AdvanceTo(bytes.Start, bytes.End);
                 return read.IsCompleted || Frames.IsMalformed;
             }
@@ -234,24 +234,18 @@ internal sealed class Connection(
     /// <summary>Answers a request from the latest tree, or from an earlier revision.</summary>
     private async ValueTask ReadAsync(int xid, Request request, long? revision)
     {
-        await account.ReadAsync(
-            (responder, xid, request, revision),
-            static (read, budget) =>
-            {
-                read.responder.Answer(read.xid, read.request, read.revision, budget);
-                return true;
-            },
-            cancellation
-        );
-        account.EndRead();
+        using var read = await account.AdmitReadAsync(cancellation);
+        responder.Answer(xid, request, revision, account);
+        account.Memory.EndRead();
     }
 
     private async ValueTask CatchUpAsync()
     {
         if (responder.Watcher is not null)
         {
-            await account.ReadAsync(responder, static (responder, budget) => responder.CatchUp(budget), cancellation);
-            account.EndRead();
+            using var read = await account.AdmitReadAsync(cancellation);
+            responder.CatchUp(account);
+            account.Memory.EndRead();
         }
     }
 
@@ -398,12 +392,13 @@ internal sealed class Connection(
         while (true)
         {
             var caller = (await store.ReadAsync(ReadConsistency.Serializable, cancellation)).Caller;
-            var result = await account.ReadAsync(
-                (store, command: command with { Caller = caller }),
-                static (write, budget) => write.command.TryEvaluate(write.store.View.WithBudget(budget)),
-                cancellation
-            );
-            account.EndRead();
+            ZnodeWriteResult? result;
+            using (await account.AdmitReadAsync(cancellation))
+            {
+                result = (command with { Caller = caller }).TryEvaluate(account.Meter(store.View));
+            }
+
+            account.Memory.EndRead();
             if (result is null || _isCurrent)
             {
                 return result;
@@ -464,7 +459,7 @@ internal sealed class Connection(
     private async ValueTask SendAsync()
     {
         client.Traffic.RecordSent(output.Frames);
-        account.BeginSending();
+        account.Memory.BeginSending();
         var rest = output.Written;
         while (!rest.IsEmpty)
         {
@@ -481,6 +476,6 @@ internal sealed class Connection(
 
         _recorder.OnSent();
         output.Clear();
-        account.EndReply();
+        account.Memory.EndReply();
     }
 }

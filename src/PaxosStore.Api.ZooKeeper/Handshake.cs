@@ -145,7 +145,7 @@ internal sealed class Handshake(
         await using var _ = outage.Token.Register(cancellation.Cancel);
 
         var lease = new SessionLease(store, options, time, GetAddress(connection).Address, cancellation);
-        var output = new JuteWriter(account.ChargeReply);
+        var output = new JuteWriter(bytes => account.Memory.ChargeReply(bytes));
         var password = request.SessionId == 0 ? RandomNumberGenerator.GetBytes(PasswordBytes) : request.Password;
         if (
             !await HasReachedAsync(request.LastZxid, connection, cancellation.Token)

@@ -160,7 +160,7 @@ internal sealed class Watcher(
         while (_events.TryPeek(out var next) && next.Revision <= through)
         {
             output.Event(next.Change, next.Path, next.Revision);
-            account.Release(GetSize(EventBytes, _events.Dequeue().Path));
+            account.Memory.Release(GetSize(EventBytes, _events.Dequeue().Path));
         }
 
         if (IsOversized(_events.Count, _events.Capacity))
@@ -175,7 +175,7 @@ internal sealed class Watcher(
 
     private void Charge(int overhead, string path)
     {
-        if (!account.TryCharge(GetSize(overhead, path)))
+        if (!account.Memory.TryCharge(GetSize(overhead, path)))
         {
             throw new KvException(KvErrorCode.Overloaded);
         }
@@ -184,7 +184,7 @@ internal sealed class Watcher(
     private void Remove(string path)
     {
         _watches.Remove(path);
-        account.Release(GetSize(PathBytes, path));
+        account.Memory.Release(GetSize(PathBytes, path));
         if (IsOversized(_watches.Count, _watches.Capacity))
         {
             _watches.TrimExcess();

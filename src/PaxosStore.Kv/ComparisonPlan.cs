@@ -91,22 +91,23 @@ public sealed class ComparisonPlan
         return parts.Count == 0 ? null : new ComparisonPlan(view, parts);
     }
 
-    /// <summary>Loads the next values, until they have <paramref name="maxBytes"/>. It changes nothing.</summary>
-    public List<ReadOnlyMemory<byte>> LoadNext(int maxBytes, IReadBudget budget)
+    /// <summary>Selects the next values, until they have <paramref name="maxBytes"/>. It changes nothing.</summary>
+    public List<ILoadable<ReadOnlyMemory<byte>>> SelectNext(int maxBytes, IReadBudget budget)
     {
-        var values = new List<ReadOnlyMemory<byte>>();
+        var values = new List<ILoadable<ReadOnlyMemory<byte>>>();
         for (var (next, bytes) = (_done, 0L); next < _steps.Length && bytes < maxBytes; next++)
         {
             budget.Charge(IReadBudget.RecordBytes, 0);
-            values.Add(GetValue(_steps[next]).Read(budget));
-            bytes += IReadBudget.RecordBytes + values[^1].Length;
+            var value = GetValue(_steps[next]);
+            values.Add(value);
+            bytes += IReadBudget.RecordBytes + value.Length;
         }
 
         return values;
     }
 
-    /// <summary>Compares the values that <see cref="LoadNext"/> has returned, once they are complete.</summary>
-    public void Compare(List<ReadOnlyMemory<byte>> values)
+    /// <summary>Compares the bytes of the values that <see cref="SelectNext"/> has returned.</summary>
+    public void Compare(IEnumerable<ReadOnlyMemory<byte>> values)
     {
         foreach (var value in values)
         {

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv;
@@ -73,10 +72,10 @@ public sealed record SequenceResult(ImmutableArray<KvResult> Results) : KvResult
     public override int RecordCount => Results.Sum(result => result.RecordCount);
 
     /// <inheritdoc/>
-    public override KvResult Load(IReadBudget budget) =>
+    public override KvResult Load(ILoadedValues values) =>
         this with
         {
-            Results = [.. Results.Select(result => result.Load(budget))],
+            Results = [.. Results.Select(result => result.Load(values))],
         };
 
     internal static SequenceResult Read(ref ByteReader reader)

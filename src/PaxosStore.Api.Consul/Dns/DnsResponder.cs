@@ -44,10 +44,10 @@ internal sealed class DnsResponder(
         using var timeout = new CancellationTokenSource(MaxHold + MaxLookupTime, time);
         using var sender = new ConnectionAccount(accounts, new IPEndPoint(client, 0), abort: static () => { });
         using var account = sender.OpenRequest();
-        account.Subject = "a DNS query";
+        account.Memory.Subject = "a DNS query";
         try
         {
-            account.ChargeInput(QueryBytes);
+            account.Memory.ChargeInput(QueryBytes);
             await gate.PassAsync(MaxHold, CancellationToken.None);
             await account.AdmitAsync("DNS", timeout.Token);
             return await AnswerAsync(query, protocol, client, account);

@@ -173,7 +173,7 @@ internal sealed partial class ConsulCall
         while ((read = await _http.Request.Body.ReadAsync(buffer.Memory, Aborted)) > 0)
         {
             CheckSize(body.Length + read);
-            Account.ChargeInput(3 * (body.Length + read));
+            Account.Memory.ChargeInput(3 * (body.Length + read));
             body.Write(buffer.Memory.Span[..read]);
         }
 

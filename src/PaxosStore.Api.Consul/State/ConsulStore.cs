@@ -153,7 +153,7 @@ internal sealed class ConsulStore(
         // compacted, and a watch could not start there.
         var result = Run(query, state, index);
         var lastSeen = (ulong)result.Index <= index ? state.View.Revision : (long)index;
-        call.Account.EndRead();
+        call.Account.Memory.EndRead();
         return (result.WiderTopic is { } wider ? [result.WatchedKeys, wider.Range] : [result.WatchedKeys], lastSeen);
     }
 

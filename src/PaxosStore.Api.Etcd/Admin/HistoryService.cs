@@ -5,7 +5,6 @@ using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 using Paxosstorepb;
@@ -55,13 +54,23 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
     {
         var filter = (request.Selection ?? throw EtcdErrors.EmptyKey).ToFilter();
         var (_, reader) = await ReadAsync(context, filter);
-        return await context
-            .Store()
-            .Account.FetchAsync(
-                reader,
-                (reader, _) => ReadVersions(reader, filter, request.Limit),
-                context.CancellationToken
-            );
+        var reply = new VersionsReply();
+        var selected = new List<StampedEvent>();
+        foreach (var version in reader.Versions(filter))
+        {
+            reply.More = selected.Count >= request.Limit;
+            if (reply.More)
+            {
+                break;
+            }
+
+            selected.Add(version);
+        }
+
+        reply.Reach = reply.More ? null : ToWire(reader.Reach);
+        var versions = await context.Store().Account.LoadAsync(selected, context.CancellationToken);
+        reply.Versions.Add(versions.Select(ToWire));
+        return reply;
     }
 
     /// <inheritdoc/>
@@ -79,13 +88,9 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
             _ => view.Revision,
         };
         var pageBytes = revision < view.CompactRevision ? PastPageBytes : PageBytes;
-        return await context.Store().Account.FetchAsync(reader, ReadPage, context.CancellationToken);
-
-        ListReply ReadPage(ChangeReader reader, IReadBudget _)
-        {
-            var entries = reader.List(filter, revision, request.After.Memory, pageBytes);
-            return new ListReply { Revision = revision, Entries = { entries.Select(entry => entry.ToWire()) } };
-        }
+        var selected = reader.SelectPage(filter, revision, request.After.Memory, pageBytes);
+        var entries = await context.Store().Account.LoadAsync(selected, context.CancellationToken);
+        return new ListReply { Revision = revision, Entries = { entries.Select(entry => entry.ToWire()) } };
     }
 
     /// <inheritdoc/>
@@ -124,24 +129,11 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, TimeProvi
         return new EraseReply { Revision = result.Revision };
     }
 
-    private static VersionsReply ReadVersions(ChangeReader reader, EntryFilter filter, long limit)
+    private static WireVersion ToWire(StampedEvent version)
     {
-        var reply = new VersionsReply();
-        foreach (var (change, stamp) in reader.Versions(filter))
-        {
-            reply.More = reply.Versions.Count >= limit;
-            if (reply.More)
-            {
-                break;
-            }
-
-            var type = change.IsDelete ? Mvccpb.Event.Types.EventType.Delete : Mvccpb.Event.Types.EventType.Put;
-            var wire = new Mvccpb.Event { Type = type, Kv = FromKv.ToWire(change.Kv) };
-            reply.Versions.Add(new WireVersion { Event = wire, Stamp = stamp.ToWire() });
-        }
-
-        reply.Reach = reply.More ? null : ToWire(reader.Reach);
-        return reply;
+        var type = version.Event.IsDelete ? Mvccpb.Event.Types.EventType.Delete : Mvccpb.Event.Types.EventType.Put;
+        var wire = new Mvccpb.Event { Type = type, Kv = FromKv.ToWire(version.Event.Kv) };
+        return new WireVersion { Event = wire, Stamp = version.Stamp.ToWire() };
     }
 
     private static WireReach ToWire(HistoryReach reach) =>

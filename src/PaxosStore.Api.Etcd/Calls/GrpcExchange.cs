@@ -86,7 +86,7 @@ internal sealed class GrpcExchange(string name, HttpContext http, GrpcMessages m
         var length = reply.Measure(Account);
         if (length > int.MaxValue)
         {
-            throw EtcdErrors.MessageTooLong(length, Account.HasWritten);
+            throw EtcdErrors.MessageTooLong(length, Account.Outcome.HasWritten);
         }
 
         var prefix = output.GetSpan(PrefixBytes + (int)Math.Min(length, ReplyStream.PieceBytes));
@@ -142,7 +142,7 @@ internal sealed class GrpcExchange(string name, HttpContext http, GrpcMessages m
                 }
 
                 // Charge three times the capacity: the next read may double the buffer, and both exist during the copy.
-                if (!Account.TryChargeInput(3L * plain.Capacity))
+                if (!Account.Memory.TryChargeInput(3L * plain.Capacity))
                 {
                     throw EtcdErrors.FromStore(KvErrorCode.Overloaded);
                 }

@@ -37,7 +37,7 @@ internal sealed class GrpcMessages(GrpcMetrics metrics, IOptions<EtcdApiOptions>
     internal IMessage Parse(in ReadOnlySequence<byte> bytes, IMessage request, RequestAccount account)
     {
         metrics.BytesReceived.Add(bytes.Length);
-        if (!account.TryChargeInput(ProtobufCost.Of(bytes, request)))
+        if (!account.Memory.TryChargeInput(ProtobufCost.Of(bytes, request)))
         {
             throw EtcdErrors.FromStore(KvErrorCode.Overloaded);
         }
@@ -72,7 +72,7 @@ internal sealed class GrpcMessages(GrpcMetrics metrics, IOptions<EtcdApiOptions>
         context.SetPayloadLength(size);
         message.WriteTo(context.GetBufferWriter());
         context.Complete();
-        Account.EndRead();
+        Account.Memory.EndRead();
     }
 
     /// <exception cref="RpcException">The member has no memory for the reply.</exception>
@@ -81,8 +81,8 @@ internal sealed class GrpcMessages(GrpcMetrics metrics, IOptions<EtcdApiOptions>
         try
         {
             var account = Account;
-            account.ChargeReply(bytes);
-            account.BeginSending();
+            account.Memory.ChargeReply(bytes);
+            account.Memory.BeginSending();
         }
         catch (KvException e)
         {
@@ -117,7 +117,7 @@ internal sealed class GrpcMessages(GrpcMetrics metrics, IOptions<EtcdApiOptions>
             // its flush.
             if (WriteOptions?.Flags.HasFlag(WriteFlags.BufferHint) != true)
             {
-                account.EndReply();
+                account.Memory.EndReply();
             }
         }
     }

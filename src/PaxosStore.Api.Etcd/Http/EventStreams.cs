@@ -31,7 +31,7 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
         try
         {
             var after = await FindStartAsync(call, end.Token);
-            if (!call.Account.TryCharge(WatchBytes + (3L * call.Keys.Start.Length)))
+            if (!call.Account.Memory.TryCharge(WatchBytes + (3L * call.Keys.Start.Length)))
             {
                 throw new KvException(KvErrorCode.Overloaded);
             }
@@ -122,12 +122,8 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
         CancellationToken cancellation
     )
     {
-        var batch = await call.Account.ReadAsync(
-            watcher,
-            static (cursor, budget) => cursor.TryRead(BatchBytes, budget),
-            cancellation,
-            ValueUse.PassesOn
-        );
+        using var read = await call.Account.AdmitReadAsync(cancellation);
+        var batch = await call.Account.LoadAsync(watcher.TryRead(BatchBytes, call.Account), cancellation);
         if (batch.Auth is { } auth)
         {
             Authenticator.ThrowIfError(await call.Store.CheckReadAsync(auth, call.Keys));
@@ -138,7 +134,7 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
             next = WriteRevision(output, batch.Events, next);
         }
 
-        call.Account.EndRead();
+        call.Account.Memory.EndRead();
         return (batch.CaughtUp, batch.IsProgressDue);
     }
 

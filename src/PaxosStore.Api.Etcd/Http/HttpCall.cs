@@ -156,7 +156,7 @@ internal sealed class HttpCall
                 try
                 {
                     // The web server holds the body once, and the command will hold it again.
-                    Account.ChargeInput(2 * buffer.Length);
+                    Account.Memory.ChargeInput(2 * buffer.Length);
                     return buffer.Length <= maxBytes ? buffer.ToArray() : null;
                 }
                 finally
@@ -177,7 +177,7 @@ internal sealed class HttpCall
     /// <summary>Sends a complete reply. The web server drops the body if the request is a HEAD.</summary>
     internal async Task SendAsync(string contentType, ReplyBuffer body)
     {
-        Account.EndRead();
+        Account.Memory.EndRead();
         Response.ContentType = contentType;
         Response.ContentLength = body.Length;
         await Response.StartAsync(Aborted);

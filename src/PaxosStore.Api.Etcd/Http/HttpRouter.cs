@@ -61,7 +61,7 @@ internal sealed class HttpRouter(
         catch (Exception e)
         {
             logger.HttpRequestFailed(e, call.OperationName);
-            problem = HttpProblem.Unexpected(call.Account.HasWritten);
+            problem = HttpProblem.Unexpected(call.Account.Outcome.HasWritten);
         }
 
         if (problem is not null)

@@ -41,8 +41,8 @@ internal static class KeyListing
         revision ??= view.Revision;
         call.SetRevision(revision.Value);
         var (count, nextFrom) = FindEndOfPage(view, read, limit);
-        var entries =
-            count > 0 ? (await call.Account.RangeAsync(view, read with { Limit = count }, call.Aborted)).Kvs : [];
+        var selected = count > 0 ? view.Range(read with { Limit = count }).Kvs : [];
+        var entries = await call.Account.LoadAsync<KeyValue>(selected, call.Aborted);
 
         var page = new ReplyBuffer(call.Account);
         using var json = EntryJson.CreateWriter(page);
@@ -73,7 +73,7 @@ internal static class KeyListing
     /// <summary>Returns the number of entries on the page and where the next one begins. It loads no value.</summary>
     private static (int Count, ReadOnlyMemory<byte>? NextFrom) FindEndOfPage(KvView view, RangeOp read, int limit)
     {
-        var entries = view.RangeWithoutLoading(read with { Limit = limit + 1 }).Kvs;
+        var entries = view.Range(read with { Limit = limit + 1 }).Kvs;
         var count = 0;
         for (var bytes = 0L; count < Math.Min(limit, entries.Length) && bytes < PageBytes; count++)
         {

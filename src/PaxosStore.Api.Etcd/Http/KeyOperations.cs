@@ -59,8 +59,10 @@ internal sealed class KeyOperations(int maxWriteBytes)
         var read = new RangeOp(call.Keys);
         var view = await call.Store.ReadKeysAsync(read, serializable: false, call.Aborted);
         call.SetRevision(view.Revision);
-        var result = await call.Account.RangeAsync(view, read, call.Aborted);
-        var entry = result.Kvs is [var found] ? found : throw HttpProblem.KeyNotFound(call.Keys.Start.Span);
+        var selected = view.Range(read).Kvs is [var found]
+            ? found
+            : throw HttpProblem.KeyNotFound(call.Keys.Start.Span);
+        var entry = await call.Account.LoadAsync(selected, call.Aborted);
         if (preconditions.IfMatch?.Matches(entry.ModRevision) == false)
         {
             throw HttpProblem.PreconditionFailed();

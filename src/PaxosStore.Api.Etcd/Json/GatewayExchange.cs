@@ -46,7 +46,7 @@ internal sealed class GatewayExchange(
             var found = await _values.ReadAsync(
                 json =>
                 {
-                    _account.ChargeInput(DecodingCost.OfJson(json));
+                    _account.Memory.ChargeInput(DecodingCost.OfJson(json));
                     message = create();
                     JsonReader.Read(json, (IMessage)message);
                 },
@@ -98,7 +98,7 @@ internal sealed class GatewayExchange(
     /// <summary>Sends an error response.</summary>
     internal Task RefuseAsync(Status status)
     {
-        _account.EndRead();
+        _account.Memory.EndRead();
         var body = new ReplyBuffer(account: null);
         GatewayErrors.WriteCall(body, status);
         return SendAsync(GatewayErrors.ToHttpCode(status.StatusCode), body);

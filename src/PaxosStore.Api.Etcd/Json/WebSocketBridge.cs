@@ -30,7 +30,7 @@ internal static class WebSocketBridge
         using var socket = await http.WebSockets.AcceptWebSocketAsync(protocol);
         using var disconnected = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         var input = new Pipe();
-        using var metered = RequestAccount.Of(http).Meter(input.Reader, http);
+        using var metered = new MeteredBody(input.Reader, http, RequestAccount.Of(http));
         var output = new Pipe();
         var receiving = ReceiveAsync(socket, input.Writer, disconnected);
         var sending = SendAsync(socket, output.Reader, disconnected.Token, http.RequestAborted);

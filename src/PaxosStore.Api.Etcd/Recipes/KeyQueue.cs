@@ -49,13 +49,11 @@ internal sealed class KeyQueue(CallerStore store)
     /// </summary>
     internal async ValueTask<KeyValue?> FindAsync(KvView view, RangeOp op, CancellationToken cancellation)
     {
-        var result = await store.Account.ReadAsync(
-            view,
-            (view, budget) => view.WithBudget(budget).Range(op),
-            cancellation,
-            ValueUse.PassesOn
-        );
-        return result.Kvs.FirstOrDefault();
+        var account = store.Account;
+        using var read = await account.AdmitReadAsync(cancellation);
+        return account.Meter(view).Range(op).Kvs is [var first, ..]
+            ? await account.LoadAsync(first, cancellation)
+            : null;
     }
 
     /// <summary>

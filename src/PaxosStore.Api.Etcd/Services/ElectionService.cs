@@ -73,8 +73,8 @@ internal sealed class ElectionService(
         var caller = context.Store();
         var oldest = KeyQueue.Oldest(request.Name.Memory);
         var view = await caller.ReadAsync(oldest, context.CancellationToken);
-        var result = await caller.Account.RangeAsync(view, oldest, context.CancellationToken);
-        return result.Kvs is [var leader] ? CreateReply(leader, view.Revision) : throw EtcdErrors.ElectionNoLeader;
+        var leader = view.Range(oldest).Kvs is [var first] ? first : throw EtcdErrors.ElectionNoLeader;
+        return CreateReply(await caller.Account.LoadAsync(leader, context.CancellationToken), view.Revision);
     }
 
     /// <inheritdoc/>
@@ -171,15 +171,13 @@ internal sealed class ElectionService(
 
         async Task SendAsync(KeyValue leader, long at)
         {
-            var loaded = leader.Stored.Large is null
-                ? leader
-                : await caller.Account.ReadAsync(
-                    leader,
-                    static (kv, budget) => kv.Load(budget),
-                    cancellation,
-                    ValueUse.PassesOn
-                );
-            await writer.WriteAsync(CreateReply(loaded, at), cancellation);
+            if (leader.Stored.Large is not null)
+            {
+                using var read = await caller.Account.AdmitReadAsync(cancellation);
+                leader = await caller.Account.LoadAsync(leader, cancellation);
+            }
+
+            await writer.WriteAsync(CreateReply(leader, at), cancellation);
         }
     }
 

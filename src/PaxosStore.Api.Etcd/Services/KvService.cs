@@ -39,7 +39,8 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         RequestChecks.Check(request);
         var op = ToKv.ConvertOp(request);
         var view = await ReadAsync(op, request.Serializable, context);
-        return FromKv.ToReply(await SelectAsync(view, op, context), headers.At(view));
+        var selection = await context.Store().Account.SelectAsync(view, op, context.CancellationToken);
+        return FromKv.ToReply(selection, headers.At(view));
     }
 
     /// <summary>
@@ -59,19 +60,14 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         var op = ToKv.ConvertOp(request);
         var view = await ReadAsync(op, request.Serializable, context);
         var header = headers.At(view);
-        var (kvs, more, count) = await SelectAsync(view, op, context);
+        var (kvs, more, count) = await account.SelectAsync(view, op, context.CancellationToken);
 
-        account.KeepRead();
+        account.Memory.KeepRead();
         using var pin = new ReplyPin(account.Connection, kvs.Select(kv => kv.Stored.Large).OfType<LargeValue>());
         var next = 0;
         do
         {
-            var chunk = await account.ReadAsync(
-                next,
-                (first, budget) => ReadChunk(kvs, first, budget),
-                context.CancellationToken,
-                ValueUse.PassesOn
-            );
+            var chunk = await ReadChunkAsync(kvs, next, account, context.CancellationToken);
             next += chunk.Kvs.Count;
             if (next == kvs.Count)
             {
@@ -85,19 +81,26 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         } while (next < kvs.Count);
     }
 
-    private RangeResponse ReadChunk(IReadOnlyList<KeyValue> kvs, int first, IReadBudget budget)
+    private async ValueTask<RangeResponse> ReadChunkAsync(
+        IReadOnlyList<KeyValue> kvs,
+        int first,
+        RequestAccount account,
+        CancellationToken cancellation
+    )
     {
-        var chunk = new RangeResponse();
+        using var read = await account.AdmitReadAsync(cancellation);
+        var selected = new List<KeyValue>();
         var bytesLeft = Math.Min(_limits.MaxRequestBytes, ReplyStream.PieceBytes);
         for (var i = first; i < kvs.Count && bytesLeft > 0; i++)
         {
             var kv = kvs[i];
             bytesLeft -= RecordWire.GetSize(kv);
-            budget.Charge(IReadBudget.RecordBytes, 0);
-            chunk.Kvs.Add(FromKv.ToWire(kv.Load(budget)));
+            account.Charge(IReadBudget.RecordBytes, 0);
+            selected.Add(kv);
         }
 
-        return chunk;
+        var loaded = await account.LoadAsync(selected, cancellation);
+        return new RangeResponse { Kvs = { loaded.Select(FromKv.ToWire) } };
     }
 
     private ValueTask<EtcdReply> PutAsync(PutRequest request, ServerCallContext context)
@@ -156,12 +159,6 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         var fits = (op, outcome) is (PutOp, PutResult) or (DeleteRangeOp, DeleteRangeResult) or (TxnOp, TxnResult);
         return fits ? FromKv.ToReply(outcome, headers.At(result)) : throw EtcdErrors.BadRequestNumber;
     }
-
-    /// <summary>Only a sort by value loads values here.</summary>
-    private static ValueTask<KeySelection> SelectAsync(KvView view, RangeOp op, ServerCallContext context) =>
-        context
-            .Store()
-            .Account.FetchAsync((view, op), static (read, _) => read.view.Select(read.op), context.CancellationToken);
 
     private static ValueTask<KvView> ReadAsync(KvOp op, bool serializable, ServerCallContext context) =>
         context.Store().ReadKeysAsync(op, serializable, context.CancellationToken);

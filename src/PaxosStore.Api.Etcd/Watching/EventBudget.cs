@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Watching;
@@ -8,14 +9,11 @@ namespace PaxosStore.Api.Etcd.Watching;
 /// <param name="yields">
 /// Whether a large read fails in a nearly full member, instead of cancelling other clients.
 /// </param>
-internal sealed class EventBudget(RequestAccount account, FrameSink sink, bool yields) : IValueLoader
+internal sealed class EventBudget(RequestAccount account, FrameSink sink, bool yields) : IReadBudget
 {
     private const long SmallReadBytes = 256 << 10;
 
     private long _bytes;
-
-    /// <inheritdoc/>
-    public ReadOnlyMemory<byte> Load(LargeValue value) => account.Load(value);
 
     /// <inheritdoc/>
     public void Charge(long allocatedBytes, long scannedBytes)
@@ -31,6 +29,6 @@ internal sealed class EventBudget(RequestAccount account, FrameSink sink, bool y
         }
 
         account.Charge(allocatedBytes, scannedBytes);
-        account.ReserveReply(frameBytes);
+        account.Memory.ReserveReply(frameBytes);
     }
 }

@@ -47,6 +47,6 @@ internal sealed class FrameSink(
         CallRecorder.RecordEvents(caller, _bufferedBytes);
         _bufferedBytes = 0;
         await flush(cancellation);
-        caller.Account.EndReply();
+        caller.Account.Memory.EndReply();
     }
 }

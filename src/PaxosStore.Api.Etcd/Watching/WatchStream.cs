@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Security.Cryptography;
 using System.Threading.Channels;
 using Etcdserverpb;
 using Grpc.Core;
@@ -228,7 +229,7 @@ internal sealed class WatchStream(
     {
         var newSlots = _watchers.Count + _compactedIds.Count < _chargedSlots ? 0 : 1;
         var bytes = StreamWatcher.OverheadBytes + StreamWatcher.GetKeyBytes(GetRange(request)) + (newSlots * SlotBytes);
-        if (!caller.Account.TryCharge(bytes))
+        if (!caller.Account.Memory.TryCharge(bytes))
         {
             return EtcdErrors.WatchRefused(EtcdErrors.FromStore(KvErrorCode.Overloaded));
         }
@@ -243,7 +244,7 @@ internal sealed class WatchStream(
         _watchers.Remove(watcher.Id);
         watcherCount.Add(-1);
         watcher.Dispose();
-        caller.Account.Release(watcher.KeyBytes + (reservesId ? 0 : StreamWatcher.OverheadBytes));
+        caller.Account.Memory.Release(watcher.KeyBytes + (reservesId ? 0 : StreamWatcher.OverheadBytes));
         if (reservesId)
         {
             _compactedIds.Add(watcher.Id);
@@ -276,7 +277,7 @@ internal sealed class WatchStream(
         }
         else if (_compactedIds.Remove(id))
         {
-            caller.Account.Release(StreamWatcher.OverheadBytes);
+            caller.Account.Memory.Release(StreamWatcher.OverheadBytes);
         }
         else
         {
@@ -297,7 +298,7 @@ internal sealed class WatchStream(
         }
         catch (KvException e) when (e.Code is KvErrorCode.Compacted or KvErrorCode.ReplyTooLarge)
         {
-            caller.Account.EndRead();
+            caller.Account.Memory.EndRead();
             Close(watcher, reservesId: true);
 
             // As in etcd, the frame carries the compact revision but no header revision. A revision that is too large
@@ -320,12 +321,9 @@ internal sealed class WatchStream(
         {
             try
             {
-                return await account.ReadAsync(
-                    (watcher, account, sink, Yields: attempt < YieldingAttempts),
-                    static (read, _) => read.watcher.Read(new EventBudget(read.account, read.sink, read.Yields)),
-                    cancellation,
-                    ValueUse.PassesOn
-                );
+                using var read = await account.AdmitReadAsync(cancellation);
+                var batch = watcher.Read(new EventBudget(account, sink, yields: attempt < YieldingAttempts));
+                return await account.LoadAsync(batch, cancellation);
             }
             catch (KvException e) when (e.IsValueFreed)
             {
@@ -333,8 +331,10 @@ internal sealed class WatchStream(
             }
             catch (KvException e) when (e.Code == KvErrorCode.Overloaded)
             {
-                account.EndRead();
-                await RequestAccount.BackOffAsync(cancellation);
+                account.Memory.EndRead();
+
+                // Wait a random time, so that the streams that one write has woken do not retry together.
+                await Task.Delay(RandomNumberGenerator.GetInt32(50, 250), cancellation);
             }
         }
     }
@@ -351,7 +351,7 @@ internal sealed class WatchStream(
             var refusal = batch.Auth is { } auth ? await watcher.CheckAsync(auth, caller) : KvErrorCode.None;
             if (refusal != KvErrorCode.None)
             {
-                caller.Account.EndRead();
+                caller.Account.Memory.EndRead();
                 await RefuseAsync(watcher, refusal, cancellation);
                 return -1;
             }
@@ -361,7 +361,7 @@ internal sealed class WatchStream(
             await SendEventsAsync(watcher, batch, cancellation);
         }
 
-        caller.Account.EndRead();
+        caller.Account.Memory.EndRead();
         if (batch.IsProgressDue)
         {
             await sink.WriteAsync(CreateFrame(watcher.Id, batch.Revision), cancellation);

@@ -98,7 +98,8 @@ internal sealed class AdminCommands(IKvStore store, Reports reports, ZooKeeperOp
             return Run(command, account);
         }
 
-        return await account.ReadAsync(command, Run, cancellation);
+        using var read = await account.AdmitReadAsync(cancellation);
+        return Run(command, account);
     }
 
     private Report Run(Command command, IReadBudget budget)

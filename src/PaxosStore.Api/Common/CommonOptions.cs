@@ -66,7 +66,7 @@ internal static class CommonServices
         services.TryAddSingleton<ClientAccounts>();
         services.TryAddSingleton<RestoreMonitor>();
         services.AddHostedService(provider => provider.GetRequiredService<RestoreMonitor>());
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, ClientAccounts.RequestFilter>());
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, RequestFilter>());
 
         // Limit the bytes that a socket buffers before anybody reads them. The memory account assumes this limit for
         // each connection.

@@ -44,7 +44,7 @@ internal sealed class ReadableKeys(CallerView state)
     private RangeResult Read(RangeOp op)
     {
         state.Demand(op);
-        return state.View.RangeWithoutLoading(op);
+        return state.View.Range(op);
     }
 
     private IEnumerable<KeyRange> Split(KeyRange range) =>

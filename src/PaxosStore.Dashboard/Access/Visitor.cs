@@ -6,7 +6,6 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Access;
@@ -82,31 +81,23 @@ internal sealed class Visitor : ClaimsIdentity
     public async Task<CallerView> ReadAsync(ReadConsistency consistency = ReadConsistency.Serializable) =>
         await TryIdentifyAsync(consistency) ?? throw new KvException(KvErrorCode.AuthFailed);
 
-    /// <summary>Builds a model from a view. The visitor's connection is charged until the model is disposed.</summary>
+    /// <summary>
+    /// Builds a model from a view, and loads its large values if it is <see cref="ILoadable{T}"/>. The visitor's
+    /// connection is charged until the model is disposed.
+    /// </summary>
     /// <exception cref="KvException">The read fails, or the member has no memory for it.</exception>
-    public async Task<Charged<T>> LoadAsync<T>(CallerView state, Func<CallerView, T> load)
-    {
-        var account = Account.Connection.OpenRequest();
-        try
+    public Task<Charged<T>> LoadAsync<T>(CallerView state, Func<CallerView, T> select) =>
+        BuildAsync(state, async (metered, account) =>
         {
-            account.Subject = typeof(T);
-            account.Clock.Operation = typeof(T).Name;
-            var model = await account.ReadAsync(state, Read, _disconnected);
-            return new Charged<T>(model, account);
-        }
-        catch
-        {
-            account.Dispose();
-            throw;
-        }
+            var model = select(metered);
+            return model is ILoadable<T> selected ? await account.LoadAsync(selected, _disconnected) : model;
+        });
 
-        T Read(CallerView _, IReadBudget budget)
-        {
-            var model = load(state with { View = state.View.WithBudget(budget) });
-            budget.Charge((model as IRendered)?.RenderedBytes ?? 0, 0);
-            return model;
-        }
-    }
+    /// <summary>Like <see cref="LoadAsync"/>, for a model that exists only once its values are there.</summary>
+    public Task<Charged<T?>> ComputeAsync<T>(CallerView state, Func<CallerView, ILoadable<T>?> select) =>
+        BuildAsync<T?>(state, async (metered, account) =>
+            select(metered) is { } selected ? await account.LoadAsync(selected, _disconnected) : default
+        );
 
     /// <inheritdoc cref="CallerStore.ExecuteAsync"/>
     public async ValueTask<KvResult> ExecuteAsync(KvCommand command)
@@ -131,4 +122,23 @@ internal sealed class Visitor : ClaimsIdentity
 
     /// <inheritdoc cref="CallerStore.RecordRefusedSignIn"/>
     public void RecordRefusedSignIn(string? user) => _store.RecordRefusedSignIn(user);
+
+    private async Task<Charged<T>> BuildAsync<T>(CallerView state, Func<CallerView, RequestAccount, Task<T>> build)
+    {
+        var account = Account.Connection.OpenRequest();
+        try
+        {
+            account.Memory.Subject = typeof(T);
+            account.Clock.Operation = typeof(T).Name;
+            using var read = await account.AdmitReadAsync(_disconnected);
+            var model = await build(state with { View = account.Meter(state.View) }, account);
+            account.Charge((model as IRendered)?.RenderedBytes ?? 0, 0);
+            return new Charged<T>(model, account);
+        }
+        catch
+        {
+            account.Dispose();
+            throw;
+        }
+    }
 }

@@ -108,7 +108,7 @@ internal sealed class RequestHandler(
         }
 
         var caller = GetCaller(http, state);
-        if (!visitor.Account.TryCharge(CircuitLimit.CircuitBytes) || !circuits.TryAcquire(caller))
+        if (!visitor.Account.Memory.TryCharge(CircuitLimit.CircuitBytes) || !circuits.TryAcquire(caller))
         {
             await PlainText.WriteAsync(http, StatusCodes.Status503ServiceUnavailable, "Too many pages are open.");
             return;

@@ -100,7 +100,7 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
             from key in lease.Keys
             where QueueOf(key, lease.Id) is null && state.Check(KeyRange.SingleKey(key)) == KvErrorCode.None
             select new LeasedEntry(Etcd, Names.Show(key.Span), $"{lease.Id:x}", () =>
-                ToClaim(view.RangeWithoutLoading(new RangeOp(KeyRange.SingleKey(key))).Kvs[0], isHolder: true)
+                ToClaim(view.Range(new RangeOp(KeyRange.SingleKey(key))).Kvs[0], isHolder: true)
             );
         return new ApiLocks(queues.Select(ReadQueue), sessions) { Leased = leased };
 
@@ -115,7 +115,7 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
 
         LockRow ReadQueue(byte[] name)
         {
-            var queue = view.RangeWithoutLoading(KeyQueue.Oldest(name) with { Limit = MaxClaims });
+            var queue = view.Range(KeyQueue.Oldest(name) with { Limit = MaxClaims });
             var claims = queue.Kvs.Select((key, i) => ToClaim(key, isHolder: i == 0));
             return new LockRow(Etcd, Names.Show(name), [.. claims], (int)queue.Count);
         }

@@ -1,6 +1,7 @@
 using PaxosStore.Dashboard.Access;
 using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv.History;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Trees;
 
@@ -37,18 +38,16 @@ public sealed record TreeRow(
 }
 
 /// <summary>One version of an entry.</summary>
-/// <param name="Value">The value.</param>
+/// <param name="Stored">The value.</param>
 /// <param name="Number">The version number that the API reports.</param>
 /// <param name="Revision">The revision that wrote the version.</param>
 /// <param name="CreateRevision">The revision that created the entry.</param>
 /// <param name="Stamp">The time and the author of the write.</param>
-public sealed record EntryVersion(
-    ReadOnlyMemory<byte> Value,
-    long Number,
-    long Revision,
-    long CreateRevision,
-    Stamp Stamp
-);
+public sealed record EntryVersion(StoredValue Stored, long Number, long Revision, long CreateRevision, Stamp Stamp)
+{
+    /// <summary>Gets the bytes, once the <see cref="Selection"/> is loaded.</summary>
+    public ReadOnlyMemory<byte> Value => Stored.Read();
+}
 
 /// <summary>A key or a znode.</summary>
 /// <param name="Name">The full name.</param>
@@ -93,7 +92,7 @@ public readonly record struct Usage(ReadOnlyMemory<byte> Name, bool IsPrefix, lo
 public sealed record UsageReport(IReadOnlyList<Usage> Largest, Usage Total, bool IsPartial);
 
 /// <summary>The entry that a link refers to, or null if it does not exist.</summary>
-public sealed record Selection(Entry? Entry) : IRendered
+public sealed record Selection(Entry? Entry) : IRendered, ILoadable<Selection>
 {
     // A byte can become a coloured token or a line of a comparison. The views limit their number.
     private const long ElementBytes = 256;
@@ -103,9 +102,30 @@ public sealed record Selection(Entry? Entry) : IRendered
     private const long EditorBytesPerByte = 6;
 
     long IRendered.RenderedBytes =>
-        Entry?.Versions.Max(version => version.Value.Length) is { } length
+        Entry?.Versions.Max(version => version.Stored.Length) is { } length
             ? Math.Min(ElementBytes * length, MaxViewBytes) + (EditorBytesPerByte * length)
             : 0;
+
+    /// <inheritdoc/>
+    public void FindLargeValues(ref List<LargeValue>? found)
+    {
+        foreach (var version in Entry?.Versions ?? [])
+        {
+            version.Stored.FindLargeValues(ref found);
+        }
+    }
+
+    /// <inheritdoc/>
+    public Selection Load(ILoadedValues values)
+    {
+        if (Entry is null)
+        {
+            return this;
+        }
+
+        var versions = Entry.Versions.Select(version => version with { Stored = version.Stored.Load(values) });
+        return new Selection(Entry with { Versions = [.. versions] });
+    }
 }
 
 /// <summary>An edit is invalid. The message tells the visitor what to do.</summary>

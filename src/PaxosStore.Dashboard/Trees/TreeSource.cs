@@ -108,7 +108,7 @@ public abstract class TreeSource
     }
 
     private protected static EntryVersion ToVersion(KeyValue entry, Stamp stamp) =>
-        new(entry.Value, entry.Version, entry.ModRevision, entry.CreateRevision, stamp);
+        new(entry.Stored, entry.Version, entry.ModRevision, entry.CreateRevision, stamp);
 
     /// <summary>
     /// Returns an entry's values since its last creation, newest first, and the stamp of its deletion.

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Consul;
@@ -173,10 +172,10 @@ public sealed record CatalogTxnResult(ImmutableArray<TxnEntry> Entries, Immutabl
     public override int RecordCount => Entries.Length;
 
     /// <inheritdoc/>
-    public override KvResult Load(IReadBudget budget) =>
+    public override KvResult Load(ILoadedValues values) =>
         this with
         {
-            Entries = [.. Entries.Select(entry => entry is ConsulEntry key ? key.Load(budget) : entry)],
+            Entries = [.. Entries.Select(entry => entry is ConsulEntry key ? key.Load(values) : entry)],
         };
 
     internal static CatalogTxnResult Read(ref ByteReader reader) =>

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Consul;
@@ -55,10 +54,10 @@ public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, Immuta
     public override int RecordCount => Entries.Length;
 
     /// <inheritdoc/>
-    public override KvResult Load(IReadBudget budget) =>
+    public override KvResult Load(ILoadedValues values) =>
         this with
         {
-            Entries = [.. Entries.Select(entry => entry.Load(budget))],
+            Entries = [.. Entries.Select(entry => entry.Load(values))],
         };
 
     internal static ConsulTxnResult Read(ref ByteReader reader) =>
@@ -92,8 +91,8 @@ public sealed record ConsulEntry(
     public ReadOnlyMemory<byte>? Value => Stored?.Read();
 
     /// <inheritdoc cref="StoredValue.Load"/>
-    public ConsulEntry Load(IReadBudget budget) =>
-        Stored is { Large: not null } value ? this with { Stored = value.Load(budget) } : this;
+    public ConsulEntry Load(ILoadedValues values) =>
+        Stored is { Large: not null } value ? this with { Stored = value.Load(values) } : this;
 
     internal static ConsulEntry Read(ref ByteReader reader) =>
         new(

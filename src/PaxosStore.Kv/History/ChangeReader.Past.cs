@@ -194,7 +194,7 @@ public sealed partial class ChangeReader
     }
 
     /// <summary>Lists entries at a compacted revision. Each step rewinds as many of them as a page may hold.</summary>
-    private List<EntryState> ListPast(EntryFilter filter, long revision, byte[] next, long maxBytes)
+    private List<ILoadable<EntryState>> ListPast(EntryFilter filter, long revision, byte[] next, long maxBytes)
     {
         var ranges = EntryNames.RangesOf(filter);
         KeyRange[] counters = filter.Space == KeySpace.Znodes ? [EntryNames.CountersOf(filter)] : [];

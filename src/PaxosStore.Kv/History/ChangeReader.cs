@@ -147,17 +147,25 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         };
     }
 
-    /// <summary>Lists keys or znodes as they were at a revision.</summary>
-    /// <param name="filter">The entries.</param>
-    /// <param name="revision">The revision.</param>
-    /// <param name="after">The last name of the previous page, or nothing for the first page.</param>
-    /// <param name="maxBytes">The size after which the page ends.</param>
-    /// <returns>The page, which is empty after the last entry.</returns>
+    /// <summary>Like <see cref="SelectPage"/>, for a tool that may wait for the disk.</summary>
     public List<EntryState> List(
         EntryFilter filter,
         long revision,
         ReadOnlyMemory<byte> after = default,
         long maxBytes = long.MaxValue
+    ) => SelectPage(filter, revision, after, maxBytes).ConvertAll(entry => entry.Load(BlockingValues.Instance));
+
+    /// <summary>Selects keys or znodes as they were at a revision.</summary>
+    /// <param name="filter">The entries.</param>
+    /// <param name="revision">The revision.</param>
+    /// <param name="after">The last name of the previous page, or nothing for the first page.</param>
+    /// <param name="maxBytes">The size after which the page ends.</param>
+    /// <returns>The page, which is empty after the last entry.</returns>
+    public List<ILoadable<EntryState>> SelectPage(
+        EntryFilter filter,
+        long revision,
+        ReadOnlyMemory<byte> after,
+        long maxBytes
     )
     {
         RequireReadable(revision);
@@ -168,15 +176,15 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
     }
 
     /// <summary>Plans to put the selected entries that a revision changed back as they were before it.</summary>
-    public RevertPlan PlanUndo(EntryFilter filter, long revision)
+    public ILoadable<RevertPlan> PlanUndo(EntryFilter filter, long revision)
     {
         RequireReadable(revision - 1);
         var space = filter.Space!.Value;
         var (reader, names) =
             revision <= view.CompactRevision ? RewindChange(filter, revision) : (this, GetChanged(filter, revision));
         var then = revision - 1;
-        var before = new List<EntryState>();
-        var now = new List<EntryState>();
+        var before = new List<ILoadable<EntryState>>();
+        var now = new List<ILoadable<EntryState>>();
         foreach (var name in names)
         {
             // Skip the entry unless the caller may read both versions. An unreadable old version would look like a
@@ -189,7 +197,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         }
 
         view.Trim.ThrowIfTrimmed(Math.Max(then, view.CompactRevision));
-        return new RevertPlan(space, before, now);
+        return new SelectedUndo(space, before, now);
     }
 
     /// <summary>Returns the parts of ranges from a key on.</summary>
@@ -199,7 +207,13 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         where !isBegun || range.Contains(next)
         select isBegun ? range with { Start = next } : range;
 
-    private List<EntryState> ListPage(EntryFilter filter, long revision, byte[] next, byte[]? end, long maxBytes)
+    private List<ILoadable<EntryState>> ListPage(
+        EntryFilter filter,
+        long revision,
+        byte[] next,
+        byte[]? end,
+        long maxBytes
+    )
     {
         var page = new PageCollector(this, filter, revision, end, maxBytes);
         foreach (var range in From(EntryNames.RangesOf(filter), next))
@@ -259,7 +273,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
     private bool MayReadAt(KeySpace space, ReadOnlyMemory<byte> name, long revision) =>
         Find(space, name, revision) is not { } found || MayRead(found);
 
-    private EntryState[] FindState(EntryFilter filter, ReadOnlyMemory<byte> name, long revision) =>
+    private SelectedEntry[] FindState(EntryFilter filter, ReadOnlyMemory<byte> name, long revision) =>
         Find(filter.Space!.Value, name, revision) is { } found && ToState(found, filter, revision) is { } entry
             ? [entry]
             : [];
@@ -394,7 +408,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         var entry = znode is null
             ? new KeyValue(
                 name,
-                version.Value.Load(view.Reader.Budget),
+                version.Value,
                 version.CreateRevision,
                 version.ModRevision,
                 version.Version,
@@ -404,7 +418,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         return new StampedEvent(new KvEvent(version.IsTombstone, entry, null), StampOf(version));
     }
 
-    private EntryState? ToState(KeyVersion version, EntryFilter filter, long revision)
+    private SelectedEntry? ToState(KeyVersion version, EntryFilter filter, long revision)
     {
         view.Reader.ChargeVisits(1);
         if (Select(version, filter) is not { } name)
@@ -415,14 +429,12 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + name.Length, version.Value.Length);
         if (version.Space == KeySpace.User)
         {
-            var key = new EntryContent(version.Value.Read(view.Reader.Budget))
-            {
-                Flags = version.Attributes?.Flags ?? 0,
-            };
-            return new EntryState(name, version.ModRevision, key)
+            var key = new EntryContent(Value: null) { Flags = version.Attributes?.Flags ?? 0 };
+            var outline = new EntryState(name, version.ModRevision, key)
             {
                 IsTemporary = version.Lease != 0 || key.Flags == SemaphoreFlags,
             };
+            return new SelectedEntry(outline, version.Value);
         }
 
         var path = Encoding.UTF8.GetString(name.Span);
@@ -439,11 +451,12 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
             IsContainer = znode.IsContainer,
             NextSequence = znode.Children.Created,
         };
-        return new EntryState(name, version.ModRevision, content)
+        var state = new EntryState(name, version.ModRevision, content)
         {
             IsTemporary = znode.Owner != 0 || znode.TtlMs > 0,
             Children = znode.Children.Count,
         };
+        return new SelectedEntry(state, value: null);
     }
 
     private struct PageCollector(ChangeReader reader, EntryFilter filter, long revision, byte[]? end, long maxBytes)
@@ -451,7 +464,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
     {
         private long _bytes;
 
-        public List<EntryState> Entries { get; } = [];
+        public List<ILoadable<EntryState>> Entries { get; } = [];
 
         public bool Visit(KeyVersion version)
         {

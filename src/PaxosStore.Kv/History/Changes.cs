@@ -46,7 +46,14 @@ public readonly record struct Stamp(long UnixMs, Author? Author);
 /// <summary>One version of an entry.</summary>
 /// <param name="Event">The change. For a znode, the value is its data and the lease is its session.</param>
 /// <param name="Stamp">Its time and author.</param>
-public sealed record StampedEvent(KvEvent Event, Stamp Stamp);
+public sealed record StampedEvent(KvEvent Event, Stamp Stamp) : ILoadable<StampedEvent>
+{
+    /// <inheritdoc/>
+    public void FindLargeValues(ref List<LargeValue>? found) => Event.FindLargeValues(ref found);
+
+    /// <inheritdoc/>
+    public StampedEvent Load(ILoadedValues values) => this with { Event = Event.Load(values) };
+}
 
 /// <summary>The selected entries that one revision changed.</summary>
 /// <param name="Revision">The revision.</param>

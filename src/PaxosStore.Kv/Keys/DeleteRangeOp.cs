@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -46,10 +45,10 @@ public sealed record DeleteRangeResult(long Deleted, ImmutableArray<KeyValue> Pr
 {
     internal override int RecordCount => Previous.Length;
 
-    internal override KvOpResult Load(IReadBudget budget) =>
+    internal override KvOpResult Load(ILoadedValues values) =>
         this with
         {
-            Previous = [.. Previous.Select(kv => kv.Load(budget))],
+            Previous = [.. Previous.Select(kv => kv.Load(values))],
         };
 
     internal static DeleteRangeResult Read(ref ByteReader reader) => new(reader.Signed(), reader.List(KeyValue.Read));

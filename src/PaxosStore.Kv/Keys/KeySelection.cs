@@ -18,14 +18,13 @@ public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long C
     /// <summary>The memory for each key, in a list that may have doubled its capacity.</summary>
     public const int BytesPerKey = 16;
 
-    internal override KvOpResult Load(IReadBudget budget) => ToResult(budget, valueBudget: budget);
+    internal override KvOpResult Load(ILoadedValues values) => ToResult(budget: null).Load(values);
 
-    internal override void Write(ByteWriter writer) => ToResult(budget: null, valueBudget: null).Write(writer);
+    internal override void Write(ByteWriter writer) => ToResult(budget: null).Write(writer);
 
     /// <summary>Creates all records.</summary>
     /// <param name="budget">Pays for the records, or null.</param>
-    /// <param name="valueBudget">Loads the large values, or null to leave them in their files.</param>
-    internal RangeResult ToResult(IReadBudget? budget, IReadBudget? valueBudget)
+    internal RangeResult ToResult(IReadBudget? budget)
     {
         budget?.Charge((long)Kvs.Count * IReadBudget.RecordBytes, 0);
         var kvs = ImmutableArray.CreateBuilder<KeyValue>(Kvs.Count);
@@ -33,7 +32,7 @@ public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long C
         {
             var kv = Kvs[i];
             budget?.Charge(0, (long)kv.Key.Length + kv.Stored.Length);
-            kvs.Add(valueBudget is null ? kv : kv.Load(valueBudget));
+            kvs.Add(kv);
         }
 
         return new RangeResult(kvs.MoveToImmutable(), More, Count);
@@ -42,9 +41,11 @@ public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long C
     /// <summary>Shows the first versions of a list as records.</summary>
     internal sealed class Records(List<KeyVersion> versions, int count, bool keysOnly) : IReadOnlyList<KeyValue>
     {
+        public List<KeyVersion> Versions => versions;
+
         public int Count => count;
 
-        public KeyValue this[int index] => versions[index].ToKeyValue(budget: null, keysOnly);
+        public KeyValue this[int index] => versions[index].ToKeyValue(keysOnly);
 
         public IEnumerator<KeyValue> GetEnumerator() => Enumerable.Range(0, count).Select(i => this[i]).GetEnumerator();
 

@@ -1,5 +1,4 @@
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -42,7 +41,7 @@ public abstract record KvOpResult
     internal virtual int RecordCount => 0;
 
     /// <inheritdoc cref="KvResult.Load"/>
-    internal abstract KvOpResult Load(IReadBudget budget);
+    internal abstract KvOpResult Load(ILoadedValues values);
 
     /// <summary>Writes the operation's tag, then the fields.</summary>
     internal abstract void Write(ByteWriter writer);

@@ -7,18 +7,12 @@ namespace PaxosStore.Kv.Keys;
 /// <summary>Runs read-only operations on a view.</summary>
 public static class KvViewExtensions
 {
-    /// <summary>Reads keys.</summary>
+    /// <summary>Reads keys. The records only refer to large values; see <see cref="ILoadable{T}"/>.</summary>
     /// <exception cref="KvException">
     /// <see cref="KvErrorCode.Compacted"/> (possibly due to a concurrent compaction) or
     /// <see cref="KvErrorCode.FutureRevision"/>.
     /// </exception>
     public static RangeResult Range(this KvView view, RangeOp op) => view.Reader.Range(op);
-
-    /// <summary>
-    /// Like <see cref="Range"/>, but reads a large value only when it is used, and charges no memory for it.
-    /// </summary>
-    public static RangeResult RangeWithoutLoading(this KvView view, RangeOp op) =>
-        (view.Reader with { DefersValues = true }).Range(op);
 
     /// <summary>Like <see cref="Range"/>, for a reply that is streamed.</summary>
     public static KeySelection Select(this KvView view, RangeOp op) => view.Reader.Select(op);

@@ -1,5 +1,4 @@
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -114,7 +113,7 @@ public sealed record PutResult(KeyValue? Previous) : KvOpResult
 
     internal override int RecordCount => Previous is null ? 0 : 1;
 
-    internal override KvOpResult Load(IReadBudget budget) => new PutResult(Previous?.Load(budget));
+    internal override KvOpResult Load(ILoadedValues values) => new PutResult(Previous?.Load(values));
 
     internal static PutResult Read(ref ByteReader reader) => new(KeyValue.ReadOptional(ref reader));
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -125,7 +124,11 @@ public sealed record RangeResult(ImmutableArray<KeyValue> Kvs, bool More, long C
 {
     internal override int RecordCount => Kvs.Length;
 
-    internal override KvOpResult Load(IReadBudget budget) => this with { Kvs = [.. Kvs.Select(kv => kv.Load(budget))] };
+    internal override KvOpResult Load(ILoadedValues values) =>
+        this with
+        {
+            Kvs = [.. Kvs.Select(kv => kv.Load(values))],
+        };
 
     internal static RangeResult Read(ref ByteReader reader) =>
         new(reader.List(KeyValue.Read), reader.Flag(), reader.Signed());

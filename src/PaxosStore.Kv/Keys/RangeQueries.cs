@@ -8,8 +8,7 @@ namespace PaxosStore.Kv.Keys;
 internal static class RangeQueries
 {
     /// <exception cref="KvException">The revision is compacted or in the future.</exception>
-    public static RangeResult Range(this MvccReader reader, RangeOp op) =>
-        reader.Select(op).ToResult(reader.Budget, reader.ValueBudget);
+    public static RangeResult Range(this MvccReader reader, RangeOp op) => reader.Select(op).ToResult(reader.Budget);
 
     /// <inheritdoc cref="Range"/>
     public static KeySelection Select(this MvccReader reader, RangeOp op)
@@ -42,7 +41,7 @@ internal static class RangeQueries
             }
 
             reader.ChargeVisits(1);
-            return new KeySelection(op.CountOnly ? [] : [version.ToKeyValue(budget: null, op.KeysOnly)], false, 1);
+            return new KeySelection(op.CountOnly ? [] : [version.ToKeyValue(op.KeysOnly)], false, 1);
         }
 
         var count = KeyTree.Count(reader.Root, range, at, reader.Budget);
@@ -57,21 +56,42 @@ internal static class RangeQueries
         var collector = new Collector(op, count, unlimited: sorted);
         KeyTree.Walk(reader.Root, range, at, ref collector);
         var versions = collector.Versions;
-        if (sorted)
+        if (!sorted)
         {
-            reader.ChargeVisits(versions.Count * (long)int.Log2(versions.Count));
-
-            // With a limit, this selects the first keys without sorting the others. One more key shows that some
-            // remain.
-            var wanted = op.Limit is > 0 and < int.MaxValue ? (int)op.Limit + 1 : int.MaxValue;
-            var values =
-                op.Target == SortTarget.Value
-                    ? versions.ToDictionary(version => version, version => version.Value.Read(reader.Budget))
-                    : null;
-            var order = new VersionOrder(op.Target, op.Order == SortOrder.Descend, values);
-            versions = [.. versions.Order(order).Take(wanted)];
+            return Limit(versions, op, count);
         }
 
+        if (op.Target == SortTarget.Value && reader.Budget is not null)
+        {
+            throw new InvalidOperationException($"A request sorts by value through {nameof(ValueSorts)}.");
+        }
+
+        return reader.Sort(versions, op, count, BlockingValues.Instance);
+    }
+
+    /// <summary>Sorts the candidates of a range, and applies its limit.</summary>
+    public static KeySelection Sort(
+        this MvccReader reader,
+        List<KeyVersion> versions,
+        RangeOp op,
+        long count,
+        ILoadedValues loaded
+    )
+    {
+        reader.ChargeVisits(versions.Count * (long)int.Log2(versions.Count));
+
+        // With a limit, this selects the first keys without sorting the others. One more key shows that some remain.
+        var wanted = op.Limit is > 0 and < int.MaxValue ? (int)op.Limit + 1 : int.MaxValue;
+        var values =
+            op.Target == SortTarget.Value
+                ? versions.ToDictionary(version => version, version => version.Value.Load(loaded))
+                : null;
+        var order = new VersionOrder(op.Target, op.Order == SortOrder.Descend, values);
+        return Limit([.. versions.Order(order).Take(wanted)], op, count);
+    }
+
+    private static KeySelection Limit(List<KeyVersion> versions, RangeOp op, long count)
+    {
         var more = op.Limit > 0 && versions.Count > op.Limit;
         var taken = more ? (int)op.Limit : versions.Count;
         return new KeySelection(new KeySelection.Records(versions, taken, op.KeysOnly), more, count);

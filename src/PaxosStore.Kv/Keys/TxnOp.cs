@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -147,10 +146,10 @@ public sealed record TxnResult(bool Succeeded, ImmutableArray<KvOpResult> Respon
 {
     internal override int RecordCount => Responses.Sum(static response => response.RecordCount);
 
-    internal override KvOpResult Load(IReadBudget budget) =>
+    internal override KvOpResult Load(ILoadedValues values) =>
         this with
         {
-            Responses = [.. Responses.Select(response => response.Load(budget))],
+            Responses = [.. Responses.Select(response => response.Load(values))],
         };
 
     internal static TxnResult Read(ref ByteReader reader)

@@ -1,14 +1,16 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
 
 /// <summary>
-/// Takes the sorts by value out of a transaction that writes. A sort changes no state, but every member would read all
-/// its values while it applies the log. So the log gets a plain range, and the client's member sorts the result.
+/// Takes the sorts by value out of an operation, so that the client's member can await the values before it sorts. In a
+/// transaction that writes, every member would otherwise read all those values while it applies the log.
 /// </summary>
 /// <remarks>
-/// That member loads all candidates, even for a reply of one key. So they count against
+/// The client's member loads all candidates, even for a reply of one key. So those of a write count against
 /// <see cref="Transaction.MaxComparedBytes"/>. Otherwise a large sort would fail after its writes have been applied.
 /// </remarks>
 public static class ValueSorts
@@ -22,6 +24,16 @@ public static class ValueSorts
         op is TxnOp txn
             ? txn.Success.Any(SortsByValue) || txn.Failure.Any(SortsByValue)
             : op is RangeOp { Target: SortTarget.Value, CountOnly: false };
+
+    /// <summary>
+    /// Evaluates a read-only operation up to its sorts. Each range of the result is a <see cref="KeySelection"/>.
+    /// </summary>
+    /// <exception cref="KvException">See <see cref="KvViewExtensions.Range"/>.</exception>
+    public static ILoadable<KvOpResult> SelectUnsorted(this KvView view, KvOp op)
+    {
+        var plain = op.RemoveValueSorts();
+        return new Unsorted(view, op, plain is TxnOp txn ? view.Select(txn) : view.Select((RangeOp)plain));
+    }
 
     /// <summary>Replaces each sort by value with a range that returns all its candidates, with their values.</summary>
     public static KvOp RemoveValueSorts(this KvOp op) =>
@@ -77,5 +89,51 @@ public static class ValueSorts
                 .Select(kv => op.KeysOnly ? kv with { Stored = default } : kv),
         ];
         return new RangeResult(kvs, more, candidates.Count);
+    }
+
+    private sealed class Unsorted(KvView view, KvOp op, KvOpResult result) : ILoadable<KvOpResult>
+    {
+        private readonly Unsorted[] _branch = (op, result) is (TxnOp txn, TxnResult outcome)
+            ?
+            [
+                .. (outcome.Succeeded ? txn.Success : txn.Failure).Zip(outcome.Responses, (part, response) =>
+                    new Unsorted(view, part, response)
+                ),
+            ]
+            : [];
+
+        /// <summary>Gets the versions to sort, or null. The read of a single key has none.</summary>
+        private List<KeyVersion>? Candidates =>
+            result is KeySelection { Kvs: KeySelection.Records records } && op.SortsByValue() ? records.Versions : null;
+
+        public void FindLargeValues(ref List<LargeValue>? found)
+        {
+            foreach (var version in Candidates ?? [])
+            {
+                version.Value.FindLargeValues(ref found);
+            }
+
+            foreach (var part in _branch)
+            {
+                part.FindLargeValues(ref found);
+            }
+        }
+
+        public KvOpResult Load(ILoadedValues values) =>
+            (op, result) switch
+            {
+                (_, TxnResult outcome) => outcome with { Responses = [.. _branch.Select(part => part.Load(values))] },
+                (RangeOp range, KeySelection all) when Candidates is { } versions => view.Reader.Sort(
+                    versions,
+                    range,
+                    all.Count,
+                    values
+                ),
+                (RangeOp { KeysOnly: true }, KeySelection { Kvs: [var only] } single) => single with
+                {
+                    Kvs = [only with { Stored = default }],
+                },
+                _ => result,
+            };
     }
 }

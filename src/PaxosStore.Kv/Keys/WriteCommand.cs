@@ -1,6 +1,5 @@
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -67,7 +66,7 @@ public sealed record WriteResult(KvOpResult Op) : KvResult
     public override int RecordCount => Op.RecordCount;
 
     /// <inheritdoc/>
-    public override KvResult Load(IReadBudget budget) => this with { Op = Op.Load(budget) };
+    public override KvResult Load(ILoadedValues values) => this with { Op = Op.Load(values) };
 
     internal static WriteResult Read(ref ByteReader reader) => new(OperationTable.ReadOpResult(ref reader));
 

@@ -1,5 +1,4 @@
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
@@ -112,7 +111,7 @@ public abstract record KvCommand
 }
 
 /// <summary>The result of a command.</summary>
-public abstract record KvResult
+public abstract record KvResult : ILoadable<KvResult>
 {
     private const int ItemBytes = 32;
 
@@ -140,10 +139,13 @@ public abstract record KvResult
     public bool NeedsLoading() => RecordCount > 0 && FindLargeValues().Count > 0;
 
     /// <summary>
-    /// Returns an equal result that is all in memory, and charges that to a budget. The state machine only refers to
-    /// large values, so no member but the client's reads them, and a slow disk delays no other command.
+    /// Returns an equal result that is all in memory. The state machine only refers to large values, so no member but
+    /// the client's reads them, and a slow disk delays no other command.
     /// </summary>
-    public virtual KvResult Load(IReadBudget budget) => this;
+    public virtual KvResult Load(ILoadedValues values) => this;
+
+    /// <inheritdoc/>
+    public void FindLargeValues(ref List<LargeValue>? found) => (found ??= []).AddRange(FindLargeValues());
 
     /// <summary>Converts an error code to a result without data.</summary>
     internal static KvResult Of(KvErrorCode error) =>

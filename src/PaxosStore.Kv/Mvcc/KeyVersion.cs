@@ -1,4 +1,3 @@
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
@@ -112,10 +111,9 @@ internal sealed class KeyVersion : KeyEntry
         return version is null || version.IsTombstone ? null : version;
     }
 
-    /// <param name="budget">See <see cref="StoredValue.Load"/>.</param>
     /// <param name="dropValue">Whether to omit the value.</param>
-    public KeyValue ToKeyValue(IReadBudget? budget = null, bool dropValue = false) =>
-        new(Name, dropValue ? default : Value.Load(budget), CreateRevision, ModRevision, Version, Lease);
+    public KeyValue ToKeyValue(bool dropValue = false) =>
+        new(Name, dropValue ? default : Value, CreateRevision, ModRevision, Version, Lease);
 }
 
 /// <summary>Consul's per-key metadata. Writes through the etcd API preserve it.</summary>

@@ -16,12 +16,6 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>The budget of a client's read, or null for a read that must complete.</summary>
     public IReadBudget? Budget { get; init; }
 
-    /// <summary>Whether a range leaves large values where they are, also with a budget.</summary>
-    public bool DefersValues { get; init; }
-
-    /// <summary>The budget for <see cref="StoredValue.Load"/>.</summary>
-    public IReadBudget? ValueBudget => DefersValues ? null : Budget;
-
     /// <summary>The comparisons of large values that were made before the request ran; or null.</summary>
     public KnownOrders? KnownOrders { get; init; }
 

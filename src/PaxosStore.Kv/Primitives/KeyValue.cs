@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Kv.Primitives;
 
@@ -17,14 +16,17 @@ public sealed record KeyValue(
     long ModRevision,
     long Version,
     long Lease
-)
+) : ILoadable<KeyValue>
 {
-    /// <summary>Gets the bytes of <see cref="Stored"/>. A read with a budget has loaded them already.</summary>
+    /// <summary>Gets the bytes of <see cref="Stored"/>. A request must <see cref="Load"/> the record first.</summary>
     public ReadOnlyMemory<byte> Value => Stored.Read();
 
-    /// <inheritdoc cref="StoredValue.Load"/>
-    public KeyValue Load(IReadBudget budget) =>
-        Stored.Large is null ? this : this with { Stored = Stored.Read(budget) };
+    /// <inheritdoc/>
+    public void FindLargeValues(ref List<LargeValue>? found) => Stored.FindLargeValues(ref found);
+
+    /// <inheritdoc/>
+    public KeyValue Load(ILoadedValues values) =>
+        Stored.Large is null ? this : this with { Stored = Stored.Load(values) };
 
     internal static KeyValue Read(ref ByteReader reader) =>
         new(reader.Bytes(), reader.Value(), reader.Signed(), reader.Signed(), reader.Signed(), reader.Signed());
@@ -45,8 +47,18 @@ public sealed record KeyValue(
 /// <param name="IsDelete">True for a delete, false for a put.</param>
 /// <param name="Kv">The key after the change. After a delete only key and mod revision are set.</param>
 /// <param name="Previous">The key before the change; null when it did not exist or that version is compacted.</param>
-public sealed record KvEvent(bool IsDelete, KeyValue Kv, KeyValue? Previous)
+public sealed record KvEvent(bool IsDelete, KeyValue Kv, KeyValue? Previous) : ILoadable<KvEvent>
 {
+    /// <inheritdoc/>
+    public void FindLargeValues(ref List<LargeValue>? found)
+    {
+        Kv.FindLargeValues(ref found);
+        Previous?.FindLargeValues(ref found);
+    }
+
+    /// <inheritdoc/>
+    public KvEvent Load(ILoadedValues values) => new(IsDelete, Kv.Load(values), Previous?.Load(values));
+
     internal static KvEvent Read(ref ByteReader reader) =>
         new(reader.Flag(), KeyValue.Read(ref reader), KeyValue.ReadOptional(ref reader));
 

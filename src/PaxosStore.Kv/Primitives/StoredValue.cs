@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Primitives;
 /// The value of a key: its bytes, or a <see cref="LargeValue"/> that refers to them. Where the bytes lie changes no
 /// result. Each read of a large value may throw as <see cref="LargeValue.CopyTo"/> does.
 /// </summary>
-public readonly record struct StoredValue
+public readonly record struct StoredValue : ILoadable<ReadOnlyMemory<byte>>
 {
     // A byte array or a LargeValue. One field keeps every version as small as it can be.
     private readonly object? _owner;
@@ -47,25 +47,22 @@ public readonly record struct StoredValue
     public static implicit operator StoredValue(byte[] bytes) => new(bytes);
 
     /// <summary>
-    /// Returns the bytes. A large value is read again at each call, and charged to the budget. An
-    /// <see cref="IValueLoader"/> may fill them in later.
+    /// Returns the bytes. A large value is read again at each call, which may wait for the disk. So a request must
+    /// <see cref="Load"/> it instead.
     /// </summary>
-    public ReadOnlyMemory<byte> Read(IReadBudget? budget = null)
-    {
-        if (Large is not { } large)
-        {
-            return InMemory;
-        }
+    public ReadOnlyMemory<byte> Read() => Large is { } large ? large.ToArray() : InMemory;
 
-        budget?.Charge(Length, 0);
-        return budget is IValueLoader loader ? loader.Load(large) : large.ToArray();
+    /// <inheritdoc/>
+    public void FindLargeValues(ref List<LargeValue>? found)
+    {
+        if (Large is { } large)
+        {
+            (found ??= []).Add(large);
+        }
     }
 
-    /// <summary>
-    /// Reads a large value now, for a request that has a budget. Without one, the value stays where it is until it is
-    /// used, so a command or an offline scan never holds many values in memory.
-    /// </summary>
-    public StoredValue Load(IReadBudget? budget) => budget is null || Large is null ? this : Read(budget);
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Load(ILoadedValues values) => Large is { } large ? values.GetBytes(large) : InMemory;
 
     /// <summary>Fills a span of <see cref="Length"/> bytes.</summary>
     internal void CopyTo(Span<byte> into)

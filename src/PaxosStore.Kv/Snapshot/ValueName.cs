@@ -109,14 +109,14 @@ public sealed record ValueName(
         switch (Owner)
         {
             case ValueOwner.Version:
-                return FindVersion(view)?.Value.Read(new IntactCopies(this)) ?? default;
+                return FindVersion(view)?.Value.Load(new IntactCopies(this)) ?? default;
             case ValueOwner.Result when view.Sessions.GetValueOrDefault(Id)?.Find(Number) is { } result:
                 return FindIn(result);
             case ValueOwner.RetryResult when view.RetryClients.GetValueOrDefault((long)Id) is { } client:
                 return client.Results.GetValueOrDefault(Number) is { } kept ? FindIn(kept) : default;
             case ValueOwner.Restore when view.Restore is { } restore && restore.Offer.Id == Id:
                 var piece = Number >= 0 && Number < restore.Pieces.Count ? restore.Pieces[(int)Number] : default;
-                return Is(piece) ? piece.Read(new IntactCopies(this)) : default;
+                return Is(piece) ? piece.Load(new IntactCopies(this)) : default;
             default:
                 return default;
         }
@@ -147,7 +147,7 @@ public sealed record ValueName(
                 : SnapshotVersions.All(view);
         return versions
             .Where(version => Is(version.Value))
-            .Select(version => version.Value.Read(new IntactCopies(this)))
+            .Select(version => version.Value.Load(new IntactCopies(this)))
             .FirstOrDefault(bytes => !bytes.IsEmpty);
     }
 
@@ -219,11 +219,9 @@ public sealed record ValueName(
     /// <item>Neither member can send its snapshot, so a third member that lags can't catch up.</item>
     /// </list>
     /// </remarks>
-    private sealed class IntactCopies(ValueName name) : IValueLoader
+    private sealed class IntactCopies(ValueName name) : ILoadedValues
     {
-        public void Charge(long allocatedBytes, long scannedBytes) { }
-
-        public ReadOnlyMemory<byte> Load(LargeValue value)
+        public ReadOnlyMemory<byte> GetBytes(LargeValue value)
         {
             if (value.Length != name.Length || value.Hash != name.Hash)
             {

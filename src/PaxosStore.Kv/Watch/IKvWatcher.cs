@@ -38,6 +38,7 @@ public interface IKvWatcher : IDisposable
     /// <summary>
     /// Returns the next events without blocking, or an empty batch if there are none. A revision is never split, so
     /// <paramref name="maxBytes"/> is a soft limit. If <paramref name="budget"/> stops the read, no events are lost.
+    /// The events only refer to large values, but the budget has paid for loading them.
     /// </summary>
     /// <exception cref="KvException">
     /// The cursor's revision was compacted. <see cref="KvException.CompactRevision"/> is the oldest available revision.

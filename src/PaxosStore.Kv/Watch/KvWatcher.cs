@@ -151,16 +151,7 @@ internal sealed class KvWatcher : IKvWatcher
         // be compacted.
         Volatile.Write(ref _delivered, from - 1);
         var events = new List<KvEvent>();
-        long through;
-        try
-        {
-            through = Scan(view, from, maxBytes, events, budget);
-        }
-        catch (KvException e) when (e.IsValueFreed)
-        {
-            throw new KvException(KvErrorCode.Compacted, compactRevision: _hub.View.CompactRevision);
-        }
-
+        var through = Scan(view, from, maxBytes, events, budget);
         view.Trim.ThrowIfTrimmed(from);
 
         _isBehind = through < view.Revision;
@@ -239,7 +230,9 @@ internal sealed class KvWatcher : IKvWatcher
                 continue;
             }
 
-            var kvEvent = ToEvent(version, view.CompactRevision, _spec.FirstEventOnly ? null : budget);
+            var kvEvent = ToEvent(version, view.CompactRevision);
+            ChargeValue(kvEvent.Previous, budget);
+            ChargeValue(kvEvent.Kv, budget);
             var eventBytes =
                 EventOverhead
                 + kvEvent.Kv.Key.Length
@@ -257,9 +250,21 @@ internal sealed class KvWatcher : IKvWatcher
         return view.Revision;
     }
 
+    /// <summary>
+    /// Charges a large value before the cursor passes its event. If the reader were refused the memory only when it
+    /// loads the value, the event would be lost.
+    /// </summary>
+    private static void ChargeValue(KeyValue? kv, IReadBudget? budget)
+    {
+        if (kv?.Stored.Large is { } large)
+        {
+            budget?.Charge(large.Length, 0);
+        }
+    }
+
     private bool MatchesFilter(KeyVersion version) => version.IsTombstone ? _spec.IncludeDeletes : _spec.IncludePuts;
 
-    private KvEvent ToEvent(KeyVersion version, long compactRevision, IReadBudget? budget)
+    private KvEvent ToEvent(KeyVersion version, long compactRevision)
     {
         KeyValue? previous = null;
         if (!_spec.OmitsPrevious && version.ModRevision - 1 >= compactRevision)
@@ -272,10 +277,10 @@ internal sealed class KvWatcher : IKvWatcher
 
             if (before is { IsTombstone: false })
             {
-                previous = before.ToKeyValue(budget);
+                previous = before.ToKeyValue();
             }
         }
 
-        return new KvEvent(version.IsTombstone, version.ToKeyValue(budget), previous);
+        return new KvEvent(version.IsTombstone, version.ToKeyValue(), previous);
     }
 }

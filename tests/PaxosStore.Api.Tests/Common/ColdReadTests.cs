@@ -245,12 +245,8 @@ public sealed class ColdReadTests : IAsyncLifetime, IDisposable
         long[] locations = [9_000, 1_000_000, 0, 1_000];
         var values = Array.ConvertAll(locations, location => LargeValue.Of(new byte[300], file, location));
 
-        await request.Account.FetchAsync(
-            values,
-            (values, budget) => Array.ConvertAll(values, value => new StoredValue(value).Read(budget)),
-            CancellationToken.None,
-            ValueUse.PassesOn
-        );
+        var copies = Array.ConvertAll(values, value => new ValueCopy(value, new byte[value.Length]));
+        await request.Account.FillAsync(copies, CancellationToken.None);
 
         Assert.Equal([(0, 9_300)], file.ReadsAhead);
     }

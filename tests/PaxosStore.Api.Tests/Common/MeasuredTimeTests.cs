@@ -129,7 +129,7 @@ public sealed class MeasuredTimeTests : IDisposable
         var http = new DefaultHttpContext { Request = { Headers = { GrpcEncoding = encoding } } };
         var pipe = new Pipe();
         await pipe.Writer.WriteAsync(new byte[bytes]);
-        using var body = request.Account.Meter(pipe.Reader, http);
+        using var body = new MeteredBody(pipe.Reader, http, request.Account);
         request.Account.Clock.ChargeOverrun(TimeSpan.FromSeconds(1), queued: null);
 
         var reading = body.ReadAsync().AsTask();

@@ -201,7 +201,7 @@ public class PastTests
         Assert.Equal([("a", 1), ("a", 1)], changes.Select(change => (Bytes.Text(change.Prefix), change.Count)));
         Assert.Equal(("bob", ""), (changes[0].Stamp.Author!.User, changes[0].Stamp.Author!.Address));
         Assert.All(reader.Versions(Keys), version => Assert.Equal("a", Bytes.Text(version.Event.Kv.Key)));
-        Assert.Single(reader.PlanUndo(Keys, deleted).Differences);
+        Assert.Single(reader.PlanUndo(Keys, deleted).Load(BlockingValues.Instance).Differences);
         Assert.Equal(KvErrorCode.PermissionDenied, _machine.View.Check(alice, new EraseHistoryCommand()));
     }
 
@@ -221,7 +221,7 @@ public class PastTests
         (int Deleted, int Reverted, int Versions) CountVisible(ImmutableArray<AclId> ids)
         {
             var reader = new ChangeReader(_machine.View, Caller.Member, ids);
-            var reverted = reader.PlanUndo(Znodes, deleted).Differences.Length;
+            var reverted = reader.PlanUndo(Znodes, deleted).Load(BlockingValues.Instance).Differences.Length;
             return (reader.Past(Znodes).First().Deleted, reverted, reader.Versions(Znodes).Count());
         }
     }
@@ -277,7 +277,7 @@ public class PastTests
             {
                 answers.AddRange(reader.List(filter, revision).Select(Describe));
                 answers.AddRange(ListInPages(reader, filter, revision).Select(Describe));
-                var undo = reader.PlanUndo(filter, revision);
+                var undo = reader.PlanUndo(filter, revision).Load(BlockingValues.Instance);
                 answers.AddRange(undo.Differences.Select(pair => $"{Describe(pair.Present)} {Describe(pair.Target)}"));
             }
         }

@@ -201,7 +201,9 @@ public class RevertTests
         Write(new ZnodeCreate("/a", null, secret, CreateMode.Persistent));
         Write(new ZnodeSetAcl("/a", ZnodeAcl.Open));
 
-        var plan = new ChangeReader(_machine.View, caller: null, znodeIds: []).PlanUndo(Znodes, _machine.View.Revision);
+        var plan = new ChangeReader(_machine.View, caller: null, znodeIds: [])
+            .PlanUndo(Znodes, _machine.View.Revision)
+            .Load(BlockingValues.Instance);
 
         Assert.Empty(plan.Differences);
     }

@@ -215,7 +215,8 @@ public sealed class ComparedCommandTests
 
         while (!plan.IsDone)
         {
-            plan.Compare(plan.LoadNext(maxBytes: 2 * Length, new NoLimit()));
+            var next = plan.SelectNext(maxBytes: 2 * Length, new NoLimit());
+            plan.Compare(next.Select(value => value.Load(BlockingValues.Instance)));
         }
 
         return plan.AttachTo(command);

@@ -73,33 +73,65 @@ public sealed class LargeValueTests
         _machine.Run(new CompactCommand(deleted.Revision));
 
         Assert.Equal(0, Files.ReadBytes);
-        var budget = new Budget();
-        var loaded = deleted.Load(budget);
-        Assert.InRange(budget.AllocatedBytes, 2 * MiB, 3 * MiB);
+        var loaded = deleted.Load(BlockingValues.Instance);
+        Assert.Equal(2 * MiB, Files.ReadBytes);
         Assert.False(loaded.NeedsLoading());
         Assert.Equal(Bytes.Hex(deleted), Bytes.Hex(loaded));
     }
 
     [Fact]
-    public void Reads_and_watchers_charge_the_values_that_they_load()
+    public void A_watcher_charges_the_values_of_its_events_but_reads_none()
     {
+        Put("a", MiB);
         using var watcher = _machine.State.Watches.Open(new WatchSpec(Bytes.AllKeys, 0));
         Put("a", MiB);
-        Action<IReadBudget>[] reads =
-        [
-            budget => _machine.View.WithBudget(budget).Range(new RangeOp(Bytes.AllKeys)),
-            budget =>
-                _machine
-                    .View.WithBudget(budget)
-                    .Range(new RangeOp(Bytes.AllKeys) { Target = SortTarget.Value, KeysOnly = true }),
-            budget => watcher.TryRead(MiB, budget),
-        ];
+        var budget = new Budget();
 
-        Assert.All(reads, read =>
+        watcher.TryRead(MiB, budget);
+
+        Assert.InRange(budget.AllocatedBytes, 2 * MiB, (2 * MiB) + 1_000);
+        Assert.Equal(0, Files.ReadBytes);
+    }
+
+    [Fact]
+    public void A_sort_after_the_selection_has_the_result_of_a_sort_within_it()
+    {
+        foreach (var (key, bytes) in new[] { ("a", 500), ("b", 3), ("c", 400), ("d", 500), ("e", 0) })
         {
-            var budget = new Budget();
-            read(budget);
-            Assert.InRange(budget.AllocatedBytes, MiB, MiB + 1_000);
+            Put(key, bytes);
+        }
+
+        var sorts =
+            from range in new[] { Bytes.AllKeys, KeyRange.SingleKey(Bytes.Of("a")), KeyRange.Prefix(Bytes.Of("z")) }
+            from order in Enum.GetValues<SortOrder>()
+            from limit in Enumerable.Range(0, 6)
+            from options in Enumerable.Range(0, 16)
+            select new RangeOp(range)
+            {
+                Target = SortTarget.Value,
+                Order = order,
+                Limit = limit,
+                KeysOnly = (options & 1) != 0,
+                CountOnly = (options & 2) != 0,
+                MaxModRevision = options & 4,
+                Revision = (options & 8) != 0 ? 5 : 0,
+            };
+        var never = new Comparison(Bytes.AllKeys, CompareTarget.Version, CompareResult.Less, 0, default);
+        var plain = new RangeOp(Bytes.AllKeys) { Limit = 1 };
+        var ops = sorts.SelectMany(sort =>
+            new KvOp[] { sort, new TxnOp([], [plain, new TxnOp([never], [plain], [sort])], []) }
+        );
+
+        Assert.All(ops, op =>
+        {
+            var before = Files.ReadBytes;
+            var selected = _machine.View.WithBudget(new Budget()).SelectUnsorted(op);
+            List<LargeValue>? needed = null;
+            selected.FindLargeValues(ref needed);
+            var sorted = selected.Load(BlockingValues.Instance);
+
+            Assert.Equal(needed?.Sum(value => value.Length) ?? 0, Files.ReadBytes - before);
+            Assert.Equal(Bytes.Hex(_machine.View.Evaluate(op)), Bytes.Hex(sorted));
         });
     }
 

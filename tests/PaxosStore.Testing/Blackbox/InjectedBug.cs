@@ -74,8 +74,8 @@ internal sealed record InjectedBug(
             "A watcher gets the value before the previous one as the previous value.",
             Faults: "any",
             Project: "PaxosStore.Kv",
-            Find: "previous = before.ToKeyValue(budget)",
-            Replace: "previous = (before.Previous is { IsTombstone: false } older ? older : before).ToKeyValue(budget)"
+            Find: "previous = before.ToKeyValue()",
+            Replace: "previous = (before.Previous is { IsTombstone: false } older ? older : before).ToKeyValue()"
         ),
         new(
             "read-without-barrier",

@@ -121,8 +121,11 @@ internal sealed class CallerStore(
     /// <exception cref="KvException">
     /// <see cref="IKvStore.ExecuteAsync"/> failed, or the credentials are invalid.
     /// </exception>
-    internal async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellation) =>
-        await account.LoadAsync(await ExecuteWithoutLoadingAsync(command, cancellation), cancellation);
+    internal async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellation)
+    {
+        var result = await ExecuteWithoutLoadingAsync(command, cancellation);
+        return result.NeedsLoading() ? await account.LoadAsync(result, cancellation) : result;
+    }
 
     /// <summary>Like <see cref="ExecuteAsync"/>, but leaves the result's large values to a streamed reply.</summary>
     internal async ValueTask<KvResult> ExecuteWithoutLoadingAsync(KvCommand command, CancellationToken cancellation)
@@ -145,7 +148,7 @@ internal sealed class CallerStore(
             var logged = ComparisonPlan.MayBeNeeded(store.View, command)
                 ? await account.CompareAheadAsync(store, command, cancellation)
                 : command;
-            account.HasWritten = true;
+            account.Outcome = WriteOutcome.Sent;
             KvResult result;
             try
             {
@@ -163,7 +166,7 @@ internal sealed class CallerStore(
                 throw;
             }
 
-            Monitor.Audit.RecordCommand(this, command, before, result);
+            Monitor.Audit.RecordCommand(Origin, LastCaller, command, before, result);
             account.Charge((long)result.RecordCount * IReadBudget.RecordBytes, scannedBytes: 0);
 
             // A renewal without a caller succeeds only while authentication is disabled.
@@ -187,7 +190,7 @@ internal sealed class CallerStore(
     internal async ValueTask ExecuteVerifiedAsync(KvCommand command, CancellationToken cancellation)
     {
         var before = store.View.Revision;
-        account.HasWritten = true;
+        account.Outcome = WriteOutcome.Sent;
         try
         {
             var result = await store.ExecuteAsync(
@@ -198,7 +201,7 @@ internal sealed class CallerStore(
                 },
                 cancellation
             );
-            Monitor.Audit.RecordCommand(this, command, before, result);
+            Monitor.Audit.RecordCommand(Origin, LastCaller, command, before, result);
         }
         catch (Exception e)
         {
@@ -336,7 +339,7 @@ internal sealed class CallerStore(
     {
         if (error is OperationCanceledException or KvException { Outcome: KvOutcome.Unknown })
         {
-            Monitor.Audit.RecordCommand(this, command, before, result: null);
+            Monitor.Audit.RecordCommand(Origin, LastCaller, command, before, result: null);
         }
 
         // The ZooKeeper API reports a full store itself, because one of its commands holds many writes.

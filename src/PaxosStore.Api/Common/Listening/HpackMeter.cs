@@ -87,7 +87,7 @@ internal sealed class HpackMeter
     /// <summary>The number saturates where the decoder would refuse it.</summary>
     private bool ContinueNumber(byte next)
     {
-        _number = Math.Min(_number + ((long)(next & 0x7F) << _shift), HttpServer.MaxHeaderBytes);
+        _number = Math.Min(_number + ((long)(next & 0x7F) << _shift), ConnectionAccount.MaxHeaderBytes);
         _shift = Math.Min(_shift + 7, 32);
         return next >= 0x80;
     }

@@ -19,9 +19,6 @@ internal static class HttpServer
     /// <summary>The limit of a request line. Consul's keys and filters are part of it.</summary>
     public const int MaxRequestLineBytes = 64 << 10;
 
-    /// <summary>The limit of a request's headers. Some clients send all their endpoints, or long tokens.</summary>
-    public const int MaxHeaderBytes = 256 << 10;
-
     /// <summary>Registers the web server. Add its ports afterwards.</summary>
     public static void AddHttpServer(this WebApplicationBuilder builder)
     {
@@ -86,8 +83,8 @@ internal static class HttpServer
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.MinRequestBodyDataRate = null;
         kestrel.Limits.MaxRequestLineSize = MaxRequestLineBytes;
-        kestrel.Limits.MaxRequestHeadersTotalSize = MaxHeaderBytes;
-        kestrel.Limits.Http2.MaxRequestHeaderFieldSize = MaxHeaderBytes;
+        kestrel.Limits.MaxRequestHeadersTotalSize = ConnectionAccount.MaxHeaderBytes;
+        kestrel.Limits.Http2.MaxRequestHeaderFieldSize = ConnectionAccount.MaxHeaderBytes;
 
         // Each API enforces max-request-bytes itself, with the error that its clients expect. That option can exceed
         // Kestrel's default limit of 30 MB, so raise the limit, or Kestrel would refuse valid requests.

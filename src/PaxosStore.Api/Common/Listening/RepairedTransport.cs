@@ -53,7 +53,7 @@ internal sealed class RepairedTransport(IDuplexPipe inner, MemoryPool<byte>? poo
     : PipeReader,
         IDuplexPipe
 {
-    private const int MaxHeadBytes = HttpServer.MaxRequestLineBytes + HttpServer.MaxHeaderBytes;
+    private const int MaxHeadBytes = HttpServer.MaxRequestLineBytes + ConnectionAccount.MaxHeaderBytes;
 
     private readonly RequestRepair _repair = new();
     private readonly Pipe _buffer = new(new PipeOptions(pool, pauseWriterThreshold: 0, resumeWriterThreshold: 0));

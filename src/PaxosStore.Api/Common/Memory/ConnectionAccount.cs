@@ -8,10 +8,13 @@ namespace PaxosStore.Api.Common;
 /// yet, and all that its <see cref="RequestAccount"/>s charge. The member closes the connection when it cancels this
 /// holder.
 /// </summary>
-internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
+internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITimedConnection
 {
     /// <summary>The bytes that the transport may receive before anybody reads them.</summary>
     public const int ReadAheadBytes = 32 << 10;
+
+    /// <summary>The limit of a request's headers. Some clients send all their endpoints, or long tokens.</summary>
+    public const int MaxHeaderBytes = 256 << 10;
 
     /// <summary>The memory that the web server allocates for a request or a stream.</summary>
     public const int RequestBytes = 14 << 10;
@@ -46,7 +49,6 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
     private static readonly TimeSpan StallTime = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
-    private readonly ClientAccounts _accounts;
     private readonly Action _abort;
     private long _unreadBytes;
     private long _maxHeaderLength = 2 << 10;
@@ -62,7 +64,7 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
     public ConnectionAccount(ClientAccounts accounts, EndPoint? remote, Action abort)
         : base(accounts.Memory)
     {
-        _accounts = accounts;
+        Member = accounts;
         _abort = abort;
         _usedAt = accounts.Time.GetTimestamp();
         Remote = remote;
@@ -72,14 +74,17 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
     /// <summary>Occurs when the member has closed the connection, and has given its memory to others.</summary>
     public event Action? Cancelled;
 
+    /// <summary>Gets what all connections of the member share.</summary>
+    public ClientAccounts Member { get; }
+
     public EndPoint? Remote { get; }
 
-    public TimeProvider Time => _accounts.Time;
+    public TimeProvider Time => Member.Time;
 
     /// <summary>Gets the connection's place among the open files, or null if it has no socket.</summary>
     public ConnectionTable.Place? Place { get; init; }
 
-    /// <summary>Gets the name for which shared queues and tables count: the user, or else the address.</summary>
+    /// <inheritdoc/>
     public string Caller => Owner.Length > 0 ? Owner : Address;
 
     /// <summary>Gets whether the connection still has its part of the member's memory.</summary>
@@ -91,16 +96,16 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
     /// <summary>Gets the client's IP address, or an empty string.</summary>
     public string RemoteAddress => field ??= (Remote as IPEndPoint)?.Address.ToString() ?? "";
 
-    public RefusalLog Refusals => _accounts.Log;
+    public RefusalLog Refusals => Member.Log;
 
     protected override string Address => RemoteAddress;
 
     protected override bool IsStalled =>
         _isInHandshake
             ? IdleTime > StallTime
-            : _waitingRequests > 0 && _accounts.Time.GetElapsedTime(_waitingSince) > StallTime;
+            : _waitingRequests > 0 && Member.Time.GetElapsedTime(_waitingSince) > StallTime;
 
-    protected override TimeSpan IdleTime => _accounts.Time.GetElapsedTime(_usedAt);
+    protected override TimeSpan IdleTime => Member.Time.GetElapsedTime(_usedAt);
 
     /// <summary>Charges the fixed cost. Returns false if the member has no memory for the connection.</summary>
     public bool TryAdmit(bool isHttp2) => TryCharge(ConnectionBytes + (isHttp2 ? Http2Bytes : 0));
@@ -141,9 +146,9 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
             return;
         }
 
-        await _accounts.AnonymousTurn.WaitAsync(closed);
+        await Member.AnonymousTurn.WaitAsync(closed);
         await Task.Yield();
-        _accounts.AnonymousTurn.Release();
+        Member.AnonymousTurn.Release();
     }
 
     /// <summary>Reports a stream that only the member has ended. Too many close the connection.</summary>
@@ -158,8 +163,8 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
     /// <summary>Opens the account of a request, or of a stream of requests, and begins to time it.</summary>
     public RequestAccount OpenRequest()
     {
-        _usedAt = _accounts.Time.GetTimestamp();
-        var request = new RequestAccount(this, _accounts);
+        _usedAt = Member.Time.GetTimestamp();
+        var request = new RequestAccount(this);
         ThreadTurn.Enter(request.Clock);
         return request;
     }
@@ -215,7 +220,7 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
     /// <summary>Ends <see cref="OnReaderBusy"/>. Without a busy reader, requests have taken over all input.</summary>
     public void OnReaderIdle()
     {
-        _usedAt = _accounts.Time.GetTimestamp();
+        _usedAt = Member.Time.GetTimestamp();
         if (
             Interlocked.Decrement(ref _busyReaders) == 0
             && Interlocked.Exchange(ref _unreadBytes, 0) is > 0 and var read
@@ -225,10 +230,7 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
         }
     }
 
-    /// <summary>
-    /// Reports that a request starts or stops waiting: for its client, its write or its turn. It
-    /// may keep a view meanwhile.
-    /// </summary>
+    /// <inheritdoc/>
     public void OnWaiting(bool isWaiting)
     {
         lock (_gate)
@@ -237,21 +239,21 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
             _waitingRequests += isWaiting ? 1 : -1;
             if (isProgress)
             {
-                _waitingSince = _accounts.Time.GetTimestamp();
+                _waitingSince = Member.Time.GetTimestamp();
                 RetainState(_waitingRequests > 0);
             }
         }
     }
 
     /// <summary>Reports that the client has taken part of its replies.</summary>
-    public void OnSent() => _waitingSince = _accounts.Time.GetTimestamp();
+    public void OnSent() => _waitingSince = Member.Time.GetTimestamp();
 
     /// <summary>Logs that the member had no memory for a request of this connection.</summary>
     public void OnRefused()
     {
         if (!IsClosed)
         {
-            _accounts.Log.RequestRefusedForMemory(Remote, Owner, Bytes, Account.CapacityBytes);
+            Member.Log.RequestRefusedForMemory(Remote, Owner, Bytes, Account.CapacityBytes);
         }
     }
 
@@ -259,7 +261,7 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
 
     protected override void OnCancelled()
     {
-        _accounts.Log.ConnectionClosedForMemory(Remote, Owner, Bytes + RetainedBytes, Account.CapacityBytes);
+        Member.Log.ConnectionClosedForMemory(Remote, Owner, Bytes + RetainedBytes, Account.CapacityBytes);
         Abort();
         Cancelled?.Invoke();
     }
@@ -268,7 +270,7 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory
     {
         if (!IsClosed)
         {
-            _accounts.Log.StreamsResetTooFast(Remote);
+            Member.Log.StreamsResetTooFast(Remote);
             Close();
             Abort();
         }

@@ -14,15 +14,13 @@ internal sealed class MeteredBody : PipeReader, IRequestBodyPipeFeature, IDispos
 
     private readonly HttpContext _http;
     private readonly PipeReader _inner;
-    private readonly ConnectionAccount _connection;
     private readonly RequestAccount _request;
     private bool _isBusy;
 
-    public MeteredBody(PipeReader inner, HttpContext http, ConnectionAccount connection, RequestAccount request)
+    public MeteredBody(PipeReader inner, HttpContext http, RequestAccount request)
     {
         _http = http;
         _inner = inner;
-        _connection = connection;
         _request = request;
         SetBusy(true);
         SetBusy(http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody ?? true);
@@ -76,7 +74,7 @@ internal sealed class MeteredBody : PipeReader, IRequestBodyPipeFeature, IDispos
     private ReadResult Meter(ReadResult result)
     {
         SetBusy(!result.IsCompleted);
-        if (!_request.TryChargeInput(result.Buffer.Length))
+        if (!_request.Memory.TryChargeInput(result.Buffer.Length))
         {
             _http.Abort();
         }
@@ -93,11 +91,11 @@ internal sealed class MeteredBody : PipeReader, IRequestBodyPipeFeature, IDispos
 
         if (isBusy)
         {
-            _connection.OnReaderBusy();
+            _request.Connection.OnReaderBusy();
         }
         else
         {
-            _connection.OnReaderIdle();
+            _request.Connection.OnReaderIdle();
         }
     }
 }

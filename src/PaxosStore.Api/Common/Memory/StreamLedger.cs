@@ -24,7 +24,7 @@ internal sealed class StreamLedger(ConnectionAccount connection)
     private const int FreeHeaderBytes = 2 << 10;
 
     // Kestrel decodes up to twice its limit before it refuses, and that for both headers and trailers.
-    private const int MaxHeaderBytes = 4 * sizeof(char) * HttpServer.MaxHeaderBytes;
+    private const int MaxHeaderBytes = 4 * sizeof(char) * ConnectionAccount.MaxHeaderBytes;
 
     // The flow-control window of a stream.
     private const int MaxUnreadBytes = 1 << 20;

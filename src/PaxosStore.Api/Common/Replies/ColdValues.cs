@@ -4,7 +4,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// The values of one read that were not in the page cache, each with the buffer that the read has already got for it.
+/// The values of one read that were not in the page cache, each with the buffer that waits for it.
 /// <see cref="FetchAsync"/> fills the buffers side by side.
 /// </summary>
 internal sealed class ColdValues
@@ -19,37 +19,29 @@ internal sealed class ColdValues
     private readonly List<(LargeValue Value, Memory<byte> Buffer)> _repeated = [];
     private List<LargeValue> _missing = [];
 
-    /// <summary>Gets whether a buffer still lacks its bytes.</summary>
-    public bool HasMissing => _missing.Count > 0;
-
-    /// <summary>Returns the buffer of a value that was added, or null.</summary>
-    public Memory<byte>? Find(LargeValue value) =>
-        _buffers.TryGetValue(value, out var buffer) ? buffer : default(Memory<byte>?);
-
-    /// <summary>Fills buffers from the page cache, and adds the others to the cold values.</summary>
-    public static void CopyOrAdd(ref ColdValues? cold, params Span<ValueCopy> copies)
+    public ColdValues(ReadOnlySpan<ValueCopy> copies)
     {
-        // After one miss, the cache is not asked again, for the same reason for which FillFromCache stops there.
-        foreach (var (value, buffer) in cold is { HasMissing: true } ? copies : ValueCopy.FillFromCache(copies))
+        foreach (var (value, buffer) in copies)
         {
-            cold ??= new ColdValues();
-            if (cold._buffers.TryAdd(value, buffer))
+            if (_buffers.TryAdd(value, buffer))
             {
-                cold._missing.Add(value);
+                _missing.Add(value);
             }
             else
             {
-                cold._repeated.Add((value, buffer));
+                _repeated.Add((value, buffer));
             }
         }
     }
 
+    private bool HasMissing => _missing.Count > 0;
+
     /// <summary>Fills all buffers. It waits for the repair of damaged values, and holds no thread meanwhile.</summary>
     /// <exception cref="KvException">A value has been freed, or was not repaired in time.</exception>
-    public async Task FetchAsync(ClientAccounts member, ConnectionAccount connection, CancellationToken cancellation)
+    public async Task FetchAsync(ConnectionAccount connection, CancellationToken cancellation)
     {
         using var pin = new ReplyPin(connection, _missing);
-        await ReadOrRepairAsync(member, connection.Caller, cancellation);
+        await ReadOrRepairAsync(connection.Member, connection.Caller, cancellation);
         _repeated.ForEach(copy => _buffers[copy.Value].CopyTo(copy.Buffer));
     }
 

@@ -31,7 +31,7 @@ internal sealed class ReplyBuffer(RequestAccount? account) : IBufferWriter<byte>
         if (_segment.Length - _used < Math.Max(sizeHint, 1))
         {
             var size = Math.Max(sizeHint, (int)Math.Clamp(2 * Length, MinSegmentBytes, MaxSegmentBytes));
-            account?.ChargeReply(size);
+            account?.Memory.ChargeReply(size);
             CloseSegment();
             _segment = GC.AllocateUninitializedArray<byte>(size);
         }
@@ -45,8 +45,8 @@ internal sealed class ReplyBuffer(RequestAccount? account) : IBufferWriter<byte>
     public async ValueTask<bool> SendAsync(PipeWriter output, CancellationToken cancellation)
     {
         CloseSegment();
-        account?.BeginSending();
-        var connection = account is { IsSending: true } ? account.Connection : null;
+        account?.Memory.BeginSending();
+        var connection = account is { Memory.IsSending: true } ? account.Connection : null;
         connection?.Cancelled += Drop;
         try
         {
@@ -86,7 +86,7 @@ internal sealed class ReplyBuffer(RequestAccount? account) : IBufferWriter<byte>
         CloseSegment();
         _written?.Clear();
         Length = 0;
-        account?.EndReply();
+        account?.Memory.EndReply();
     }
 
     /// <summary>

@@ -146,7 +146,7 @@ internal sealed class ReplyStream(
     public void Dispose()
     {
         _pin?.Dispose();
-        account.EndReply();
+        account.Memory.EndReply();
         if (!HasStarted || _isComplete)
         {
             return;
@@ -165,32 +165,26 @@ internal sealed class ReplyStream(
     private void Grow(int size)
     {
         var old = _buffer;
-        account.ChargeReply(size - old.Length);
+        account.Memory.ChargeReply(size - old.Length);
 
         // Both buffers exist during the copy.
         if (old.Length > PieceBytes)
         {
-            account.ChargeOrThrow(old.Length);
+            account.Memory.ChargeOrThrow(old.Length);
         }
 
         _buffer = GC.AllocateUninitializedArray<byte>(size);
         old.AsSpan(0, _used).CopyTo(_buffer);
         if (old.Length > PieceBytes)
         {
-            account.Release(old.Length);
+            account.Memory.Release(old.Length);
         }
     }
 
     private async ValueTask FillAsync(List<Gap> gaps)
     {
-        ColdValues? cold = null;
         var copies = gaps.ConvertAll(gap => new ValueCopy(gap.Value, _buffer.AsMemory(gap.Offset, gap.Value.Length)));
-        ColdValues.CopyOrAdd(ref cold, CollectionsMarshal.AsSpan(copies));
-        if (cold is not null)
-        {
-            await account.FetchAsync(cold, cancellation);
-        }
-
+        await account.FillAsync(CollectionsMarshal.AsSpan(copies), cancellation);
         foreach (var gap in gaps)
         {
             if (gap.AsBase64)
@@ -211,14 +205,14 @@ internal sealed class ReplyStream(
         }
 
         HasStarted = true;
-        account.BeginSending();
+        account.Memory.BeginSending();
         for (var offset = 0; offset < _used; offset += WriteBytes)
         {
             BlockPool.Write(output, _buffer.AsSpan(offset, Math.Min(WriteBytes, _used - offset)));
 
             // Flush only a reply that is large enough to be charged. A small one stays in the buffer, so that it leaves
             // in one packet with its headers and trailers.
-            if (account.IsSending)
+            if (account.Memory.IsSending)
             {
                 var flush = output.FlushAsync(cancellation).AsTask();
                 await WaitForClientAsync(flush, http, cancellation);

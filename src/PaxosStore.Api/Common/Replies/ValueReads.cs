@@ -11,13 +11,16 @@ internal static class ValueReads
     // A comparison holds only this many bytes of its values at a time.
     private const int ComparedBytesPerRead = 1 << 20;
 
-    /// <summary>Reads keys with their values, as part of a handler.</summary>
-    public static ValueTask<RangeResult> RangeAsync(
+    /// <summary>Selects keys for a reply that is streamed. Only a sort by value loads values here.</summary>
+    public static async ValueTask<KeySelection> SelectAsync(
         this RequestAccount account,
         KvView view,
         RangeOp op,
         CancellationToken cancellation
-    ) => account.FetchAsync((view, op), static (read, _) => read.view.Range(read.op), cancellation, GetUse(op));
+    ) =>
+        op.SortsByValue()
+            ? (KeySelection)await account.LoadAsync(view.SelectUnsorted(op), cancellation)
+            : view.Select(op);
 
     /// <summary>Evaluates a transaction that only reads, for a reply that is streamed.</summary>
     public static async ValueTask<TxnResult> EvaluateAsync(
@@ -37,12 +40,9 @@ internal static class ValueReads
             }
         }
 
-        return await account.FetchAsync(
-            (view, txn),
-            static (read, _) => read.view.Select(read.txn),
-            cancellation,
-            GetUse(txn)
-        );
+        return txn.SortsByValue()
+            ? (TxnResult)await account.LoadAsync(view.SelectUnsorted(txn), cancellation)
+            : view.Select(txn);
     }
 
     /// <summary>Returns a command for the log that makes no member read an old value from its disk.</summary>
@@ -67,13 +67,10 @@ internal static class ValueReads
         catch (KvException e) when (e.Code == KvErrorCode.ValueDamaged && plan.OnlyTestsEquality)
         {
             // No peer has a good copy. The command must still run, because it may bring the right bytes.
-            account.EndRead();
+            account.Memory.EndRead();
             return command;
         }
     }
-
-    /// <summary>Returns how a read uses its values.</summary>
-    public static ValueUse GetUse(KvOp op) => op.SortsByValue() ? ValueUse.Inspects : ValueUse.PassesOn;
 
     /// <summary>Returns a plan that stays charged until the request ends, or null if none is needed.</summary>
     private static async ValueTask<ComparisonPlan?> PlanAsync(
@@ -83,13 +80,12 @@ internal static class ValueReads
         CancellationToken cancellation
     )
     {
-        var plan = await account.ReadAsync(
-            (view, command),
-            static (read, budget) => ComparisonPlan.Create(read.view.WithBudget(budget), read.command),
-            cancellation
-        );
-        account.EndRead();
-        return plan is null || account.TryCharge(plan.Bytes) ? plan : throw new KvException(KvErrorCode.Overloaded);
+        using var read = await account.AdmitReadAsync(cancellation);
+        var plan = ComparisonPlan.Create(account.Meter(view), command);
+        account.Memory.EndRead();
+        return plan is null || account.Memory.TryCharge(plan.Bytes)
+            ? plan
+            : throw new KvException(KvErrorCode.Overloaded);
     }
 
     private static async ValueTask CompareAsync(
@@ -100,15 +96,10 @@ internal static class ValueReads
     {
         while (!plan.IsDone)
         {
-            var values = await account.ReadAsync(
-                plan,
-                static (plan, budget) => plan.LoadNext(ComparedBytesPerRead, budget),
-                cancellation,
-                ValueUse.PassesOn
-            );
-            plan.Compare(values);
+            using var read = await account.AdmitReadAsync(cancellation);
+            plan.Compare(await account.LoadAsync(plan.SelectNext(ComparedBytesPerRead, account), cancellation));
         }
 
-        account.EndRead();
+        account.Memory.EndRead();
     }
 }

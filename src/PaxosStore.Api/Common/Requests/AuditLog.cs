@@ -82,11 +82,12 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
     public void CountLost(long lines) => _lost?.Add(lines);
 
     /// <summary>Records an administrator's command, or remembers who sent a change of data.</summary>
-    /// <param name="sender">The sender.</param>
+    /// <param name="origin">The API and the address of the sender.</param>
+    /// <param name="caller">The identity under which it was authenticated, or null.</param>
     /// <param name="command">The command.</param>
     /// <param name="before">The member's revision before the command was sent.</param>
     /// <param name="result">The result, or null if the command may or may not have been applied.</param>
-    public void RecordCommand(CallerStore sender, KvCommand command, long before, KvResult? result)
+    public void RecordCommand(Author origin, Caller? caller, KvCommand command, long before, KvResult? result)
     {
         if (sink is null)
         {
@@ -97,14 +98,15 @@ internal sealed class AuditLog(IMeterFactory meters, TimeProvider time, IAuditSi
         {
             // Part of the queue is reserved for the actions of administrators. Logins and logouts may not use it, or
             // any holder of a JWT could flood the queue until those actions go unrecorded.
-            var usesReserve =
-                operation != AuditedCommands.LoginOperation && sender.LastCaller?.Kind is null or CallerKind.User;
-            RecordAdministration(sender.Client, operation, subject, isCertain: result is not null, usesReserve);
+            var usesReserve = operation != AuditedCommands.LoginOperation && caller?.Kind is null or CallerKind.User;
+            RecordAdministration(GetClient(), operation, subject, isCertain: result is not null, usesReserve);
         }
         else if (result?.Revision != before && !AuditedCommands.IsRenewal(command))
         {
-            RecordWrite(sender.Client, result?.Revision);
+            RecordWrite(GetClient(), result?.Revision);
         }
+
+        Author GetClient() => caller?.Sign(origin) ?? origin;
     }
 
     /// <summary>

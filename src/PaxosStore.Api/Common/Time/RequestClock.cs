@@ -4,7 +4,7 @@ namespace PaxosStore.Api.Common;
 /// Charges the measured time of one request, or of one stream of requests, to its flow, and holds the request back
 /// while that flow is slow. See <c>docs/design/admission.md</c>.
 /// </summary>
-internal sealed class RequestClock(ConnectionAccount connection, TimeLedger ledger, FairQueue queue)
+internal sealed class RequestClock(ITimedConnection connection, TimeLedger ledger, FairQueue queue)
 {
     // The time after which a request loop must yield its thread. A client that sends cheap requests fast enough would
     // otherwise keep the loop from ever waiting, and so hold the thread forever.
