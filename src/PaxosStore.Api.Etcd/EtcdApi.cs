@@ -15,8 +15,8 @@ using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Admin;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Http;
-using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Api.Etcd.Metrics;
+using PaxosStore.Api.Etcd.Routing;
 using PaxosStore.Api.Etcd.Services;
 using PaxosStore.Kv;
 

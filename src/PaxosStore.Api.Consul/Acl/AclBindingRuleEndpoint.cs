@@ -1,4 +1,4 @@
-using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Calls;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;

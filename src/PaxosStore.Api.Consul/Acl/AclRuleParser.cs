@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using PaxosStore.Api.Consul.Json;
-using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 

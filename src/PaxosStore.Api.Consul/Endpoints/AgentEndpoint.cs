@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Consul.AgentSupport;
-using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Calls;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;

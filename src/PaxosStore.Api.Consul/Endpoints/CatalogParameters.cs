@@ -1,4 +1,4 @@
-using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Calls;
 
 namespace PaxosStore.Api.Consul.Endpoints;
 

@@ -1,5 +1,5 @@
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Calls;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv.Consul;

@@ -1,5 +1,5 @@
 using PaxosStore.Api.Consul.Acl;
-using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Calls;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;

@@ -1,4 +1,4 @@
-using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.Calls;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;

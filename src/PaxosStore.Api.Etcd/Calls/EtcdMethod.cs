@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Metrics;
+using PaxosStore.Api.Etcd.Translation;
 
 namespace PaxosStore.Api.Etcd.Calls;
 

@@ -6,6 +6,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Calls;

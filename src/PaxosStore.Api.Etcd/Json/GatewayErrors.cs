@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using Grpc.Core;
 using Microsoft.AspNetCore.WebUtilities;
+using PaxosStore.Api.Etcd.Translation;
 
 namespace PaxosStore.Api.Etcd.Json;
 

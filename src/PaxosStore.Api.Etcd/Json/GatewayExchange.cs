@@ -6,6 +6,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Etcd.Calls;
+using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Json;

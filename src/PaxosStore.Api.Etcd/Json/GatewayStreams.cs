@@ -2,6 +2,7 @@ using System.Buffers;
 using Google.Protobuf;
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Calls;
+using PaxosStore.Api.Etcd.Translation;
 
 namespace PaxosStore.Api.Etcd.Json;
 

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using PaxosStore.Api.Etcd.Translation;
 
 namespace PaxosStore.Api.Etcd.Json;
 

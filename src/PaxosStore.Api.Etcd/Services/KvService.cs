@@ -4,6 +4,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Admin;
 using PaxosStore.Api.Etcd.Calls;
+using PaxosStore.Api.Etcd.Routing;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;

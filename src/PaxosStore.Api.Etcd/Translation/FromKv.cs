@@ -1,6 +1,5 @@
 using Etcdserverpb;
 using Google.Protobuf;
-using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv.Keys;
 using KeyValue = PaxosStore.Kv.Primitives.KeyValue;
 

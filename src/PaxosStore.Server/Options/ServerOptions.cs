@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using PaxosStore.Api.Common;
+using PaxosStore.Api.Etcd;
 using PaxosStore.Backups;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;

@@ -2,8 +2,8 @@ using Etcdserverpb;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Api.Etcd.Calls;
-using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Api.Etcd.Metrics;
+using PaxosStore.Api.Etcd.Routing;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Etcd;

@@ -4,7 +4,7 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using PaxosStore.Api.Etcd;
-using PaxosStore.Api.Etcd.Json;
+using PaxosStore.Api.Etcd.Routing;
 using Paxosstorepb;
 using static PaxosStore.Cluster.Tests.Pressure.PressureData;
 

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd.Calls;
-using PaxosStore.Api.Etcd.Json;
+using PaxosStore.Api.Etcd.Routing;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Users;
 

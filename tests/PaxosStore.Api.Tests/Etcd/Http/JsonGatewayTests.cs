@@ -2,7 +2,7 @@ using System.Net.WebSockets;
 using System.Text;
 using Etcdserverpb;
 using Google.Protobuf.Reflection;
-using PaxosStore.Api.Etcd.Json;
+using PaxosStore.Api.Etcd.Routing;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;

@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Text;
 using Etcdserverpb;
-using PaxosStore.Api.Etcd.Json;
+using PaxosStore.Api.Etcd.Translation;
 
 namespace PaxosStore.Api.Tests.Etcd.Http;
 

@@ -5,7 +5,7 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Consul.Http;
+namespace PaxosStore.Api.Consul.Calls;
 
 internal sealed partial class ConsulCall
 {

@@ -1,7 +1,7 @@
 using System.Globalization;
 using PaxosStore.Kv.Machine;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api.Etcd;
 
 /// <summary>Parses etcd's auto-compaction options.</summary>
 public static class AutoCompaction

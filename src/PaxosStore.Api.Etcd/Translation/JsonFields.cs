@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using System.Text;
 using Google.Protobuf.Reflection;
 
-namespace PaxosStore.Api.Etcd.Json;
+namespace PaxosStore.Api.Etcd.Translation;
 
 /// <summary>Looks up the fields of a protobuf message by their JSON names.</summary>
 internal sealed class JsonFields

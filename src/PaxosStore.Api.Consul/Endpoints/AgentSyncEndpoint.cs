@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Api.Consul.Calls;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
@@ -9,7 +10,7 @@ using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Consul.AgentSupport;
+namespace PaxosStore.Api.Consul.Endpoints;
 
 /// <summary>The routes that only agents call.</summary>
 internal sealed class AgentSyncEndpoint(ConsulStore store, IKvStore unguarded) : IConsulEndpoint

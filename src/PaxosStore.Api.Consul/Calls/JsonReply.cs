@@ -6,7 +6,7 @@ using System.Text.Json.Serialization.Metadata;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Consul;
 
-namespace PaxosStore.Api.Consul.Http;
+namespace PaxosStore.Api.Consul.Calls;
 
 /// <summary>Writes Consul's JSON to a streamed reply.</summary>
 internal sealed class JsonReply(Utf8JsonWriter json, ReplyStream body)

@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace PaxosStore.Api.Consul.Http;
+namespace PaxosStore.Api.Consul.Calls;
 
 /// <summary>A group of related routes.</summary>
 internal interface IConsulEndpoint

@@ -1,6 +1,6 @@
 using System.Text;
 
-namespace PaxosStore.Api.Consul.Http;
+namespace PaxosStore.Api.Consul.Calls;
 
 /// <summary>
 /// Decodes paths and queries the way Go's web server does. ASP.NET Core keeps <c>%2F</c> encoded and loses bytes that

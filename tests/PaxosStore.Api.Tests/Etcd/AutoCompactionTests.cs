@@ -1,7 +1,7 @@
-using PaxosStore.Api.Common;
+using PaxosStore.Api.Etcd;
 using PaxosStore.Kv.Machine;
 
-namespace PaxosStore.Api.Tests.Common;
+namespace PaxosStore.Api.Tests.Etcd;
 
 /// <summary>Tests the parsing of etcd's two auto-compaction options.</summary>
 public sealed class AutoCompactionTests

@@ -1,12 +1,13 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Api.Consul.Http;
+using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Api.Consul.Calls;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Consul.AgentSupport;
+namespace PaxosStore.Api.Consul.Http;
 
 /// <summary>
 /// Verifies the node that a request names. The agent's token must have write access to that node. It grants nothing

@@ -8,7 +8,7 @@ using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 
-namespace PaxosStore.Api.Etcd.Json;
+namespace PaxosStore.Api.Etcd.Translation;
 
 /// <summary>
 /// Thrown when a request is invalid JSON or does not match its protobuf type. The exception text is sent to the client.

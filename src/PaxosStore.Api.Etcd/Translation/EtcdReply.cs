@@ -1,11 +1,9 @@
 using System.Buffers;
 using Google.Protobuf;
-using PaxosStore.Api.Etcd.Json;
-using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Etcd.Calls;
+namespace PaxosStore.Api.Etcd.Translation;
 
 /// <summary>
 /// The reply of a unary call. One field of it may hold the store's records, or further such replies. That field is

@@ -10,7 +10,7 @@ using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
 
-namespace PaxosStore.Api.Consul.Http;
+namespace PaxosStore.Api.Consul.Calls;
 
 /// <summary>One HTTP request and its response, read and written by Consul's rules.</summary>
 internal sealed partial class ConsulCall

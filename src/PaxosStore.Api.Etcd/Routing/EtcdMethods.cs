@@ -2,21 +2,12 @@ using System.Buffers;
 using Google.Protobuf;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Core;
+using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Json;
 using PaxosStore.Api.Etcd.Metrics;
+using PaxosStore.Api.Etcd.Translation;
 
-namespace PaxosStore.Api.Etcd.Calls;
-
-/// <summary>Flushes a response stream.</summary>
-internal delegate ValueTask StreamFlush(CancellationToken cancellation);
-
-/// <summary>Serves a duplex stream, and decides itself when to flush.</summary>
-internal delegate Task DuplexHandler<TRequest, TResponse>(
-    IAsyncStreamReader<TRequest> requests,
-    IServerStreamWriter<TResponse> replies,
-    StreamFlush flush,
-    ServerCallContext context
-);
+namespace PaxosStore.Api.Etcd.Routing;
 
 /// <summary>Adds the methods of one service to the table.</summary>
 internal delegate void ServiceBinding(EtcdMethods methods);

@@ -1,4 +1,4 @@
-namespace PaxosStore.Api.Consul.Model;
+namespace PaxosStore.Api.Consul.Json;
 
 /// <summary>Suggested fixes that are included in errors about unsupported fields.</summary>
 internal static class Advice

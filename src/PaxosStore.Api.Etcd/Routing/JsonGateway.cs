@@ -5,8 +5,10 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Calls;
+using PaxosStore.Api.Etcd.Json;
+using PaxosStore.Api.Etcd.Translation;
 
-namespace PaxosStore.Api.Etcd.Json;
+namespace PaxosStore.Api.Etcd.Routing;
 
 /// <summary>etcd's JSON gateway: the same services as over gRPC, for clients that use HTTP/1.1 or WebSocket.</summary>
 internal sealed class JsonGateway

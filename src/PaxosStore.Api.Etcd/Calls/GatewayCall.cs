@@ -1,8 +1,7 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Api.Etcd.Calls;
 
-namespace PaxosStore.Api.Etcd.Json;
+namespace PaxosStore.Api.Etcd.Calls;
 
 /// <summary>
 /// The context of a JSON gateway call. As in etcd, the token comes from the <c>Authorization</c> header and other

@@ -1,4 +1,4 @@
-namespace PaxosStore.Api.Etcd.Json;
+namespace PaxosStore.Api.Etcd.Routing;
 
 /// <summary>Maps JSON gateway paths to gRPC methods. Add the routes of any new service here.</summary>
 internal static class GatewayRoutes

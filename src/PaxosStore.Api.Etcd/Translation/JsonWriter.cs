@@ -6,7 +6,7 @@ using System.Text;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 
-namespace PaxosStore.Api.Etcd.Json;
+namespace PaxosStore.Api.Etcd.Translation;
 
 /// <summary>
 /// Serializes messages exactly as etcd's gateway does, with proto field names, quoted 64-bit numbers, enum names and
