@@ -25,10 +25,6 @@ internal sealed class AclStore(ConsulStore store)
         return state;
     }
 
-    /// <summary>Whether the caller may see the secrets of tokens. A guest of an open API may not.</summary>
-    internal static bool CanReadSecrets(CallerView state) =>
-        state.View.Auth.Check(state.Caller, Access.Write, AclRule.KeyOf(AclResource.Acl, "")) == KvErrorCode.None;
-
     /// <summary>Whether <c>paxosctl migrate</c> sends a record with the IDs that it had in Consul.</summary>
     internal static bool IsMigration(ConsulCall call) => call.Has("keep-id");
 

@@ -44,7 +44,7 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
             throw ConsulException.BadRequest("?expanded is not supported by PaxosStore: read the policies one by one");
         }
 
-        return Describe(state.View, Find(state.View, call.Argument), AclStore.CanReadSecrets(state));
+        return Describe(state.View, Find(state.View, call.Argument), state.CanReadSecrets());
     }
 
     private TokenInfo GetSelf(ConsulCall call, KvView view)
@@ -57,7 +57,7 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
     {
         var links = new AclLinks(state.View, options.Datacenter);
         var records = new CatalogView(state.View);
-        var showsSecrets = AclStore.CanReadSecrets(state);
+        var showsSecrets = state.CanReadSecrets();
         var tokens = records.Token(AclToken.Anonymous.Accessor) is null ? [UnusedAnonymous] : records.Tokens;
         return
         [

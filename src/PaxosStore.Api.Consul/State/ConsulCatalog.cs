@@ -1,4 +1,3 @@
-using PaxosStore.Api.Consul.Acl;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -24,8 +23,8 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
 
     internal bool CanListAllQueries => state.IsUnrestricted || CanReadSecrets;
 
-    /// <inheritdoc cref="AclStore.CanReadSecrets"/>
-    internal bool CanReadSecrets => AclStore.CanReadSecrets(state);
+    /// <inheritdoc cref="TokenSecrets.CanReadSecrets"/>
+    internal bool CanReadSecrets => state.CanReadSecrets();
 
     internal long Revision => state.View.Revision;
 
