@@ -1,5 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
-using PaxosStore.Cli.Tls;
+using PaxosStore.Cli.Setup.Tls;
 using PaxosStore.Node.Network.Tls;
 using PaxosStore.Testing;
 

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Security.Cryptography;
 using System.Text;
-using PaxosStore.Cli.Deploy;
 using PaxosStore.Cli.Setup;
+using PaxosStore.Cli.Setup.Deploy;
 using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
 

@@ -3,8 +3,8 @@ using System.Text.Json.Serialization;
 using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Doctor;
 using PaxosStore.Cli.Offline;
+using PaxosStore.Cli.Setup.Tls;
 using PaxosStore.Cli.Snapshots;
-using PaxosStore.Cli.Tls;
 
 namespace PaxosStore.Cli.Output;
 

@@ -3,14 +3,14 @@ using System.CommandLine.Help;
 using System.CommandLine.Parsing;
 using System.Reflection;
 using PaxosStore.Cli.Commands;
-using PaxosStore.Cli.Deploy;
 using PaxosStore.Cli.Doctor;
 using PaxosStore.Cli.History;
 using PaxosStore.Cli.Migration;
 using PaxosStore.Cli.Offline;
 using PaxosStore.Cli.Restores;
 using PaxosStore.Cli.Setup;
-using PaxosStore.Cli.Tls;
+using PaxosStore.Cli.Setup.Deploy;
+using PaxosStore.Cli.Setup.Tls;
 
 namespace PaxosStore.Cli.Parsing;
 

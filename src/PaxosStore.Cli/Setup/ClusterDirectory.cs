@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using PaxosStore.Cli.Parsing;
-using PaxosStore.Cli.Tls;
+using PaxosStore.Cli.Setup.Tls;
 
 namespace PaxosStore.Cli.Setup;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using Akka.Configuration;
 using Akka.Configuration.Hocon;
-using PaxosStore.Cli.Tls;
+using PaxosStore.Cli.Setup.Tls;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Cli.Setup;

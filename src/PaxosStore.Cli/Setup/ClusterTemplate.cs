@@ -1,4 +1,4 @@
-using PaxosStore.Cli.Tls;
+using PaxosStore.Cli.Setup.Tls;
 using PaxosStore.Formats.Age;
 using PaxosStore.Formats.S3;
 

@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Cli.Parsing;
-using PaxosStore.Cli.Tls;
+using PaxosStore.Cli.Setup.Tls;
 using PaxosStore.Formats;
 
 namespace PaxosStore.Cli.Setup;

@@ -2,8 +2,8 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using PaxosStore.Cli.Setup.Tls;
 using PaxosStore.Cli.Snapshots;
-using PaxosStore.Cli.Tls;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Cli.Setup;

@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Setup.Tls;
 using PaxosStore.Cli.Snapshots;
-using PaxosStore.Cli.Tls;
 using PaxosStore.Formats.Age;
 
 namespace PaxosStore.Cli.Setup;

@@ -4,9 +4,8 @@ using System.Net.Sockets;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
-using PaxosStore.Cli.Setup;
 
-namespace PaxosStore.Cli.Tls;
+namespace PaxosStore.Cli.Setup.Tls;
 
 /// <summary>Replaces the CA and all certificates while the members serve.</summary>
 internal static class RotateCommand

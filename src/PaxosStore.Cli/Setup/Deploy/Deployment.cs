@@ -2,11 +2,10 @@ using System.Diagnostics;
 using System.Security.Cryptography;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Doctor;
-using PaxosStore.Cli.Setup;
+using PaxosStore.Cli.Setup.Tls;
 using PaxosStore.Cli.Snapshots;
-using PaxosStore.Cli.Tls;
 
-namespace PaxosStore.Cli.Deploy;
+namespace PaxosStore.Cli.Setup.Deploy;
 
 /// <summary>Carries out the steps of a plan. Each waits for its effect, and throws if that does not come.</summary>
 internal sealed class Deployment(CommandContext context, ClusterDirectory directory)

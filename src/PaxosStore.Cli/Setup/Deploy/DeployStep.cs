@@ -1,4 +1,4 @@
-namespace PaxosStore.Cli.Deploy;
+namespace PaxosStore.Cli.Setup.Deploy;
 
 /// <summary>What a step does. <see cref="DeployStep.Title"/> explains each.</summary>
 internal enum StepKind

@@ -1,10 +1,9 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using PaxosStore.Cli.Setup;
 using PaxosStore.Node.Network.Tls;
 
-namespace PaxosStore.Cli.Tls;
+namespace PaxosStore.Cli.Setup.Tls;
 
 /// <summary>Issues, renews and revokes the certificates in the directory <c>tls</c> of <c>paxosctl init</c>.</summary>
 internal sealed class CertificateAuthority(string directory)

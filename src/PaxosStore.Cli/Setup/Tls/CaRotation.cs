@@ -1,6 +1,4 @@
-using PaxosStore.Cli.Setup;
-
-namespace PaxosStore.Cli.Tls;
+namespace PaxosStore.Cli.Setup.Tls;
 
 /// <summary>The phases of a rotation. Each begins only when all members have completed the one before.</summary>
 internal enum RotationPhase

@@ -1,6 +1,4 @@
-using PaxosStore.Cli.Setup;
-
-namespace PaxosStore.Cli.Deploy;
+namespace PaxosStore.Cli.Setup.Deploy;
 
 /// <summary>
 /// Decides the steps of a deploy, without I/O. A plan follows only from the present state, so the run after an

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 
-namespace PaxosStore.Cli.Tls;
+namespace PaxosStore.Cli.Setup.Tls;
 
 /// <summary>The holder of a certificate.</summary>
 /// <param name="Name">The name of a member or a user.</param>

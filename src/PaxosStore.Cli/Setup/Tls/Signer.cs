@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Node.Network.Tls;
 
-namespace PaxosStore.Cli.Tls;
+namespace PaxosStore.Cli.Setup.Tls;
 
 /// <summary>The certificate and the key of one CA, as <c>ca.crt</c> and <c>ca.key</c> in a directory.</summary>
 internal sealed class Signer : IDisposable

@@ -2,9 +2,8 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
-using PaxosStore.Cli.Setup;
 
-namespace PaxosStore.Cli.Tls;
+namespace PaxosStore.Cli.Setup.Tls;
 
 /// <summary>Commands that issue, renew and revoke certificates with the CA of <c>paxosctl init</c>.</summary>
 internal static class TlsCommands

@@ -1,6 +1,6 @@
 using System.Security.Cryptography;
 
-namespace PaxosStore.Cli.Deploy;
+namespace PaxosStore.Cli.Setup.Deploy;
 
 /// <summary>The archive or the Debian package that the hosts must run.</summary>
 /// <param name="Path">Its file.</param>

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Node.Network.Tls;
 
-namespace PaxosStore.Cli.Tls;
+namespace PaxosStore.Cli.Setup.Tls;
 
 /// <summary>A directory with certificates and keys, as <c>NAME.crt</c> and <c>NAME.key</c>.</summary>
 internal readonly record struct PemDirectory(string Path)

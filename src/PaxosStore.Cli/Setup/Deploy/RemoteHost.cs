@@ -2,9 +2,8 @@ using System.ComponentModel;
 using System.Diagnostics;
 using System.Text;
 using PaxosStore.Cli.Output;
-using PaxosStore.Cli.Setup;
 
-namespace PaxosStore.Cli.Deploy;
+namespace PaxosStore.Cli.Setup.Deploy;
 
 /// <summary>Runs the actions of host.sh over the system's ssh. A failure is a <see cref="CtlException"/>.</summary>
 /// <param name="user">The user of ssh. Any other than root needs sudo without a password.</param>

@@ -1,9 +1,8 @@
 using System.Security.Cryptography;
 using System.Text;
-using PaxosStore.Cli.Setup;
-using PaxosStore.Cli.Tls;
+using PaxosStore.Cli.Setup.Tls;
 
-namespace PaxosStore.Cli.Deploy;
+namespace PaxosStore.Cli.Setup.Deploy;
 
 /// <summary>Compares what a host has with what it must have.</summary>
 internal sealed record HostDifference(HostSpec Wanted, HostState Found, Release Release)

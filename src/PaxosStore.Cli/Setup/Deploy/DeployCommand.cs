@@ -4,11 +4,10 @@ using PaxosStore.Cli.Offline;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Restores;
-using PaxosStore.Cli.Setup;
+using PaxosStore.Cli.Setup.Tls;
 using PaxosStore.Cli.Snapshots;
-using PaxosStore.Cli.Tls;
 
-namespace PaxosStore.Cli.Deploy;
+namespace PaxosStore.Cli.Setup.Deploy;
 
 /// <summary>Inspects the hosts, shows the plan of the <see cref="DeployPlanner"/>, and runs it.</summary>
 internal static class DeployCommand

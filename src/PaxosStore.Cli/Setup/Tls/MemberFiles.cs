@@ -1,12 +1,11 @@
 using System.CommandLine;
 using System.Diagnostics;
 using PaxosStore.Cli.Connections;
-using PaxosStore.Cli.Deploy;
 using PaxosStore.Cli.Parsing;
-using PaxosStore.Cli.Setup;
+using PaxosStore.Cli.Setup.Deploy;
 using PaxosStore.Kv;
 
-namespace PaxosStore.Cli.Tls;
+namespace PaxosStore.Cli.Setup.Tls;
 
 /// <summary>Brings the files of the CA's directory to the members, and checks that the members use them.</summary>
 internal sealed class MemberFiles(CommandContext context, CertificateAuthority authority)

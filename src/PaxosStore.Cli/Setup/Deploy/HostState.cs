@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Text;
 
-namespace PaxosStore.Cli.Deploy;
+namespace PaxosStore.Cli.Setup.Deploy;
 
 /// <summary>What a data directory holds.</summary>
 internal enum DataState
