@@ -60,7 +60,7 @@ public static class EtcdApi
         );
         services.TryAddSingleton<GrpcMetrics>();
         services.TryAddSingleton<GrpcMessages>();
-        services.AddPrometheusExport();
+        services.AddMemberMetrics();
         services.TryAddSingleton<CallPath>();
         services.TryAddSingleton<ReplyHeaders>();
         services.TryAddSingleton<EtcdMethods>();
@@ -119,13 +119,10 @@ public static class EtcdApi
 
     private static void MapMetrics(IEndpointRouteBuilder endpoints)
     {
-        endpoints.MapPrometheusScrapingEndpoint(
-            "/metrics",
-            meterProvider: null,
-            pipeline => pipeline.Use(OnlyGetAsync).Use(PrometheusExport.RemoveEmptyLabelsAsync),
-            optionsName: null
-        );
         var services = endpoints.ServiceProvider;
+        var pipeline = endpoints.CreateApplicationBuilder().Use(OnlyGetAsync);
+        services.GetRequiredService<IMetricsPage>().Serve(pipeline);
+        endpoints.Map("/metrics", pipeline.Build());
         var meter = services.GetRequiredService<IMeterFactory>().CreateApiMeter();
         var options = services.GetRequiredService<IOptions<EtcdApiOptions>>().Value;
         new StoreMetrics(meter, services.GetRequiredService<IKvStore>(), options).Register();

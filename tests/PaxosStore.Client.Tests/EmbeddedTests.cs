@@ -6,8 +6,11 @@ using Microsoft.Extensions.Logging.Testing;
 using Microsoft.Extensions.Options;
 using PaxosStore.Embedded;
 using PaxosStore.Extensions;
+using PaxosStore.Formats.Age;
+using PaxosStore.S3;
 using PaxosStore.Sql;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using static System.StringComparison;
 
 namespace PaxosStore.Client.Tests;
@@ -225,6 +228,33 @@ public sealed class EmbeddedTests : IDisposable
         await Store(host).PutAsync("k", "v");
 
         Assert.True(File.Exists(file));
+        await host.StopAsync();
+    }
+
+    [Fact]
+    public async Task A_bucket_needs_the_s3_package()
+    {
+        var backups = Path.Combine(_directory.FullName, "backups");
+        string[] options =
+        [
+            $"ListenPeerUrl={FreeUrl()}",
+            $"Settings:backup-dir={backups}",
+            $"Settings:backup-recipients={AgeIdentity.Generate().Recipient}",
+            $"Settings:backup-bucket=s3://bucket/folder?endpoint={FreeUrl()}",
+        ];
+        using var refused = Configure("a", options).Build();
+        var error = await Assert.ThrowsAnyAsync<Exception>(() => refused.StartAsync());
+        Assert.Contains("AddPaxosStoreS3", error.Message, Ordinal);
+        Assert.Empty(_directory.GetFileSystemInfos());
+
+        var builder = Configure("a", options);
+        builder.Services.AddPaxosStoreS3();
+        using var host = builder.Build();
+        await host.StartAsync();
+        await Poll.UntilAsync("the member reports a backup", async () =>
+            (await Store(host).Maintenance.GetMetricsAsync()).Contains("paxosstore_has_backup 1", Ordinal)
+        );
+        Assert.NotEmpty(Directory.GetFiles(backups, "*.snapshot.age"));
         await host.StopAsync();
     }
 

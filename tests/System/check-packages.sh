@@ -50,6 +50,15 @@ create client PaxosStore.Client
 create extensions PaxosStore.Extensions Microsoft.Extensions.Hosting
 create embedded PaxosStore.Embedded
 
+# Each restored package is a line "path": "name/version". Only our own packages may be prereleases.
+restored=$(sed -n 's|^ *"path": "\(.*\)",*$|\1|p' embedded/obj/project.assets.json)
+grep -q '^akka/' <<<"$restored" || { echo "Found no packages in project.assets.json." >&2; exit 1; }
+if grep -E 'consul|zookeeper|yarp|arsoft|dns|aws' <<<"$restored" ||
+  grep -v '^paxosstore\.' <<<"$restored" | grep '/.*-'; then
+  echo "PaxosStore.Embedded must not bring the packages above into an application." >&2
+  exit 1
+fi
+
 for guide in client extensions; do
   run $guide PaxosStore "$(url 0)"
   run $guide etcd "$(url 2)"

@@ -1,0 +1,90 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using OpenTelemetry.Metrics;
+
+namespace PaxosStore.Api.Etcd.Metrics;
+
+/// <summary>Makes OpenTelemetry collect the metrics of one member and of its process.</summary>
+internal static class MetricsSetup
+{
+    // OpenTelemetry reserves memory for all series in advance. A gauge has at most one series for each member, and a
+    // request metric one for each method and status.
+    private const int MaxGaugeSeries = 64;
+    private const int MaxRequestSeries = 1_000;
+
+    public static void AddMemberMetrics(this IServiceCollection services)
+    {
+        services.TryAddSingleton<IMetricsPage, TextMetricsPage>();
+        services.AddOpenTelemetry().WithMetrics(metrics => metrics.AddMeter("PaxosStore.*"));
+        services.ConfigureOpenTelemetryMeterProvider(
+            (provider, metrics) =>
+            {
+                var meters = provider.GetRequiredService<IMeterFactory>();
+                Meter[] added = [.. provider.GetServices<Meter>()];
+                metrics.AddView(instrument => View(instrument, meters, added));
+                AddProcessMetrics(meters.CreateApiMeter());
+                if (provider.GetRequiredService<IMetricsPage>() is TextMetricsPage page)
+                {
+                    metrics.AddReader(new BaseExportingMetricReader(page));
+                }
+            }
+        );
+    }
+
+    private static MetricStreamConfiguration? View(Instrument instrument, IMeterFactory meters, Meter[] added)
+    {
+        // Several hosts may share a process, and each exports only its own meters and those among its services.
+        if (instrument.Meter.Scope != meters && !added.Contains(instrument.Meter))
+        {
+            return MetricStreamConfiguration.Drop;
+        }
+
+        return new MetricStreamConfiguration
+        {
+            CardinalityLimit = instrument.IsObservable ? MaxGaugeSeries : MaxRequestSeries,
+        };
+    }
+
+    /// <summary>Adds the process metrics of Go's servers, which dashboards expect.</summary>
+    private static void AddProcessMetrics(Meter meter)
+    {
+        meter.CreateObservableCounter(
+            "process_cpu_seconds_total",
+            () => Environment.CpuUsage.TotalTime.TotalSeconds,
+            description: "Processor time used."
+        );
+        meter.Gauge("process_start_time_seconds", "Start of the process, in Unix time.", () =>
+            ReadProcess(process => new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds()) / 1e3
+        );
+        meter.CreateObservableUpDownCounter(
+            "process_resident_memory_bytes",
+            () => Environment.WorkingSet,
+            "By",
+            "The amount of physical memory in use."
+        );
+        meter.CreateObservableUpDownCounter(
+            "process_virtual_memory_bytes",
+            () => ReadProcess(process => process.VirtualMemorySize64),
+            "By",
+            "The amount of committed virtual memory."
+        );
+        if (OperatingSystem.IsLinux())
+        {
+            meter.CreateObservableUpDownCounter(
+                "process_open_fds",
+                () => ReadProcess(process => process.HandleCount),
+                "{file_descriptor}",
+                "Number of unix file descriptors in use by the process."
+            );
+            meter.Gauge("process_max_fds", "Limit of open files and sockets.", () => ConnectionLimit.MaxOpenFiles);
+        }
+    }
+
+    private static long ReadProcess(Func<Process, long> read)
+    {
+        using var process = Process.GetCurrentProcess();
+        return read(process);
+    }
+}
