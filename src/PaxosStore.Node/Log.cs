@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Logging;
-using PaxosStore.Node.Replication.Actors;
-using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node;
 

@@ -1,6 +1,5 @@
 using PaxosStore.Consensus;
 using PaxosStore.Node.Hosting;
-using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Tests;
 

@@ -20,16 +20,17 @@ public class ArchitectureTests
         $"{Root}.Disk.Journal",
         $"{Root}.Disk.History",
         $"{Root}.Disk.Snapshots",
-        $"{Root}.Replication.Integrity",
+        $"{Root}.Rules.Requests",
+        $"{Root}.Rules",
         $"{Root}.Network.Transport",
         $"{Root}.Hosting",
         $"{Root}.Lifecycle.Joining",
         $"{Root}.Lifecycle.Fencing",
         $"{Root}.Lifecycle.Startup",
-        $"{Root}.Replication.Facade",
+        $"{Root}.Facade",
         $"{Root}.Lifecycle.Maintenance",
         $"{Root}.Lifecycle.Reporting",
-        $"{Root}.Replication.Actors",
+        $"{Root}.Actors",
     ];
 
     private static readonly Assembly Library = typeof(PaxosMember).Assembly;

@@ -45,7 +45,7 @@ public class SimulatorTests
     [Fact]
     public void An_old_image_of_the_first_member_serves_nothing()
     {
-        var batch = new Batch(OldImagePlans.First, 60, 2);
+        var batch = new Batch(StoryPlans.First, 60, 2);
         batch.Run();
 
         Assert.True(batch.Failures.Count == 0, batch.Failures.Count == 0 ? "" : Runner.Report(batch.Failures[0]));

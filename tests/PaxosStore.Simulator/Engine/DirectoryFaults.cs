@@ -119,7 +119,7 @@ internal sealed class DirectoryFaults(
     }
 
     /// <summary>
-    /// Puts an old image of the journal back, if some peer can tell. The stories of <see cref="OldImagePlans"/> cover
+    /// Puts an old image of the journal back, if some peer can tell. The stories of <see cref="StoryPlans"/> cover
     /// the other images.
     /// </summary>
     private void RestoreImage(SimMember node)

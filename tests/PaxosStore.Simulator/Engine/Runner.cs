@@ -32,7 +32,7 @@ internal static class Runner
         IRun simulation =
             plan.Story == Story.None
                 ? new Simulation(plan, defects, trace)
-                : new OldImages.OldImageRun(plan, defects, trace);
+                : new Stories.StoryRun(plan, defects, trace);
         try
         {
             simulation.Run();

@@ -1,7 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Node.Network.Wire;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Simulator.Files;
 
 namespace PaxosStore.Simulator;

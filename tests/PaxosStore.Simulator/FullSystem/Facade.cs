@@ -4,10 +4,8 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Replication.Actors;
-using PaxosStore.Node.Replication.Facade;
-using PaxosStore.Node.Replication.Integrity;
-using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Rules;
+using PaxosStore.Node.Rules.Requests;
 
 namespace PaxosStore.Simulator.FullSystem;
 

@@ -1,7 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Network.Wire;
-using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Simulator;
 

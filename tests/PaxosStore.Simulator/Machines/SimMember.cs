@@ -4,7 +4,6 @@ using PaxosStore.Node;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Lifecycle.Startup;
-using PaxosStore.Node.Runtime;
 using PaxosStore.Simulator.Files;
 
 namespace PaxosStore.Simulator;

@@ -71,9 +71,9 @@ internal sealed record Plan
             return DiskPlans.From(DrawUsual(seed));
         }
 
-        if (OldImagePlans.Includes(seed))
+        if (StoryPlans.Includes(seed))
         {
-            return OldImagePlans.From(DrawUsual(seed));
+            return StoryPlans.From(DrawUsual(seed));
         }
 
         if (SlowPlans.Includes(seed))

@@ -1,7 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Network.Wire;
-using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Disk.History;
 

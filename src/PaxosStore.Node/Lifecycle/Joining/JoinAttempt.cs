@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Network.Wire;
-using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Joining;
 

@@ -8,7 +8,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Lifecycle.Joining;
+using PaxosStore.Node.Rules;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Maintenance;

@@ -2,8 +2,8 @@ using System.Collections.Immutable;
 using PaxosStore.Node.Disk.History;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Facade;
 using PaxosStore.Node.Network.Tls;
-using PaxosStore.Node.Replication.Facade;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Reporting;

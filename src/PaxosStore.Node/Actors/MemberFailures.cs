@@ -1,0 +1,50 @@
+using PaxosStore.Node.Runtime;
+
+namespace PaxosStore.Node.Actors;
+
+/// <summary>Creates the messages for permanent member failures. Each includes the remedy.</summary>
+internal static class MemberFailures
+{
+    public static MemberFailure Outdated(MemberContext context) =>
+        new(
+            $"{context.Settings.DataDirectory} is older than another member remembers, as after a restore of a disk "
+                + $"image, so member {context.Self} ('{context.Settings.Name}') must not vote again. The server now "
+                + "starts it again; an application must do so itself. It then replaces itself and sets the data aside"
+        );
+
+    public static MemberFailure Removed(MemberContext context) =>
+        new(
+            $"member {context.Self} ('{context.Settings.Name}') was removed from the cluster. To rejoin, move away "
+                + $"{context.Settings.DataDirectory}, and start the member with --join and the peer URL of a member"
+                + (
+                    context.Settings.Sql is null
+                        ? ""
+                        : $". Otherwise delete its journal {context.Identity.PersistenceId} from the database when you "
+                            + "delete the directory"
+                )
+        );
+
+    public static MemberFailure Corrupt(MemberContext context, long slot) =>
+        new(
+            $"the log or state of member {context.Self} ('{context.Settings.Name}') differs from that of the other "
+                + $"members at slot {slot}, so it stops. Keep {context.Settings.DataDirectory}: it may hold the only "
+                + "copy of acknowledged writes. Save them with 'paxosctl offline export FILE --data-dir "
+                + $"{context.Settings.DataDirectory}', and compare them with the cluster's data. Then start the "
+                + "member on a new directory, where it replaces itself"
+                + (context.Newest.IsVoter(context.Self) ? ", and run 'paxosctl alarm disarm'" : "")
+        );
+
+    public static MemberFailure LostValue(MemberContext context) =>
+        new(
+            $"slot {context.View.AppliedSlot + 1} needs a damaged value, and no other voter has sent a snapshot. "
+                + "Check the disk, start the members that are down, and start this member again. If there is no other "
+                + "voter, run 'paxosctl offline recover' on a standby or a replica, or as the last resort here"
+        );
+
+    public static MemberFailure TooLittleMemory(MemberContext context, long heapBytes) =>
+        new(
+            $"the cluster's data and history do not fit into the heap limit of {Units.Size(heapBytes)}, so member "
+                + $"{context.Self} ('{context.Settings.Name}') stops. It has no vote, and the cluster continues "
+                + "without it. Give it as much memory as a voter and start it again, or remove it"
+        );
+}

@@ -1,0 +1,47 @@
+using PaxosStore.Formats.Etcd;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Watch;
+using PaxosStore.Node.Runtime;
+
+namespace PaxosStore.Node.Facade;
+
+/// <summary>Lets a host read and follow this member's own copy of the state. It needs no quorum.</summary>
+public sealed class LocalState
+{
+    private readonly MemberContext _context;
+    private readonly PaxosKvStore _store;
+
+    internal LocalState(MemberContext context, PaxosKvStore store)
+    {
+        _context = context;
+        _store = store;
+    }
+
+    /// <summary>Gets the name of the member.</summary>
+    public string MemberName => _context.Settings.Name;
+
+    /// <summary>Gets the random ID of the data directory.</summary>
+    public ulong DirectoryId => _context.Identity.DirectoryId;
+
+    /// <summary>Gets the applied state, even before the member has caught up.</summary>
+    public KvView View => _context.View;
+
+    /// <summary>Keeps the current state and its history readable until the pin is disposed.</summary>
+    public KvPin Pin() => _store.Pin();
+
+    /// <summary>Returns what a backup of a view records about this cluster.</summary>
+    public BackupOrigin? GetOrigin(KvView view) => _context.GetOrigin(view);
+
+    /// <summary>Waits until the view meets a condition, which runs under a lock and must not throw.</summary>
+    public Task WaitAsync(Func<KvView, bool> condition, CancellationToken cancellation) =>
+        _context.Applied.WaitAsync(applied => condition(applied.View), cancellation);
+
+    /// <summary>Waits for <see cref="IKvStore.HasState"/>.</summary>
+    public Task WaitUntilCaughtUpAsync(CancellationToken cancellation) =>
+        _context.Facts.WaitAsync(facts => facts.HasCaughtUp, cancellation);
+
+    /// <summary>Waits until <see cref="StoreStatus.LeaderId"/> differs from the one that the caller knows.</summary>
+    public Task WaitForLeaderChangeAsync(ulong known, CancellationToken cancellation) =>
+        _context.Facts.WaitAsync(facts => facts.Leader != known, cancellation);
+}

@@ -1,0 +1,232 @@
+using PaxosStore.Consensus;
+using PaxosStore.Node.Network.Wire;
+
+namespace PaxosStore.Node.Rules;
+
+/// <summary>
+/// Compares this member's log and state with those of the other members. Each member reports the checksum of its last
+/// applied slot, and the receiver compares it with its own at that slot. A checksum includes the running hash of the
+/// log, so one match covers all earlier slots. It compares with every sender, because the member list of a member that
+/// differs may be wrong too. Single-threaded, without side effects.
+/// </summary>
+/// <param name="self">This member.</param>
+/// <param name="interval">The time between two reports.</param>
+internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
+{
+    /// <summary>The number of recent slots whose checksums a member keeps.</summary>
+    public const int Window = 16_384;
+
+    // An idle member repeats its report less often.
+    private const int IdleIntervals = 10;
+
+    // Invariant: holds the slots from _first through _last, each at its number modulo the window.
+    private readonly UInt128[] _checksums = new UInt128[Window];
+    private readonly Dictionary<MemberId, Peer> _peers = [];
+    private Slot _first = Slot.End;
+    private Slot _last;
+
+    // The last slot that this process replayed from its own disk. The member serves only after a match at or after this
+    // slot, because a match with a peer that lags says nothing about the later slots.
+    private Slot? _recovered;
+    private (Slot Slot, TimeSpan At)? _lastReport;
+    private bool _hasMatched;
+
+    // The newest membership change, which this member's reports carry. A receiver that lacks the change stops as
+    // corrupt (see Evaluate). A non-voting member reports none, so that it can never stop a voter.
+    private (long Version, Slot Slot) _change;
+
+    /// <summary>
+    /// Whether this member may serve linearizable reads and writes: since its start it has matched a quorum of the
+    /// voters or the leader, and it is not corrupt.
+    /// </summary>
+    public bool MayServe => _hasMatched && CorruptSlot is null;
+
+    /// <summary>
+    /// A slot at which this member differs from so many voters that no quorum can match it, or at which it lacks a
+    /// membership change that a voter has found there. Null if there is none.
+    /// </summary>
+    public Slot? CorruptSlot { get; private set; }
+
+    /// <summary>The reports to send. The caller clears the list.</summary>
+    public List<Outgoing> Outbox { get; } = [];
+
+    /// <summary>The members that were just found to differ from this one. The caller clears the list.</summary>
+    public List<(MemberId Member, Slot Slot)> Differences { get; } = [];
+
+    /// <summary>The voters that were just found to differ from a quorum. The caller clears the list.</summary>
+    public List<MemberId> CorruptPeers { get; } = [];
+
+    /// <summary>Records the log and the state after an applied slot or a snapshot.</summary>
+    public void Record(Slot slot, LogHash log, UInt128 state)
+    {
+        _first = slot == _last.Next && _first != Slot.End ? Slot.Max(_first, slot + (1 - Window)) : slot;
+        _last = slot;
+        _checksums[slot.Number % Window] = state ^ log.Bits;
+        foreach (var (id, peer) in _peers)
+        {
+            if (peer.Ahead is { } report && report.Slot <= slot)
+            {
+                peer.Ahead = null;
+                Compare(id, peer, report);
+            }
+        }
+    }
+
+    public void OnReport(MemberId from, StateChecksum report)
+    {
+        if (!_peers.TryGetValue(from, out var peer))
+        {
+            _peers[from] = peer = new Peer();
+        }
+
+        if (report.Version > peer.Change.Version)
+        {
+            peer.Change = (report.Version, report.VersionSlot);
+        }
+
+        if (report.Slot <= _last)
+        {
+            Compare(from, peer, report);
+        }
+        else if (peer.Ahead is null || report.Slot < peer.Ahead.Slot)
+        {
+            // The report is ahead of this member, so Record compares it later. Keep the lowest such report: if each
+            // newer one replaced it, a member that always lags a little would never compare any.
+            peer.Ahead = report;
+        }
+
+        if (report.WantsReply)
+        {
+            Send(from, _last);
+        }
+    }
+
+    /// <summary>Sends the reports that are due. Call it first when the member has replayed its journal.</summary>
+    public void Tick(TimeSpan now, EffectiveConfiguration newest)
+    {
+        var members = newest.Configuration;
+        _change = members.IsVoter(self) ? (members.Version, newest.From - members.Alpha) : default;
+        _recovered ??= _last;
+        var isIdle = _hasMatched && _lastReport?.Slot == _last;
+        if (now - _lastReport?.At < interval * (isIdle ? IdleIntervals : 1))
+        {
+            return;
+        }
+
+        _lastReport = (_last, now);
+        foreach (var member in members.IsVoter(self) ? members.MemberIds : members.Voters)
+        {
+            if (member != self)
+            {
+                Send(member, _last, wantsReply: !_hasMatched);
+            }
+        }
+    }
+
+    /// <summary>Updates <see cref="MayServe"/>, <see cref="CorruptSlot"/> and <see cref="CorruptPeers"/>.</summary>
+    public void Evaluate(Configuration members, MemberId? leader)
+    {
+        if (!_hasMatched && _recovered is { } recovered)
+        {
+            _hasMatched = QuorumMatches(members, recovered) || (leader is { } id && Matches(id, recovered));
+        }
+
+        var differing = 0;
+        foreach (var (id, peer) in _peers)
+        {
+            // The peer has a membership change in a slot where this member has applied something else, so their logs
+            // differ. Counting voters, as below, would miss that: a disk image from when this member was the only voter
+            // lists no other voter that could disagree with it.
+            if (peer.Change.Version > members.Version && peer.Change.Slot <= _last)
+            {
+                CorruptSlot ??= peer.Change.Slot;
+            }
+
+            if (peer.DiffersAt is not { } slot)
+            {
+                continue;
+            }
+
+            if (members.IsVoter(id) && ++differing > members.Voters.Length - members.QuorumSize)
+            {
+                CorruptSlot ??= slot;
+            }
+
+            if (!peer.IsCorrupt && members.IsVoter(id) && QuorumMatches(members, slot))
+            {
+                peer.IsCorrupt = true;
+                CorruptPeers.Add(id);
+            }
+        }
+    }
+
+    private bool QuorumMatches(Configuration members, Slot through) =>
+        members.Voters.Count(voter => voter == self || Matches(voter, through)) >= members.QuorumSize;
+
+    private bool Matches(MemberId member, Slot through) =>
+        _peers.TryGetValue(member, out var peer) && peer.DiffersAt is null && peer.MatchedAt >= through;
+
+    private void Compare(MemberId id, Peer peer, StateChecksum report)
+    {
+        if (report.Slot < _first)
+        {
+            return;
+        }
+
+        if (report.Checksum == _checksums[report.Slot.Number % Window])
+        {
+            peer.OnMatch(report.Slot);
+            return;
+        }
+
+        var isNews = peer.DiffersAt is null;
+        if (isNews)
+        {
+            peer.DiffersAt = report.Slot;
+            Differences.Add((id, report.Slot));
+        }
+
+        // Reply at once with the checksum of the same slot, so that the peer sees the difference too. Otherwise it
+        // would go on appending this cluster's values to a log that has diverged.
+        if (isNews || report.WantsReply)
+        {
+            Send(id, report.Slot);
+        }
+    }
+
+    private void Send(MemberId to, Slot slot, bool wantsReply = false)
+    {
+        var report = new StateChecksum(slot, _checksums[slot.Number % Window], wantsReply)
+        {
+            Version = _change.Version,
+            VersionSlot = _change.Slot,
+        };
+        Outbox.Add(new Outgoing(to, Role.Learner, report));
+    }
+
+    private sealed class Peer
+    {
+        /// <summary>A report for a slot that this member has not applied yet.</summary>
+        public StateChecksum? Ahead { get; set; }
+
+        /// <summary>The newest membership change that the peer has reported.</summary>
+        public (long Version, Slot Slot) Change { get; set; }
+
+        public Slot? MatchedAt { get; private set; }
+
+        public Slot? DiffersAt { get; set; }
+
+        public bool IsCorrupt { get; set; }
+
+        /// <summary>Only a match at or after a difference ends it: a snapshot has replaced one of the states.</summary>
+        public void OnMatch(Slot slot)
+        {
+            MatchedAt = Slot.Max(MatchedAt ?? slot, slot);
+            if (slot >= DiffersAt)
+            {
+                DiffersAt = null;
+                IsCorrupt = false;
+            }
+        }
+    }
+}

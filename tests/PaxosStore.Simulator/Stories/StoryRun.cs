@@ -1,0 +1,211 @@
+using PaxosStore.Consensus;
+using PaxosStore.Node.Lifecycle.Startup;
+
+namespace PaxosStore.Simulator.Stories;
+
+/// <summary>
+/// Plays one <see cref="Story"/>. The stale machines act freely. The checks see only the writes that clients get
+/// acknowledged, and know from the story which cluster must serve.
+/// </summary>
+internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
+{
+    private const long ElectionTimeout = Plan.ElectionTimeout;
+
+    // The time in which a member learns that it is outdated.
+    private const long DetectionTime = Machine.Second + (2 * Plan.Heartbeat);
+    private const long MaxWait = 60 * ElectionTimeout;
+
+    private readonly Site _site = new(plan, defects, trace);
+
+    public Counters Counters => _site.Counters;
+
+    public long Now => _site.Now;
+
+    private Machine[] Machines => _site.Machines;
+
+    private SplitMix Random => _site.Random;
+
+    public void Run()
+    {
+        if (plan.Story == Story.InitialMemberIsWiped)
+        {
+            InitialMemberIsWiped();
+        }
+        else
+        {
+            InitialMemberGoesBack();
+        }
+    }
+
+    private void InitialMemberIsWiped()
+    {
+        var initialMember = Machines[0];
+        initialMember.IsInstalled = true;
+        initialMember.Disk = new DiskFacts { BootstrapRequested = true };
+        var others = Machines[1..3];
+        Grow(Bootstrap(), others);
+        initialMember.ReplaceDisk(new DiskFacts());
+        _site.Cut([initialMember], others);
+        initialMember.Start();
+        Pause(6);
+        _site.Heal();
+        Check(initialMember.BootstrapCount == 1, "bootstrapped twice", initialMember.Name);
+        ExpectOnly([.. others, initialMember], [initialMember]);
+    }
+
+    private void InitialMemberGoesBack()
+    {
+        var initialMember = Bootstrap();
+        var (image, writes) = (initialMember.Disk, initialMember.Writes);
+        var others = Machines[1..3];
+        Grow(initialMember, others);
+        if (Random.Below(4) == 0)
+        {
+            // The image then belongs to a member that the cluster has replaced.
+            initialMember.JoinsAt = others[0];
+            initialMember.ReplaceDisk(new DiskFacts());
+            initialMember.Start();
+            AwaitWrites([initialMember]);
+            Await(() => IsSettled(initialMember, 3), "the initial member is not replaced");
+        }
+
+        Pause(4);
+        initialMember.ReplaceDisk(image, writes);
+        Counters.OldImages++;
+        _site.Cut([initialMember], others);
+        initialMember.Start();
+        Pause(6);
+        if (Random.Below(2) == 0)
+        {
+            // A journal that has outgrown its stored position and starts again shows only in the checksums.
+            _site.Run(MaxWait);
+            initialMember.Stop();
+            initialMember.Start();
+        }
+
+        _site.Heal();
+        ExpectOnly(others, [initialMember]);
+    }
+
+    // The operator.
+
+    /// <summary>Starts the first machine as a cluster of its own.</summary>
+    private Machine Bootstrap()
+    {
+        var first = Machines[0];
+        first.InitialMembers = [first];
+        first.Start();
+        AwaitWrites([first]);
+        Pause(3);
+        return first;
+    }
+
+    /// <summary>Adds machines with empty disks, one at a time.</summary>
+    private void Grow(Machine via, Machine[] machines)
+    {
+        foreach (var machine in machines)
+        {
+            var voters = via.Member!.Newest.Voters.Length + 1;
+            Add(via, machine);
+            machine.ReplaceDisk(new DiskFacts());
+            machine.InitialMembers = [];
+            machine.JoinsAt = via;
+            machine.Start();
+            Await(() => IsSettled(via, voters) && IsSettled(machine, voters), $"{machine.Name} gets no vote");
+            AwaitWrites([machine]);
+        }
+    }
+
+    private static bool IsSettled(Machine machine, int voters) =>
+        machine.Member is { IsSettled: true } member && member.Newest.Voters.Length == voters;
+
+    private void Add(Machine via, Machine machine)
+    {
+        var added = new Member(new MemberId(_site.CreateId()), MemberKind.Candidate, machine.Address);
+        Change(via, members => members.Contains(added) ? null : members.Append(added));
+    }
+
+    /// <summary>Asks the leader for a change until a member knows of it.</summary>
+    /// <param name="via">That member.</param>
+    /// <param name="change">Returns the new members, or null if the given ones have the change.</param>
+    private void Change(Machine via, Func<IReadOnlyList<Member>, IEnumerable<Member>?> change)
+    {
+        var asked = via.Member!;
+        for (var end = Now + MaxWait; change(asked.Newest.Members) is not null; _site.Run(Plan.Heartbeat))
+        {
+            Check(via.IsRunning, "stopped without need", via.Name);
+            Check(Now < end, "no progress", $"{via.Name} can't change the members");
+            var leader = Machines
+                .Select(machine => machine.Member)
+                .FirstOrDefault(member => member is { Leads: true } && member.ClusterId == asked.ClusterId);
+            if (leader is not null && change(leader.Newest.Members) is { } members)
+            {
+                leader.Change(members);
+            }
+        }
+    }
+
+    /// <summary>Lets a random time pass, up to that many election timeouts.</summary>
+    private void Pause(int maxTimeouts) => _site.Run(Random.Below(maxTimeouts * (int)ElectionTimeout));
+
+    // The checks.
+
+    /// <summary>
+    /// Checks that a cluster serves. Once they have met it, the stale machines may serve only as its members, with its
+    /// log.
+    /// </summary>
+    private void ExpectOnly(Machine[] cluster, Machine[] stale)
+    {
+        _site.Run(DetectionTime);
+        var since = Now;
+        AwaitWrites(cluster);
+        Watch(cluster, stale, since, 6 * ElectionTimeout);
+        AwaitWrites(cluster);
+    }
+
+    private void Watch(Machine[] cluster, Machine[] stale, long since, long time)
+    {
+        for (var end = Now + time; Now < end; _site.Run(Plan.Heartbeat))
+        {
+            foreach (var member in cluster)
+            {
+                Check(member.IsRunning, "stopped without need", member.Name);
+            }
+
+            var witness = cluster[0].Member!;
+            foreach (var machine in stale.Where(machine => machine.LastWrite?.SentAt >= since))
+            {
+                var write = machine.LastWrite!;
+                Check(write.ClusterId == witness.ClusterId, "two clusters serve", $"{machine.Name}: {write}");
+                Check(
+                    (witness.FindHash(write.Slot) ?? write.Hash) == write.Hash
+                        && write.Slot - witness.Applied < Configuration.DefaultAlpha,
+                    "outdated member serves",
+                    $"{machine.Name}: {write}"
+                );
+            }
+        }
+    }
+
+    private void AwaitWrites(Machine[] machines)
+    {
+        var since = Now;
+        _site.Run(MaxWait, () => machines.All(machine => machine.LastWrite?.SentAt >= since || !machine.IsRunning));
+        foreach (var machine in machines)
+        {
+            Check(machine.IsRunning, "stopped without need", machine.Name);
+            Check(machine.LastWrite?.SentAt >= since, "no progress", $"{machine.Name} acknowledges no write");
+        }
+    }
+
+    private void Await(Func<bool> condition, string failure) =>
+        Check(_site.Run(MaxWait, condition), "no progress", failure);
+
+    private static void Check(bool holds, string invariant, string detail)
+    {
+        if (!holds)
+        {
+            throw new ViolationException(invariant, detail);
+        }
+    }
+}
