@@ -13,6 +13,7 @@ using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Lifecycle.Fencing;
 using PaxosStore.Node.Lifecycle.Maintenance;
@@ -43,6 +44,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly PeerTls? _tls;
     private readonly SplitBrainGuard _guard;
     private readonly StatusBuilder _status;
+    private readonly FactWriters _writers;
     private readonly MemberContext _context;
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -68,9 +70,11 @@ public sealed class PaxosMember : IAsyncDisposable
         _directory = directory;
         _hasThrottler = throttler;
 
-        _context = new MemberContext(_settings, time, meters);
-        _context.SetIdentity(start.Identity);
-        _store = new PaxosKvStore(_context, _state, () => directory.Bytes + directory.Values.Bytes);
+        _writers = new FactWriters(start.Identity, MemberIdentity.FirstConfiguration(_settings), new FactChanges(time));
+        _context = new MemberContext(_settings, new MemberFacts(_writers), new MemberClock(time), meters);
+        _store = new PaxosKvStore(_context, _state, _writers.HasCaughtUp, () =>
+            directory.Bytes + directory.Values.Bytes
+        );
         _admin = new StoreAdmin(_context, _store, backups);
         Local = new LocalState(_context, _store);
         _history = new HistoryThread(_context, directory, maxQueuedBytes: _state.Memory.MaxStateBytes / 4, log);
@@ -85,7 +89,7 @@ public sealed class PaxosMember : IAsyncDisposable
         };
         _scrubber = new Scrubber(_context.Routes, start.Files, _state, log);
         _tls = PeerTls.Open(_settings, log, TimeProvider.System);
-        _guard = new SplitBrainGuard(_context, directory, _tls, log, Fail, _stopping.Token);
+        _guard = new SplitBrainGuard(_context, _writers.Fencing, directory, _tls, log, Fail, _stopping.Token);
         _status = new StatusBuilder(_context, _store, directory.Space, _history.Worker, _values, _repair, _tls)
         {
             BootstrapAdvice = start.WaitReason,
@@ -97,7 +101,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _housekeeping = RunHousekeepingAsync();
         if (_settings.Sql is { IsServer: true } sql)
         {
-            _ = DatabaseMonitor.RunAsync(sql, _context.Facts, log, _stopping.Token);
+            _ = DatabaseMonitor.RunAsync(sql, _writers.IsDatabaseDown, log, _stopping.Token);
         }
     }
 
@@ -126,7 +130,7 @@ public sealed class PaxosMember : IAsyncDisposable
     /// The cause and the remedies while the member waits with an empty directory that must not bootstrap a cluster;
     /// otherwise null.
     /// </summary>
-    public string? WaitReason => _context.Facts.Value.HasStarted ? null : _status.BootstrapAdvice;
+    public string? WaitReason => _context.Facts.Life.HasStarted ? null : _status.BootstrapAdvice;
 
     /// <summary>Completes, with the reason, when the member must stop.</summary>
     public Task<string> Failed => _failed.Task;
@@ -134,7 +138,7 @@ public sealed class PaxosMember : IAsyncDisposable
     /// <summary>
     /// Whether the member has failed because its directory is outdated or damaged. A new start replaces the member.
     /// </summary>
-    public bool IsOutdated => _context.Facts.Value.IsOutdated;
+    public bool IsOutdated => _context.Facts.Life.IsOutdated;
 
     /// <summary>Completes when a disposed member has released its directory and its peer port.</summary>
     public Task Released => Task.WhenAll(_released.Task, WaitForActorsAsync());
@@ -187,23 +191,23 @@ public sealed class PaxosMember : IAsyncDisposable
     /// </summary>
     public async Task HandOverAsync()
     {
-        _context.Facts.Update(facts => facts with { IsStopping = true });
-        if (!_context.IsLeader || _context.Newest.Voters.Length == 1 || _context.Routes.IsClosed)
+        _writers.IsStopping.Publish(true);
+        if (!_context.Facts.IsLeader || _context.Newest.Voters.Length == 1 || _context.Routes.IsClosed)
         {
             return;
         }
 
         _context.Routes.Send(new Outgoing(_context.Self, Role.Proposer, new HandOver(null)));
         var hasSuccessor = await _context
-            .Facts.WaitAsync(
-                facts => facts.Leader != 0 && facts.Leader != _context.Self.Value,
+            .Facts.Changes.WaitAsync(
+                () => _context.Facts.Leader is { } leader && leader != _context.Self,
                 _settings.ElectionTimeout,
                 CancellationToken.None
             )
             .ConfigureAwait(false);
         if (hasSuccessor)
         {
-            _log.HandedOver(new MemberId(_context.Facts.Value.Leader).ToString());
+            _log.HandedOver(_context.Facts.Leader.GetValueOrDefault().ToString());
         }
     }
 
@@ -235,15 +239,21 @@ public sealed class PaxosMember : IAsyncDisposable
     private void StartActors(ActorSystem system, MemberStart start)
     {
         _context.Routes.Connect(system);
-        var services = new MemberServices(_state, _store, _directory, start, _guard, _log, Fail, _stopping.Token)
+        var services = new MemberServices(_context, _writers, _state, _log)
         {
-            HistoryThread = _history,
+            Store = _store,
+            Directory = _directory,
+            Start = start,
+            Guard = _guard,
+            Fail = Fail,
+            Stopping = _stopping.Token,
+            History = _history,
             Values = _values,
             Repair = _repair,
         };
-        system.ActorOf(Props.Create(() => new MemberSupervisor(_context, services)), AkkaNames.RootActor);
+        system.ActorOf(services.CreateSupervisor(), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
-        system.ActorOf(Props.Create(() => new StatusActor(_context, _status)), AkkaNames.StatusActor);
+        system.ActorOf(Props.Create(() => new StatusActor(_context, _status, _writers.Peers)), AkkaNames.StatusActor);
     }
 
     private ActorSystem CreateSystem()
@@ -294,7 +304,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private async Task WaitForActorsAsync()
     {
         await _system.WhenTerminated.ConfigureAwait(false);
-        await _context.SnapshotWork.ConfigureAwait(false);
+        await _context.Facts.Snapshots.LastWork.ConfigureAwait(false);
     }
 
     /// <summary>
@@ -304,9 +314,9 @@ public sealed class PaxosMember : IAsyncDisposable
     {
         try
         {
-            if (_context.Facts.Value.LastWrite > 0)
+            if (_context.Facts.Acceptor.LastWrite > 0)
             {
-                _directory.RecordLastJournalWrite(_context.Facts.Value.LastWrite);
+                _directory.RecordLastJournalWrite(_context.Facts.Acceptor.LastWrite);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -321,7 +331,7 @@ public sealed class PaxosMember : IAsyncDisposable
     /// </summary>
     private async Task KeepCorruptJournalAsync()
     {
-        if (!_context.Facts.Value.IsCorrupt || _settings.Sql is not { } sql)
+        if (!_context.Facts.Life.IsCorrupt || _settings.Sql is not { } sql)
         {
             return;
         }
@@ -348,7 +358,7 @@ public sealed class PaxosMember : IAsyncDisposable
         }
 
         _directory.DeleteMarkerFiles(DataFileNames.AuthOff);
-        return new AuthOffRequest(_context, _store, _log).RunAsync(_stopping.Token);
+        return new AuthOffRequest(_context, _store, _writers.RequestsAuthOff, _log).RunAsync(_stopping.Token);
     }
 
     /// <summary>Waits until the member is ready, then runs background maintenance until it stops.</summary>

@@ -1,5 +1,11 @@
 using System.Reflection;
+using System.Text.RegularExpressions;
 using NetArchTest.Rules;
+using PaxosStore.Node.Actors;
+using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Facts;
+using PaxosStore.Node.Rules;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Tests;
 
@@ -14,6 +20,7 @@ public class ArchitectureTests
         Root,
         $"{Root}.Network.Tls",
         $"{Root}.Network.Wire",
+        $"{Root}.Facts",
         $"{Root}.Runtime",
         $"{Root}.Disk.Values",
         $"{Root}.Disk.Storage",
@@ -66,6 +73,48 @@ public class ArchitectureTests
 
         Assert.Equal(Layers.Order(), namespaces.Distinct().Order());
     }
+
+    [Fact]
+    public void Rules_and_facts_use_no_Akka_and_send_nothing() =>
+        Assert.Empty(
+            FindUsers($@"^{Root}\.(Rules|Facts)\.", "Akka", typeof(Routes).FullName!, typeof(MemberContext).FullName!)
+        );
+
+    [Fact]
+    public void The_role_actors_read_no_shared_facts_and_hold_no_policy()
+    {
+        Type[] forbidden =
+        [
+            typeof(MemberContext),
+            typeof(MemberFacts),
+            typeof(MemberSettings),
+            typeof(MemberServices),
+            typeof(StoragePolicy),
+            typeof(ChecksumLedger),
+            typeof(Promotion),
+        ];
+
+        Assert.Empty(
+            FindUsers(@"\.(Proposer|Acceptor|Learner|KvFacade)Actor$", [.. forbidden.Select(type => type.FullName!)])
+        );
+    }
+
+    [Fact]
+    public void Only_the_composition_of_a_member_reaches_the_writers_of_all_facts() =>
+        Assert.Equal(
+            [nameof(MemberFacts), nameof(MemberServices), nameof(PaxosMember)],
+            FindUsers(Root, typeof(FactWriters).FullName!).Except([nameof(FactWriters)]).Order()
+        );
+
+    /// <summary>Returns the names of the types that match a pattern, and use one of some types or namespaces.</summary>
+    private static IEnumerable<string> FindUsers(string pattern, params string[] used) =>
+        Types
+            .InAssembly(Library)
+            .That()
+            .HaveDependencyOnAny(used)
+            .GetTypes()
+            .Where(type => Regex.IsMatch(type.FullName, pattern))
+            .Select(type => type.Name);
 
     private static IEnumerable<string> TypesOf(string layer) =>
         Library.GetTypes().Where(type => type.Namespace == layer && !type.IsNested).Select(type => type.FullName!);

@@ -24,8 +24,6 @@ internal static class TestMember
             SqlStorage.Create
         );
 
-    public static MemberContext Context(string extraHocon = "") => new(Settings(extraHocon), TimeProvider.System);
-
     /// <summary>Creates a message from the member to one of its own roles.</summary>
     public static PeerMessage MessageToSelf(MemberContext member, Message message) =>
         new(member.ClusterId, member.Self, message);

@@ -43,7 +43,7 @@ public class SimulatorTests
     }
 
     [Fact]
-    public void An_old_image_of_the_first_member_serves_nothing()
+    public void An_old_image_serves_nothing_and_an_unfit_member_gets_no_vote()
     {
         var batch = new Batch(StoryPlans.First, 60, 2);
         batch.Run();

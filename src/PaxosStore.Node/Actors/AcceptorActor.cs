@@ -3,317 +3,153 @@ using Akka.Persistence;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Rules;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Actors;
 
-/// <summary>Starts the acceptor, which was built from the journal and the snapshots.</summary>
-internal sealed record StartAcceptor(Roles Roles) : INoSerializationVerificationNeeded;
+/// <summary>Starts the acceptor. Akka.Persistence delivers it once it has found the end of the journal.</summary>
+internal sealed record StartAcceptor : INoSerializationVerificationNeeded;
 
-/// <summary>The member must stop; the reason is a message for the operator.</summary>
-internal sealed record MemberFailure(string Reason) : INoSerializationVerificationNeeded;
-
-/// <summary>A peer has shown that the journal went back in time, or belongs to a member that was replaced.</summary>
-internal sealed record JournalOutdated : INoSerializationVerificationNeeded;
+/// <summary>The acceptor's journal.</summary>
+/// <param name="PersistenceId">Its ID in Akka.Persistence.</param>
+/// <param name="Table">Its table in a database, or null for a journal of files.</param>
+/// <param name="RecordWriteTime">Gets the duration of each write, for the metrics.</param>
+internal sealed record AcceptorJournal(string PersistenceId, IJournalTable? Table, Action<TimeSpan> RecordWriteTime);
 
 /// <summary>
-/// Drives <see cref="Roles.Acceptor"/> and writes its journal. A failed or rejected write stops the member,
-/// because the content of the disk is then unknown. A full disk, or a database that is known to be down, only
-/// delays the write.
+/// The acceptor of Multi-Paxos. <see cref="AcceptorRules"/> decides, and this actor persists and sends.
 /// </summary>
-internal sealed class AcceptorActor : UntypedPersistentActor
+/// <remarks>
+/// A vote takes two steps, and so does a promise:
+/// <list type="number">
+/// <item>The leader's <see cref="ProposerActor"/> sends <see cref="Accept"/>. Unless a higher ballot is promised, the
+/// step returns the vote as a record to persist, and passes the value to this member's <see cref="LearnerActor"/>. It
+/// holds the answer back, because a crash could still lose the vote.</item>
+/// <item>When the record is durable, <see cref="AcceptorRules.OnWritten"/> returns <see cref="Accepted"/> for the
+/// leader. All votes that have arrived meanwhile share the next write.</item>
+/// </list>
+/// A failed or rejected write stops the member, because the content of the disk is then unknown.
+/// </remarks>
+internal sealed class AcceptorActor(
+    AcceptorRules rules,
+    AcceptorJournal journal,
+    Routes routes,
+    MemberClock clock,
+    FactWriter<AcceptorFacts> facts,
+    ILogger log
+) : UntypedPersistentActor
 {
-    // A write that lacks disk space normally waits only until a snapshot has freed the journal. A large snapshot takes
-    // a while, so such a wait alone reports the disk as full only after this time.
-    private static readonly TimeSpan MaxWaitForFreeSpace = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan DeletionRetryDelay = TimeSpan.FromSeconds(5);
+    private readonly IActorRef _supervisor = Context.Parent;
 
-    private readonly MemberContext _context;
-    private readonly IActorRef _parent;
-    private readonly DiskSpace _disk;
-    private readonly ILogger _log;
-    private readonly IJournalTable? _table;
-
-    private IActorRef _catchUp = ActorRefs.Nobody;
-    private Roles? _roles;
-    private JournalBatch? _unwritten;
-    private TimeSpan _hadFreeSpaceAt;
-    private (long Through, TimeSpan RetryAt)? _failedDeletion;
-    private bool _isWriting;
-    private bool _hasStarted;
-    private bool _hasWarnedOfOtherCluster;
-
-    public AcceptorActor(MemberContext context, IActorRef parent, DiskSpace disk, ILogger log)
-    {
-        _context = context;
-        _parent = parent;
-        _disk = disk;
-        _log = log;
-        _table = context.Settings.Sql?.OpenTable(Context.System.Settings.Config);
-    }
-
-    public override string PersistenceId => field ??= _context.Identity.PersistenceId;
+    public override string PersistenceId => journal.PersistenceId;
 
     /// <summary>
-    /// Disables replay. Startup has already read the journal, so the actor needs only the last sequence number.
+    /// Disables replay. Startup has already rebuilt the promise and the votes from the journal, so the actor needs only
+    /// the last sequence number.
     /// </summary>
     public override Recovery Recovery => Recovery.None;
 
-    protected override void OnRecover(object message)
-    {
-        if (message is RecoveryCompleted)
-        {
-            PublishLastWrite();
-        }
-    }
+    private IActorRef CatchUp =>
+        field ??= Context.ActorOf(CatchUpActor.CreateProps(Journal, PersistenceId, routes, log), "catch-up");
 
     protected override void OnCommand(object message)
     {
         switch (message)
         {
-            case StartAcceptor m:
-                Start(m.Roles);
+            case StartAcceptor:
+                Perform(rules.Begin(LastSequenceNr, clock.Elapsed));
                 break;
-            case PeerMessage m when _roles is not null && _context.Routes.Accepts(m):
-                Dispatch(_roles.Step(Role.Acceptor, m.From, m.Message, _context.Now));
+            case PeerMessage m when routes.Accepts(m):
+                Perform(rules.Step(m.From, m.Message, clock.Now));
                 break;
-            case PeerMessage m when _roles is not null && !_hasWarnedOfOtherCluster && IsFromStranger(m):
-                _hasWarnedOfOtherCluster = true;
-                _log.OtherCluster(m.From.Value, m.ClusterId, _context.ClusterId);
+            case PeerMessage m:
+                routes.WarnOfOtherCluster(m, log);
                 break;
             case Tick:
-                Dispatch(_roles!.Tick(Role.Acceptor, _context.Now));
-                Write();
-                RetryDeletion();
-                _context.Facts.Update(facts => facts.CompareDisks(_context.Self, _context.Newest));
-                PublishDoneVersion();
+                Perform(rules.Tick(clock.Now));
                 break;
-            case RenewJournal when _context.Settings.Sql is null:
-                Journal.Tell(message);
+            case DeleteMessagesSuccess m:
+                Perform(rules.OnDeleted(m.ToSequenceNr, error: null, clock.Elapsed));
                 break;
             case DeleteMessagesFailure m:
-                _log.JournalTruncationFailed(m.Cause.GetBaseException().Message);
-                _failedDeletion = (m.ToSequenceNr, _context.Elapsed + DeletionRetryDelay);
-                _context.Facts.Update(facts => facts with { JournalDeleteError = m.Cause.GetBaseException().Message });
+                Perform(rules.OnDeleted(m.ToSequenceNr, m.Cause, clock.Elapsed));
                 break;
-            case DeleteMessagesSuccess:
-                _context.Facts.Update(facts => facts with { JournalDeleteError = null });
+            case RenewJournal when journal.Table is null:
+                Journal.Tell(message);
                 break;
         }
     }
+
+    protected override void OnRecover(object message) { }
 
     protected override void OnPersistFailure(Exception cause, object @event, long sequenceNr) =>
-        _parent.Tell(
-            new MemberFailure(
-                $"a journal write failed ({cause.GetBaseException().Message}); what reached the disk is "
-                    + "unknown, so the member stops. Check the disk or the database, then start the member again"
-            )
-        );
+        _supervisor.Tell(MemberFailures.WriteFailed(cause));
 
     protected override void OnPersistRejected(Exception cause, object @event, long sequenceNr) =>
-        _parent.Tell(
-            new MemberFailure(
-                $"the journal rejected a write ({cause.GetBaseException().Message}), so the member stops. Check "
-                    + "the database, then start the member again"
-            )
-        );
+        _supervisor.Tell(MemberFailures.WriteRejected(cause));
 
-    protected override void OnRecoveryFailure(Exception reason, object? message = null)
+    protected override void OnRecoveryFailure(Exception reason, object? message = null) =>
+        _supervisor.Tell(MemberFailures.JournalUnreadable(reason));
+
+    private void Perform(AcceptorEffects effects)
     {
-        var cause = reason.GetBaseException();
-        _parent.Tell(
-            new MemberFailure(
-                $"the journal can't be read ({cause.Message}): check the disk or the database, then start the "
-                    + "member again"
-            )
-        );
+        facts.Publish(rules.Facts);
+        routes.Send(effects.Messages);
+        if (!effects.RecordsToWrite.IsEmpty)
+        {
+            Write(new JournalBatch(effects.RecordsToWrite));
+        }
+
+        if (effects.EntriesToServe is { } read)
+        {
+            CatchUp.Tell(new ServeEntries(read));
+        }
+
+        if (effects.DeleteThroughWrite > 0)
+        {
+            Delete(effects.DeleteThroughWrite);
+        }
+
+        if (effects.HasStarted)
+        {
+            _supervisor.Tell(new AcceptorStarted());
+        }
+
+        if (effects.IsOutdated)
+        {
+            _supervisor.Tell(new JournalOutdated());
+        }
     }
 
-    private void Start(Roles roles)
+    private void Write(JournalBatch batch)
     {
-        _roles = roles;
-        _hadFreeSpaceAt = _context.Elapsed;
-        var journal = Journal;
-        _catchUp = Context.ActorOf(Props.Create(() => new CatchUpActor(_context, journal, _log)), "catch-up");
-        var isVoter = roles.Acceptor.Configurations.IsVoterInAll(_context.Self);
-        _context.Facts.Update(facts => facts with { MayVote = isVoter });
-        Dispatch(roles.Begin());
-        if (!_isWriting && _unwritten is null)
+        var startedAt = clock.Elapsed;
+        PersistAsync(batch, _ =>
         {
-            NotifyStarted();
-        }
+            var now = clock.Elapsed;
+            journal.RecordWriteTime(now - startedAt);
+            Perform(rules.OnWritten(LastSequenceNr, now));
+        });
     }
-
-    private void Dispatch(RoleOutput output)
-    {
-        if (output.Stop == StopReason.Outdated)
-        {
-            // This journal is an old copy, and the roles already ignore all input. Keep the process alive a little
-            // longer, so that its log checksums still reach the peers. A peer that holds writes which this member has
-            // lost can then notice that their logs differ.
-            var delay = _context.Settings.ElectionTimeout;
-            Context.System.Scheduler.ScheduleTellOnce(delay, _parent, new JournalOutdated(), Self);
-        }
-
-        _context.Routes.Send(output.MessagesToSend);
-        if (!output.RecordsToWrite.IsEmpty)
-        {
-            // A BaseRecord allows the deletion of earlier writes, including the one that names the journal's owner.
-            // Repeat that identity here, or the next start could not tell whose journal this is.
-            _unwritten = new JournalBatch(
-                output.RecordsToWrite.Any(r => r is BaseRecord)
-                    ? [_context.Identity.ToRecord(_context.Settings.Name), .. output.RecordsToWrite]
-                    : output.RecordsToWrite
-            );
-            Write();
-        }
-
-        if (output.EntriesToServe is { } read)
-        {
-            _catchUp.Tell(new ServeEntries(read));
-        }
-
-        Delete(output.DeleteThroughWrite);
-    }
-
-    /// <summary>
-    /// Returns whether to warn that another cluster has contacted this member. After a recovery or a restore, the old
-    /// members do so until they are fenced, and the warning's advice would be wrong for them.
-    /// </summary>
-    private bool IsFromStranger(PeerMessage message) =>
-        message.ClusterId != _context.ClusterId && _context.View.Cluster.FormerMembers.IsEmpty;
 
     private void Delete(long through)
     {
-        if (through == 0)
-        {
-            return;
-        }
-
-        _failedDeletion = null;
-        if (_table is null)
+        if (journal.Table is not { } table)
         {
             DeleteMessages(through);
             return;
         }
 
-        _table
+        // Akka.Persistence.Sql would keep the last deleted row with its content, which may be an erased value.
+        table
             .TruncateAsync(PersistenceId, through)
             .PipeTo(
                 Self,
                 success: () => new DeleteMessagesSuccess(through),
                 failure: error => new DeleteMessagesFailure(error, through)
             );
-    }
-
-    /// <summary>
-    /// Repeats a failed deletion of old journal writes. The next snapshot would delete them too, but it may not fit on
-    /// the disk until they are gone.
-    /// </summary>
-    private void RetryDeletion()
-    {
-        if (_failedDeletion is var (through, retryAt) && _context.Elapsed >= retryAt)
-        {
-            Delete(through);
-        }
-    }
-
-    private void PublishLastWrite() =>
-        _context.Facts.Update(LastSequenceNr, static (facts, write) => facts with { LastWrite = write });
-
-    private void PublishDoneVersion()
-    {
-        _context.RecordDone(_roles!.Acceptor.DoneVersion);
-        if (
-            !_context.Facts.Value.MayVote
-            && _context.Newest is var newest
-            && newest.IsVoter(_context.Self)
-            && newest.Version <= _context.Facts.Value.DoneVersion
-        )
-        {
-            _context.Facts.Update(facts => facts with { MayVote = true });
-            _log.Votes();
-        }
-    }
-
-    private void Write()
-    {
-        var usage = _disk.RecordJournal(_roles!.JournalBytes, _roles.PinnedBytes);
-        var bytes = _unwritten?.Records.Sum(record => record.Size) ?? 0;
-        var hasFreeSpace = StoragePolicy.MayWrite(usage, bytes, _roles.IsTruncating);
-        _roles.MaxBacklogBytes = StoragePolicy.GetMaxBacklog(usage);
-        PublishDiskLevel(usage, hasFreeSpace);
-        if (!hasFreeSpace)
-        {
-            Delete(_roles.TakeReplacedWrites());
-            return;
-        }
-
-        if (_context.Facts.Value.IsDatabaseDown || _unwritten is not { } batch)
-        {
-            return;
-        }
-
-        _unwritten = null;
-        _isWriting = true;
-        var startedAt = _context.Elapsed;
-        PersistAsync(batch, _ =>
-        {
-            _context.Metrics.RecordJournalWrite(_context.Elapsed - startedAt);
-            _isWriting = false;
-            PublishLastWrite();
-            NotifyStarted();
-            Dispatch(_roles!.OnWritten());
-        });
-    }
-
-    private void PublishDiskLevel(DiskUsage usage, bool hasFreeSpace)
-    {
-        _hadFreeSpaceAt = hasFreeSpace ? _context.Elapsed : _hadFreeSpaceAt;
-        var level = StoragePolicy.GetLevel(usage);
-        if (
-            !hasFreeSpace
-            && (level == DiskLevel.RefusesData || _context.Elapsed - _hadFreeSpaceAt > MaxWaitForFreeSpace)
-        )
-        {
-            level = DiskLevel.Full;
-        }
-
-        if (level == _context.Facts.Value.DiskLevel)
-        {
-            return;
-        }
-
-        _context.Facts.Update(level, (facts, level) =>
-            (facts with { DiskLevel = level }).CompareDisks(_context.Self, _context.Newest)
-        );
-        switch (level)
-        {
-            case DiskLevel.Ample:
-                _log.DiskHasSpace();
-                break;
-            case DiskLevel.Short:
-                _log.DiskShort(usage.FreeBytes);
-                break;
-            case DiskLevel.RefusesData:
-                _log.DiskRefusesData(usage.FreeBytes, usage.JournalBytes);
-                break;
-            default:
-                _log.DiskFull(usage.FreeBytes, usage.JournalBytes);
-                break;
-        }
-    }
-
-    /// <summary>Notifies the supervisor, once, that the initial journal records are durable.</summary>
-    private void NotifyStarted()
-    {
-        if (!_hasStarted)
-        {
-            _parent.Tell(new AcceptorStarted());
-        }
-
-        _hasStarted = true;
     }
 }

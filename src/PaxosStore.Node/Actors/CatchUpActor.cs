@@ -14,12 +14,15 @@ internal sealed record ServeEntries(JournalRead Read) : INoSerializationVerifica
 /// Reads chosen values from the journal for a peer that lags. It serves one read at a time and drops the others,
 /// because a learner repeats its request. If the journal is unreadable, the peer gets a snapshot.
 /// </summary>
-internal sealed class CatchUpActor(MemberContext context, IActorRef journal, ILogger log) : UntypedActor
+internal sealed class CatchUpActor(IActorRef journal, string persistenceId, Routes routes, ILogger log) : UntypedActor
 {
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private JournalRead? _read;
     private string? _damage;
     private Slot _snapshotRequestedAt;
+
+    public static Props CreateProps(IActorRef journal, string persistenceId, Routes routes, ILogger log) =>
+        Props.Create(() => new CatchUpActor(journal, persistenceId, routes, log));
 
     protected override void OnReceive(object message)
     {
@@ -27,9 +30,7 @@ internal sealed class CatchUpActor(MemberContext context, IActorRef journal, ILo
         {
             case ServeEntries { Read: var m } when _read is null:
                 _read = m;
-                journal.Tell(
-                    new ReplayMessages(m.FirstWrite, m.LastWrite, long.MaxValue, context.Identity.PersistenceId, Self)
-                );
+                journal.Tell(new ReplayMessages(m.FirstWrite, m.LastWrite, long.MaxValue, persistenceId, Self));
                 break;
             case ReplayedMessage { Persistent: { Payload: JournalBatch batch } write }:
                 _read?.Add(new JournalWrite(write.SequenceNr, batch.Records));
@@ -53,7 +54,7 @@ internal sealed class CatchUpActor(MemberContext context, IActorRef journal, ILo
             log.JournalReadFailed(failure);
         }
 
-        context.Routes.Send((failure is null ? read.Complete() : null) ?? FallBackToSnapshot(read));
+        routes.Send((failure is null ? read.Complete() : null) ?? FallBackToSnapshot(read));
         _read = null;
         _damage = null;
     }
@@ -67,7 +68,7 @@ internal sealed class CatchUpActor(MemberContext context, IActorRef journal, ILo
         if (read.First > _snapshotRequestedAt)
         {
             _snapshotRequestedAt = read.Chosen;
-            context.Routes.Forward(new SnapshotNeeded(), Role.Learner);
+            routes.Forward(new SnapshotNeeded(), Role.Learner);
         }
 
         return read.Fail();

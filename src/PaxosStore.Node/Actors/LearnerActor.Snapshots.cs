@@ -1,12 +1,31 @@
 using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Disk.History;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Snapshots;
-using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Disk.Values;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Actors;
+
+/// <summary>The writers of the files that follow from the applied state.</summary>
+/// <param name="Self">This member.</param>
+/// <param name="OpenSnapshots">Creates the keeper of the snapshots.</param>
+/// <param name="History">Keeps the compacted history.</param>
+/// <param name="Values">Writes the large values.</param>
+/// <param name="Stopping">Ends the waits for them.</param>
+internal sealed record LearnerDisk(
+    MemberId Self,
+    Func<ISnapshotHost, SnapshotKeeper> OpenSnapshots,
+    HistoryWorker? History,
+    ValueWorker? Values,
+    CancellationToken Stopping
+)
+{
+    /// <inheritdoc cref="ValueWorker.IsBehind"/>
+    public bool IsBehind => Values?.IsBehind == true;
+}
 
 /// <summary>
 /// Hosts the <see cref="SnapshotKeeper"/>. It lives on this actor's thread, because a snapshot must pin the state
@@ -15,10 +34,11 @@ namespace PaxosStore.Node.Actors;
 internal sealed partial class LearnerActor : ISnapshotHost
 {
     private readonly List<Task> _backgroundWork = [];
+    private SnapshotKeeper _snapshots = null!;
 
-    TimeSpan ISnapshotHost.Now => _context.Elapsed;
+    TimeSpan ISnapshotHost.Now => clock.Elapsed;
 
-    bool ISnapshotHost.HasQueuedHistory => _history?.HasQueuedRuns == true;
+    bool ISnapshotHost.HasQueuedHistory => disk.History?.HasQueuedRuns == true;
 
     void ISnapshotHost.RunInBackground(Action work, Action<Exception?> then)
     {
@@ -33,49 +53,80 @@ internal sealed partial class LearnerActor : ISnapshotHost
         );
     }
 
-    void ISnapshotHost.Send(Outgoing message) => _context.Routes.Send(message);
+    void ISnapshotHost.Send(Outgoing message) => routes.Send(message);
 
     void ISnapshotHost.TruncateLog(LogBase through) =>
-        _context.Routes.Send(new Outgoing(_context.Self, Role.Acceptor, new Truncate(through)));
+        routes.Send(new Outgoing(disk.Self, Role.Acceptor, new Truncate(through)));
 
-    void ISnapshotHost.RenewJournal() => _context.Routes.Forward(new RenewJournal(), Role.Acceptor);
+    void ISnapshotHost.RenewJournal() => routes.Forward(new RenewJournal(), Role.Acceptor);
 
-    void ISnapshotHost.FlushHistory() => _history?.FlushAsync().Wait(_stopping);
+    void ISnapshotHost.FlushHistory() => disk.History?.FlushAsync().Wait(disk.Stopping);
 
-    IEnumerable<LargeValue> ISnapshotHost.GetQueuedHistory() => _history?.GetQueuedValues() ?? [];
+    IEnumerable<LargeValue> ISnapshotHost.GetQueuedHistory() => disk.History?.GetQueuedValues() ?? [];
 
     void ISnapshotHost.OnPieceStored(long stateBytes)
     {
-        RequireMemory(MemoryLimit.MayLoad(_state.Memory, stateBytes));
-        Dispatch(_roles.OnPieceStored(_context.Elapsed));
+        applier.OnLoading(stateBytes);
+        Perform(roles.OnPieceStored(clock.Elapsed));
     }
 
     void ISnapshotHost.Install(CompletedSnapshot snapshot)
     {
-        var (covers, bytes) = (snapshot.Manifest.Base, snapshot.Manifest.FileBytes);
-        if (covers.Through > Learner.SnapshotAbove)
+        var covers = snapshot.Manifest.Base;
+        if (covers.Through > roles.Learner.SnapshotAbove)
         {
-            RequireSupportedLevel(snapshot.State.View);
-            RequireMemory(MemoryLimit.Holds(_state.Memory, snapshot.State.View));
-            _state.Install(snapshot.State);
-            _appliedConfiguration = covers.Configurations[^1].Configuration;
-            _checksums.Record(covers.Through, covers.Hash, _state.View.Checksum);
-
-            // A read that this state answers must find the members of this state.
-            _context.SetConfigurations(covers.Configurations);
-            _context.RecordApplied(_state.View, _context.Elapsed);
-            _facade.Tell(new StateInstalled(_state.View), ActorRefs.NoSender);
-            _log.SnapshotInstalled(covers.Through.Number, bytes);
+            routes.Forward(applier.Install(snapshot), Role.Facade);
+            checksums.Record(covers.Through, covers.Hash, applier.View.Checksum);
         }
 
-        Dispatch(_roles.Install(covers, _context.Elapsed));
+        Perform(roles.Install(covers, clock.Elapsed));
     }
 
-    private void PublishSnapshotStatus()
+    protected override void PostStop()
     {
-        if (_snapshots.Status != _context.Facts.Value.Snapshots)
+        facts.Publish(facts.Value with { LastWork = Task.WhenAll(_backgroundWork) });
+        _snapshots?.Dispose();
+    }
+
+    private void StepSnapshots(object message)
+    {
+        switch (message)
         {
-            _context.Facts.Update(_snapshots.Status, static (facts, status) => facts with { Snapshots = status });
+            case Tick:
+                _snapshots.Tick();
+                if (_snapshots.IsStuck)
+                {
+                    _supervisor.Tell(MemberFailures.LostValue(applier.View.AppliedSlot + 1));
+                }
+
+                break;
+            case BackgroundWorkEnded m:
+                m.Then(m.Error);
+                break;
+            case SnapshotNeeded:
+                _snapshots.RequestSnapshot();
+                break;
+            case DefragmentRequested:
+                _snapshots.Defragment();
+                break;
+        }
+
+        if (_snapshots.Status != facts.Value.Status)
+        {
+            facts.Publish(facts.Value with { Status = _snapshots.Status });
+        }
+    }
+
+    private void TransferSnapshots(RoleOutput output)
+    {
+        if (output.PieceToServe is { } serve)
+        {
+            _snapshots.Serve(serve.To, serve.Request);
+        }
+
+        if (output.PieceToStore is { } piece)
+        {
+            _snapshots.Receive(piece);
         }
     }
 

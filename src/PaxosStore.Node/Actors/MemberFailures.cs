@@ -1,6 +1,10 @@
+using Akka.Actor;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Actors;
+
+/// <summary>The member must stop; the reason is a message for the operator.</summary>
+internal sealed record MemberFailure(string Reason) : INoSerializationVerificationNeeded;
 
 /// <summary>Creates the messages for permanent member failures. Each includes the remedy.</summary>
 internal static class MemberFailures
@@ -34,17 +38,28 @@ internal static class MemberFailures
                 + (context.Newest.IsVoter(context.Self) ? ", and run 'paxosctl alarm disarm'" : "")
         );
 
-    public static MemberFailure LostValue(MemberContext context) =>
+    public static MemberFailure LostValue(long slot) =>
         new(
-            $"slot {context.View.AppliedSlot + 1} needs a damaged value, and no other voter has sent a snapshot. "
+            $"slot {slot} needs a damaged value, and no other voter has sent a snapshot. "
                 + "Check the disk, start the members that are down, and start this member again. If there is no other "
                 + "voter, run 'paxosctl offline recover' on a standby or a replica, or as the last resort here"
         );
 
-    public static MemberFailure TooLittleMemory(MemberContext context, long heapBytes) =>
+    public static MemberFailure WriteFailed(Exception cause) =>
         new(
-            $"the cluster's data and history do not fit into the heap limit of {Units.Size(heapBytes)}, so member "
-                + $"{context.Self} ('{context.Settings.Name}') stops. It has no vote, and the cluster continues "
-                + "without it. Give it as much memory as a voter and start it again, or remove it"
+            $"a journal write failed ({cause.GetBaseException().Message}); what reached the disk is "
+                + "unknown, so the member stops. Check the disk or the database, then start the member again"
+        );
+
+    public static MemberFailure WriteRejected(Exception cause) =>
+        new(
+            $"the journal rejected a write ({cause.GetBaseException().Message}), so the member stops. Check "
+                + "the database, then start the member again"
+        );
+
+    public static MemberFailure JournalUnreadable(Exception cause) =>
+        new(
+            $"the journal can't be read ({cause.GetBaseException().Message}): check the disk or the database, then "
+                + "start the member again"
         );
 }

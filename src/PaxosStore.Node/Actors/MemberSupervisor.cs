@@ -6,11 +6,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Disk.History;
-using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Disk.Values;
-using PaxosStore.Node.Facade;
-using PaxosStore.Node.Lifecycle.Fencing;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Network.Wire;
@@ -22,34 +18,47 @@ namespace PaxosStore.Node.Actors;
 /// Starts the role actors after the journal and snapshot are loaded, and answers join requests. It stops the member
 /// when any actor fails, because a restarted actor's state might not match the disk.
 /// </summary>
-internal sealed class MemberSupervisor : UntypedActor
+internal sealed class MemberSupervisor : UntypedActor, IWithTimers
 {
+    private static readonly TimeSpan WatchdogInterval = TimeSpan.FromSeconds(10);
+
     private readonly MemberContext _context;
     private readonly MemberServices _services;
-    private readonly IActorRef _facade;
+    private readonly FactWriter<LifeFacts> _life;
+    private readonly ILogger _log;
     private readonly ITimer _ticks;
+    private readonly ICancelable _watchdog;
     private IActorRef? _acceptor;
     private IActorRef? _joinActor;
     private JoinResponder? _responder;
 
-    public MemberSupervisor(MemberContext context, MemberServices services)
+    public MemberSupervisor(MemberContext context, MemberServices services, FactWriter<LifeFacts> life, ILogger log)
     {
         _context = context;
         _services = services;
-        _facade = Context.ActorOf(
-            Props.Create(() => new KvFacadeActor(context, services.Store, services.History, services.Repair)),
-            Routes.GetActorName(Role.Facade)
-        );
-        services.Store.Attach(_facade);
-        context.Routes.Register(Role.Facade, _facade);
+        _life = life;
+        _log = log;
+        services.Store.Inbox.Attach(Register(Role.Facade, services.CreateFacade()));
         _ticks = context.StartTicks();
+
+        // The scheduler's thread runs this check, because a stuck learner handles no message.
+        _watchdog = Context.System.Scheduler.Advanced.ScheduleRepeatedlyCancelable(
+            WatchdogInterval,
+            WatchdogInterval,
+            services.Applier.LogIfSlow
+        );
     }
+
+    public ITimerScheduler Timers { get; set; } = null!;
+
+    private bool HasSuccessor =>
+        JoinPolicy.HasSuccessor(_context.Newest, MemberSettings.FormatUrl(_context.Settings.AdvertisePeerUrl));
 
     protected override void PreStart()
     {
         if (_services.Start.CreateJoinAttempt() is { } attempt)
         {
-            _joinActor = Context.ActorOf(Props.Create(() => new JoinActor(_context, attempt, _services.Log)), "join");
+            _joinActor = Context.ActorOf(_services.CreateJoiner(attempt), "join");
         }
         else
         {
@@ -57,7 +66,11 @@ internal sealed class MemberSupervisor : UntypedActor
         }
     }
 
-    protected override void PostStop() => _ticks.Dispose();
+    protected override void PostStop()
+    {
+        _ticks.Dispose();
+        _watchdog.Cancel();
+    }
 
     protected override SupervisorStrategy SupervisorStrategy() =>
         new OneForOneStrategy(e =>
@@ -73,7 +86,7 @@ internal sealed class MemberSupervisor : UntypedActor
             ApplyFailedException { InnerException: MemberStartupException cause } => cause.Message,
             MemberStartupException or ApplyFailedException => failure.Message,
 
-            // Akka wraps the failure of a constructor, which is where the learner replays the journal.
+            // Akka wraps the failure of an actor's start, which is where the learner replays the journal.
             ActorInitializationException
             or TypeLoadException
             or TargetInvocationException when failure.InnerException is { } cause => Describe(cause),
@@ -94,7 +107,7 @@ internal sealed class MemberSupervisor : UntypedActor
                 Start(m);
                 break;
             case AcceptorStarted when !_services.Directory.Identity.HasJournal:
-                Task.Run(() => _services.Directory.RecordLastJournalWrite(_context.Facts.Value.LastWrite))
+                Task.Run(() => _services.Directory.RecordLastJournalWrite(_context.Facts.Acceptor.LastWrite))
                     .PipeTo(Self, failure: StartFailed);
                 break;
             case MemberFailure m:
@@ -103,8 +116,24 @@ internal sealed class MemberSupervisor : UntypedActor
             case PeerDiffers m when _context.Newest.IsVoter(m.Member):
                 RaiseCorrupt(m);
                 break;
+            case MemberDiffers m:
+                _life.Publish(_life.Value with { IsCorrupt = true });
+                StopLater(MemberFailures.Corrupt(_context, m.Slot.Number));
+                break;
+            case MemberReleased:
+                _life.Publish(_life.Value with { IsReleased = true });
+                StopLater(HasSuccessor ? new MarkOutdated() : MemberFailures.Removed(_context));
+                break;
             case JournalOutdated:
-                Task.Run(MarkOutdated).PipeTo(Self, failure: StartFailed);
+                StopLater(new MarkOutdated());
+                break;
+            case MarkOutdated:
+                Task.Run(_services.Directory.MarkAsLost)
+                    .PipeTo(Self, success: () => new MarkedOutdated(), failure: StartFailed);
+                break;
+            case MarkedOutdated:
+                _life.Publish(_life.Value with { IsOutdated = true });
+                _services.Fail(MemberFailures.Outdated(_context).Reason);
                 break;
             case JoinRequest m when _responder is not null:
                 _responder.Answer(m, Sender);
@@ -121,27 +150,16 @@ internal sealed class MemberSupervisor : UntypedActor
     private void Load(JoinStep? joined)
     {
         var system = Context.System;
-        Task.Run(() =>
-                _services.Start.RunAsync(
-                    _context,
-                    system,
-                    joined,
-                    _services.Guard,
-                    _services.HistoryThread,
-                    _services.Values,
-                    _services.Repair,
-                    _services.Stopping
-                )
-            )
+        Task.Run(() => _services.LoadAsync(system, joined))
             .PipeTo(Self, ActorRefs.NoSender, prepared => prepared, StartFailed);
     }
 
-    private MemberFailure MarkOutdated()
-    {
-        _services.Directory.MarkAsLost();
-        _context.Facts.Update(facts => facts with { IsOutdated = true });
-        return MemberFailures.Outdated(_context);
-    }
+    /// <summary>
+    /// Keeps the process alive a little longer, so that its last messages arrive. The caller of a removal then gets its
+    /// answer. The peers get this member's checksums, so they can raise the alarm, or notice that they hold writes
+    /// which this member has lost.
+    /// </summary>
+    private void StopLater(object stop) => Timers.StartSingleTimer(key: stop, stop, _context.Settings.ElectionTimeout);
 
     private static MemberFailure StartFailed(Exception error) =>
         new(
@@ -157,70 +175,54 @@ internal sealed class MemberSupervisor : UntypedActor
     private void Start(StartupState m)
     {
         var roles = m.Roles;
-        var log = _services.Log;
-        var self = Self;
         var acceptor = roles.Acceptor;
         var members = acceptor.Configurations[^1].Configuration;
-        log.Recovered(
+        _log.Recovered(
             acceptor.Chosen.Number,
             acceptor.Last.Number,
             acceptor.Promised.ToString(),
             (long)_context.Elapsed.TotalMilliseconds
         );
-        log.Identity(
+        _log.Identity(
             _context.Self.ToString(),
             _context.ClusterId.ToString("x"),
             members.Members.Length,
             _context.Settings.DataDirectory
         );
-        _context.RecordChosen(acceptor.Chosen.Number);
+        _services.Applier.RecordChosen(acceptor.Chosen);
         if (m.State is not null)
         {
-            Install(m.State);
-
             // If no entry follows the snapshot, this is the facade's only notification that it can serve reads.
-            _facade.Tell(new StateInstalled(_context.View), ActorRefs.NoSender);
+            _context.Routes.Forward(_services.Applier.Load(m.State), Role.Facade);
         }
 
-        _context.SetConfigurations(acceptor.Configurations);
         _services.Guard.Start(members);
         _acceptor = Context.ActorOf(
-            Props.Create(() => new AcceptorActor(_context, self, _services.Directory.Space, _services.Log)),
+            _services.CreateAcceptor(roles, _services.Directory.Space, Context.System),
             Routes.GetActorName(Role.Acceptor)
         );
 
         // Start the learner last. It sends messages as soon as it replays the journal, and a message to a role that is
         // not registered yet is dropped. The acceptor would then miss which values were chosen.
-        _acceptor.Tell(new StartAcceptor(roles));
+        _acceptor.Tell(new StartAcceptor());
         _context.Routes.Register(Role.Acceptor, _acceptor);
         Context.Watch(_acceptor);
-        Register(Role.Proposer, Props.Create(() => new ProposerActor(_context, roles, _facade, log)));
+        Register(Role.Proposer, _services.CreateProposer(roles));
 
         // Tick the proposer now, so that a single-member cluster elects itself without delay. The election begins with
         // a message to the proposer itself, which would be dropped before the registration above.
         _context.Routes.Forward(Tick.Instance, Role.Proposer);
-
-        // Akka keeps the Props, and all that they capture, for the actor's lifetime. Leave out the loaded state, or its
-        // memory could never be freed after newer data has replaced it.
-        var startup = m with { State = null };
-        Register(Role.Learner, Props.Create(() => new LearnerActor(_context, startup, _services, _facade, self)));
-        _responder = new JoinResponder(_context, log);
-        _context.Facts.Update(facts => facts with { HasStarted = true });
+        Register(Role.Learner, _services.CreateLearner(m));
+        _responder = new JoinResponder(_context, _log);
+        _life.Publish(_life.Value with { HasStarted = true });
     }
 
-    /// <summary>Installs a state loaded from disk, unless the current state is newer.</summary>
-    private void Install(KvStateMachine loaded)
+    private IActorRef Register(Role role, Props props)
     {
-        if (loaded.View.AppliedSlot >= _services.State.View.AppliedSlot)
-        {
-            _services.State.Install(loaded);
-        }
-
-        _context.RecordApplied(_services.State.View, TimeSpan.Zero);
+        var actor = Context.ActorOf(props, Routes.GetActorName(role));
+        _context.Routes.Register(role, actor);
+        return actor;
     }
-
-    private void Register(Role role, Props props) =>
-        _context.Routes.Register(role, Context.ActorOf(props, Routes.GetActorName(role)));
 
     /// <summary>Raises the cluster-wide CORRUPT alarm for a voter, and tries again until that succeeds.</summary>
     private void RaiseCorrupt(PeerDiffers difference)
@@ -242,32 +244,23 @@ internal sealed class MemberSupervisor : UntypedActor
             }
         }
     }
+
+    private sealed record MarkOutdated : INoSerializationVerificationNeeded;
+
+    private sealed record MarkedOutdated : INoSerializationVerificationNeeded;
 }
 
 /// <summary>The acceptor's first records are durable.</summary>
 internal sealed record AcceptorStarted : INoSerializationVerificationNeeded;
 
-/// <summary>The services that the supervisor passes to the role actors.</summary>
-internal sealed record MemberServices(
-    KvStateMachine State,
-    PaxosKvStore Store,
-    DataDirectory Directory,
-    MemberStart Start,
-    SplitBrainGuard Guard,
-    ILogger Log,
-    Action<string> Fail,
-    CancellationToken Stopping
-)
-{
-    /// <summary>Runs <see cref="History"/>.</summary>
-    public HistoryThread? HistoryThread { get; init; }
+/// <summary>A peer has shown that the journal went back in time, or belongs to a member that was replaced.</summary>
+internal sealed record JournalOutdated : INoSerializationVerificationNeeded;
 
-    /// <summary>Keeps the compacted history.</summary>
-    public HistoryWorker? History => HistoryThread?.Worker;
+/// <summary>This member was removed, and a quorum no longer needs it.</summary>
+internal sealed record MemberReleased : INoSerializationVerificationNeeded;
 
-    /// <summary>Writes the large values.</summary>
-    public ValueWorker? Values { get; init; }
+/// <summary>The log or state of this member differs from that of the others.</summary>
+internal sealed record MemberDiffers(Slot Slot) : INoSerializationVerificationNeeded;
 
-    /// <summary>Repairs the damaged values.</summary>
-    public RepairWorker? Repair { get; init; }
-}
+/// <summary>The log or state of another voter differs from that of a quorum.</summary>
+internal sealed record PeerDiffers(MemberId Member) : INoSerializationVerificationNeeded;

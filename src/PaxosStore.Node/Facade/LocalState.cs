@@ -35,13 +35,13 @@ public sealed class LocalState
 
     /// <summary>Waits until the view meets a condition, which runs under a lock and must not throw.</summary>
     public Task WaitAsync(Func<KvView, bool> condition, CancellationToken cancellation) =>
-        _context.Applied.WaitAsync(applied => condition(applied.View), cancellation);
+        _context.Facts.Changes.WaitAsync(() => condition(View), cancellation);
 
     /// <summary>Waits for <see cref="IKvStore.HasState"/>.</summary>
     public Task WaitUntilCaughtUpAsync(CancellationToken cancellation) =>
-        _context.Facts.WaitAsync(facts => facts.HasCaughtUp, cancellation);
+        _context.Facts.Changes.WaitAsync(() => _context.Facts.HasCaughtUp, cancellation);
 
     /// <summary>Waits until <see cref="StoreStatus.LeaderId"/> differs from the one that the caller knows.</summary>
     public Task WaitForLeaderChangeAsync(ulong known, CancellationToken cancellation) =>
-        _context.Facts.WaitAsync(facts => facts.Leader != known, cancellation);
+        _context.Facts.Changes.WaitAsync(() => (_context.Facts.Leader?.Value ?? 0) != known, cancellation);
 }

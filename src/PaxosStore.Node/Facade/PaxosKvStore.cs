@@ -1,5 +1,3 @@
-using System.Threading.Channels;
-using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
@@ -7,63 +5,47 @@ using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Rules.Requests;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Facade;
 
-/// <summary>Tells the facade that requests wait in the store's channels.</summary>
-internal sealed record Submitted : INoSerializationVerificationNeeded
-{
-    public static readonly Submitted Instance = new();
-}
-
 /// <summary>
-/// Implements the store for the APIs in this process. Requests reach the facade actor through bounded channels, and
+/// Implements the store for the APIs in this process. Requests reach the facade actor through a bounded inbox, and
 /// reads use immutable views.
 /// </summary>
 internal sealed class PaxosKvStore : IKvStore
 {
-    /// <summary>
-    /// The limit for the writes on their way to the facade, and for the read barriers that it awaits.
-    /// </summary>
-    public const int MaxPendingRequests = 20_000;
-
     private static readonly TimeSpan StorageSizeMaxAge = TimeSpan.FromSeconds(1);
 
     private readonly MemberContext _context;
     private readonly KvStateMachine _state;
     private readonly Func<long> _storageBytes;
-    private readonly Channel<PendingWrite> _writes;
-    private readonly Channel<PendingChange> _changes = Channel.CreateBounded<PendingChange>(
-        new BoundedChannelOptions(64) { SingleReader = true }
-    );
-    private IActorRef _facade = ActorRefs.Nobody;
-    private int _signalled;
-
-    // All linearizable reads that the facade has not taken yet share this one, so no caller can fill a queue of reads.
-    private PendingRead? _nextRead;
+    private readonly FactWriter<bool> _hasCaughtUp;
     private volatile StorageSize? _storageSize;
 
-    public PaxosKvStore(MemberContext context, KvStateMachine state, Func<long> storageBytes)
+    public PaxosKvStore(
+        MemberContext context,
+        KvStateMachine state,
+        FactWriter<bool> hasCaughtUp,
+        Func<long> storageBytes
+    )
     {
         _context = context;
         _state = state;
         _state.Memory.LimitBytes = MemoryLimit.HeapBytes;
         _storageBytes = storageBytes;
-        var bound = new BoundedChannelOptions(MaxPendingRequests) { SingleReader = true };
-        _writes = Channel.CreateBounded<PendingWrite>(bound);
+        _hasCaughtUp = hasCaughtUp;
     }
 
-    public ChannelReader<PendingWrite> Writes => _writes.Reader;
-
-    public ChannelReader<PendingChange> Changes => _changes.Reader;
+    public RequestInbox Inbox { get; } = new();
 
     /// <summary>
     /// Whether the first linearizable read has completed. Journal replay is not enough to serve clients: the last
     /// entries may be chosen without being marked as such, and one of them may have enabled authentication.
     /// </summary>
-    public bool HasState => _context.Facts.Value.HasCaughtUp;
+    public bool HasState => _context.Facts.HasCaughtUp;
 
     public KvView View => HasState ? _context.View : throw new KvException(KvErrorCode.NotReady);
 
@@ -72,7 +54,7 @@ internal sealed class PaxosKvStore : IKvStore
     public TimeSpan RequestTimeout => _context.Settings.RequestTimeout;
 
     /// <inheritdoc cref="StoreStatus.LacksVote"/>
-    public bool LacksVote => _context.Newest.IsVoter(_context.Self) && !_context.Facts.Value.MayVote;
+    public bool LacksVote => _context.Newest.IsVoter(_context.Self) && !_context.Facts.Acceptor.MayVote;
 
     /// <inheritdoc cref="StoreStatus.StorageBytes"/>
     public long StorageBytes => GetStorageBytes();
@@ -86,8 +68,8 @@ internal sealed class PaxosKvStore : IKvStore
     {
         get
         {
-            var (view, appliedAt, _) = _context.Applied.Value;
-            return view.LogTime + (_context.Elapsed - appliedAt);
+            var applied = _context.Facts.Applied;
+            return applied.View.LogTime + (_context.Elapsed - applied.At);
         }
     }
 
@@ -95,15 +77,16 @@ internal sealed class PaxosKvStore : IKvStore
     {
         get
         {
-            var (view, _, chosenSlot) = _context.Applied.Value;
-            var facts = _context.Facts.Value;
+            var applied = _context.Facts.Applied;
+            var view = applied.View;
+            var facts = _context.Facts;
             var configuration = _context.Newest;
             return new StoreStatus(
                 ClusterId: _context.ClusterId,
                 MemberId: _context.Self.Value,
-                LeaderId: facts.Leader,
+                LeaderId: facts.Leader?.Value ?? 0,
                 Term: view.Term,
-                ChosenSlot: chosenSlot,
+                ChosenSlot: applied.ChosenSlot,
                 AppliedSlot: view.AppliedSlot,
                 StorageBytes: StorageBytes,
                 StorageBytesInUse: view.Charged.Bytes,
@@ -115,27 +98,12 @@ internal sealed class PaxosKvStore : IKvStore
                 IsReplica = configuration.Find(_context.Self)?.IsReplica == true,
                 IsReplacement = configuration.Find(_context.Self)?.Replaces is not null,
                 IsDatabaseDown = facts.IsDatabaseDown,
-                RefusesData = facts.QuorumDiskLevel >= DiskLevel.RefusesData,
-                StuckSlot = _context.Watchdog.FindStuckSlot(_context.Elapsed),
-                TimeSinceLeaderContact = _context.IsLeader ? TimeSpan.Zero : _context.Elapsed - facts.LeaderContactAt,
+                RefusesData = facts.RefusesData,
+                StuckSlot = _context.Facts.FindStuckSlot(_context.Elapsed),
+                TimeSinceLeaderContact = facts.IsLeader ? TimeSpan.Zero : _context.Elapsed - facts.Leadership.ContactAt,
             };
         }
     }
-
-    /// <summary>Connects the facade actor and signals it to process requests that are already queued.</summary>
-    public void Attach(IActorRef facade)
-    {
-        Volatile.Write(ref _facade, facade);
-        facade.Tell(Submitted.Instance, ActorRefs.NoSender);
-    }
-
-    /// <summary>
-    /// Resets the signal before the facade actor drains the channels, so that the next request signals it again.
-    /// </summary>
-    public void ResetSignal() => Volatile.Write(ref _signalled, 0);
-
-    /// <summary>Returns the waiting reads, or null. Later reads wait for a later barrier.</summary>
-    public PendingRead? TakeRead() => Interlocked.Exchange(ref _nextRead, null);
 
     public async ValueTask<KvResult> ExecuteAsync(KvCommand command, CancellationToken cancellationToken)
     {
@@ -151,13 +119,13 @@ internal sealed class PaxosKvStore : IKvStore
 
         // Refuse new data before it is proposed. Even a command that the state machine rejects takes space in the
         // journals, and the remaining space is needed for the deletes that free the disks.
-        if (_context.Facts.Value.QuorumDiskLevel >= DiskLevel.RefusesData && command.AddsData())
+        if (_context.Facts.RefusesData && command.AddsData())
         {
             throw new KvException(KvErrorCode.NoSpace);
         }
 
         var write = new PendingWrite(command);
-        Submit(_writes.Writer, write);
+        Inbox.Submit(write);
         _context.Metrics.ProposalsPending.Add(1);
         KvResult result;
         try
@@ -185,10 +153,7 @@ internal sealed class PaxosKvStore : IKvStore
             return new(View);
         }
 
-        var created = new PendingRead();
-        var read = Interlocked.CompareExchange(ref _nextRead, created, null) ?? created;
-        Signal();
-        var barrier = read.Completion.Task.WaitAsync(cancellationToken);
+        var barrier = Inbox.SubmitRead().Completion.Task.WaitAsync(cancellationToken);
         return new(HasState ? barrier : CatchUpAsync(barrier));
     }
 
@@ -217,7 +182,7 @@ internal sealed class PaxosKvStore : IKvStore
     private async Task<KvView> CatchUpAsync(Task<KvView> barrier)
     {
         var view = await barrier.ConfigureAwait(false);
-        _context.Facts.Update(facts => facts with { HasCaughtUp = true });
+        _hasCaughtUp.Publish(true);
         return view;
     }
 
@@ -245,30 +210,12 @@ internal sealed class PaxosKvStore : IKvStore
         return size.Bytes;
     }
 
-    private void Submit<T>(ChannelWriter<T> channel, T item)
-    {
-        if (!channel.TryWrite(item))
-        {
-            throw new KvException(KvErrorCode.Overloaded);
-        }
-
-        Signal();
-    }
-
-    private void Signal()
-    {
-        if (Interlocked.Exchange(ref _signalled, 1) == 0)
-        {
-            _facade.Tell(Submitted.Instance, ActorRefs.NoSender);
-        }
-    }
-
     /// <summary>Changes the members and returns the outcome.</summary>
     /// <exception cref="KvException">The outcome did not become known in time.</exception>
     public async Task<ChangeOutcome> ChangeAsync(Configuration next, CancellationToken cancellationToken)
     {
         var change = new PendingChange(next);
-        Submit(_changes.Writer, change);
+        Inbox.Submit(change);
         return await change.AnswerAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -287,7 +234,7 @@ internal sealed class PaxosKvStore : IKvStore
             IsReplica = member.IsReplica,
             IsStandby = member.Kind == MemberKind.Standby,
             IsUnreachable = peer.IsUnreachable,
-            IsDiskFull = (member.Id == _context.Self ? facts.DiskLevel : peer.DiskLevel) == DiskLevel.Full,
+            IsDiskFull = (member.Id == _context.Self ? facts.Acceptor.DiskLevel : peer.DiskLevel) == DiskLevel.Full,
         };
     }
 

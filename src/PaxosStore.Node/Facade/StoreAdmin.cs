@@ -4,6 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Rules;
 using PaxosStore.Node.Rules.Requests;
 using PaxosStore.Node.Runtime;
@@ -19,7 +20,7 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, IBac
     private static readonly TimeSpan CatchUpTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan SnapshotTimeout = TimeSpan.FromSeconds(3);
 
-    public IReadOnlyList<MemberChange> MemberChanges => context.MemberChanges.Latest;
+    public IReadOnlyList<MemberChange> MemberChanges => context.Facts.Applied.MemberChanges;
 
     public ValueTask<MemberInfo> AddMemberAsync(
         string peerUrl,
@@ -190,7 +191,7 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, IBac
 
     public async ValueTask MoveLeaderAsync(ulong target, CancellationToken cancellationToken)
     {
-        if (!context.IsLeader)
+        if (!context.Facts.IsLeader)
         {
             throw new KvException(KvErrorCode.NotLeader);
         }
@@ -203,9 +204,9 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, IBac
 
         var began = context.Elapsed;
         var deadline = began + context.Settings.RequestTimeout;
-        while (context.Facts.Value is var facts && facts.Leader != target)
+        while (!HasMoved())
         {
-            if (IsRejected(facts))
+            if (IsRejected())
             {
                 throw new KvException(KvErrorCode.LeaderTargetNotReady);
             }
@@ -215,18 +216,20 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, IBac
                 throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
             }
 
-            if (context.IsLeader)
+            if (context.Facts.IsLeader)
             {
                 context.Routes.Send(new Outgoing(context.Self, Role.Proposer, new HandOver(successor)));
             }
 
             var wait = Math.Min(context.Settings.ElectionTimeout.Ticks, (deadline - context.Elapsed).Ticks);
             await context
-                .Facts.WaitAsync(next => next.Leader == target || IsRejected(next), new(wait), cancellationToken)
+                .Facts.Changes.WaitAsync(() => HasMoved() || IsRejected(), new(wait), cancellationToken)
                 .ConfigureAwait(false);
         }
 
-        bool IsRejected(MemberFacts facts) => facts.GetPeer(successor).HandOverRejectedAt >= began;
+        bool HasMoved() => context.Facts.Leader == successor;
+
+        bool IsRejected() => context.Facts.RejectedHandOvers.TryGetValue(successor, out var at) && at >= began;
     }
 
     public async ValueTask DefragmentAsync(CancellationToken cancellationToken)
@@ -234,12 +237,14 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, IBac
         // Compacted versions can't be freed while a running backup still reads them. Wait a few seconds for that to
         // end, so that the defragmentation frees their space too.
         await context
-            .Applied.WaitAsync(applied => !applied.View.HoldsCompacted, SnapshotTimeout, cancellationToken)
+            .Facts.Changes.WaitAsync(() => !context.View.HoldsCompacted, SnapshotTimeout, cancellationToken)
             .ConfigureAwait(false);
         var requestedAt = context.Elapsed;
         context.Routes.Forward(new DefragmentRequested(), Role.Learner);
-        await context.Facts.WaitAsync(facts => HasEnded(facts.Snapshots), cancellationToken).ConfigureAwait(false);
-        if (context.Facts.Value.Snapshots is not { Error: null, DeleteError: null, CopyError: null })
+        await context
+            .Facts.Changes.WaitAsync(() => HasEnded(context.Facts.Snapshots.Status), cancellationToken)
+            .ConfigureAwait(false);
+        if (context.Facts.Snapshots.Status is not { Error: null, DeleteError: null, CopyError: null })
         {
             throw new KvException(KvErrorCode.DefragmentFailed);
         }
@@ -269,7 +274,7 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, IBac
     )
     {
         var deadline = context.Elapsed + context.Settings.RequestTimeout;
-        var signature = Runtime.MemberChanges.Encode(author ?? new Author(ChangeSource.Member, context.Settings.Name));
+        var signature = Rules.MemberChanges.Encode(author ?? new Author(ChangeSource.Member, context.Settings.Name));
 
         // The leader's first refusal may be out of date: only later heartbeat replies show that a member is alive
         // and has caught up.
@@ -313,7 +318,11 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, IBac
     private async ValueTask WaitUntilDoneAsync(long version, TimeSpan deadline, CancellationToken cancellationToken)
     {
         var isDone = await context
-            .Facts.WaitAsync(facts => facts.DoneVersion >= version, deadline - context.Elapsed, cancellationToken)
+            .Facts.Changes.WaitAsync(
+                () => context.Facts.DoneVersion >= version,
+                deadline - context.Elapsed,
+                cancellationToken
+            )
             .ConfigureAwait(false);
         if (!isDone)
         {

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using Akka.Actor;
+using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Network.Wire;
 using PaxosStore.Platform.Options;
 
@@ -11,17 +13,17 @@ namespace PaxosStore.Node.Runtime;
 /// reaches a restarted process. A role actor must never be recreated within one ActorSystem, because the receiver
 /// caches the resolved path.
 /// </summary>
-internal sealed class Routes(MemberContext context)
+internal sealed class Routes(MemberFacts facts, string ownUrl)
 {
     // Bounds the routes to senders that no known configuration lists.
     private const int MaxRoutes = 1024;
 
-    private readonly string _peerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
     private readonly IActorRef?[] _local = new IActorRef?[4];
     private readonly Lock _gate = new();
     private volatile ImmutableDictionary<MemberId, Route> _peers = ImmutableDictionary<MemberId, Route>.Empty;
     private volatile bool _isClosed;
     private IActorRefProvider? _provider;
+    private bool _hasWarnedOfOtherCluster;
 
     public IPeerLinks? Links { get; set; }
 
@@ -35,13 +37,15 @@ internal sealed class Routes(MemberContext context)
     /// <summary>Whether <see cref="Close"/> was called.</summary>
     public bool IsClosed => _isClosed;
 
-    private MemberId Self => context.Self;
+    private MemberId Self => facts.Self;
+
+    private ulong ClusterId => facts.Identity.ClusterId;
 
     /// <summary>Lets the member send messages through this ActorSystem.</summary>
     public void Connect(ActorSystem system)
     {
         _provider = ((ExtendedActorSystem)system).Provider;
-        Add(context.ActiveConfigurations);
+        Add(facts.Applied.Configurations);
     }
 
     /// <summary>
@@ -151,7 +155,7 @@ internal sealed class Routes(MemberContext context)
     /// </summary>
     public bool Accepts(PeerMessage message)
     {
-        if (message.ClusterId != context.ClusterId || _isClosed)
+        if (message.ClusterId != ClusterId || _isClosed)
         {
             return false;
         }
@@ -163,8 +167,8 @@ internal sealed class Routes(MemberContext context)
 
         AddRoute(message.From, message.SenderUrl, message.SenderVersion);
         if (
-            message.SenderVersion <= context.Newest.Version
-            && context.Newest.Find(message.From) is { } member
+            message.SenderVersion <= facts.Newest.Version
+            && facts.Newest.Find(message.From) is { } member
             && AddressOf(member) != message.SenderUrl
         )
         {
@@ -176,6 +180,20 @@ internal sealed class Routes(MemberContext context)
         }
 
         return true;
+    }
+
+    /// <summary>
+    /// Warns once that another cluster has contacted this member. After a recovery or a restore, the old members do so
+    /// until they are fenced, and the warning's advice would be wrong for them.
+    /// </summary>
+    public void WarnOfOtherCluster(PeerMessage message, ILogger log)
+    {
+        var isStranger = message.ClusterId != ClusterId && facts.Applied.View.Cluster.FormerMembers.IsEmpty;
+        if (isStranger && !_hasWarnedOfOtherCluster)
+        {
+            _hasWarnedOfOtherCluster = true;
+            log.OtherCluster(message.From.Value, message.ClusterId, ClusterId);
+        }
     }
 
     public void TickRoles()
@@ -229,12 +247,12 @@ internal sealed class Routes(MemberContext context)
     {
         if (!PeerMessage.NeedsSenderUrl(message))
         {
-            return new PeerMessage(context.ClusterId, Self, message);
+            return new PeerMessage(ClusterId, Self, message);
         }
 
-        var newest = context.Newest;
-        var version = newest.Find(Self)?.Address == _peerUrl ? newest.Version : 0;
-        return new PeerMessage(context.ClusterId, Self, message) { SenderUrl = _peerUrl, SenderVersion = version };
+        var newest = facts.Newest;
+        var version = newest.Find(Self)?.Address == ownUrl ? newest.Version : 0;
+        return new PeerMessage(ClusterId, Self, message) { SenderUrl = ownUrl, SenderVersion = version };
     }
 
     private IActorRef? Target(Outgoing message)

@@ -1,6 +1,5 @@
 using Akka.Actor;
 using Akka.TestKit;
-using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Disk.Journal;
@@ -17,10 +16,11 @@ namespace PaxosStore.Node.Tests.Actors;
 /// </summary>
 public sealed class AcceptorActorTests : LongTimeoutTestKit
 {
-    private static readonly Ballot Ballot = new(5, TestMember.Context().Self);
+    private static readonly Ballot Ballot = new(5, new MemberId(TestMember.Settings().InitialMemberId));
 
     private readonly JournalControl _journal;
-    private readonly MemberContext _member = TestMember.Context();
+    private readonly ActorBench _bench = new();
+    private readonly MemberContext _member;
     private readonly TestProbe _parent;
     private readonly TestProbe _proposer;
     private readonly TestProbe _learner;
@@ -31,6 +31,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     public AcceptorActorTests()
         : base(JournalControl.Config)
     {
+        _member = _bench.Member;
         _journal = JournalControl.Of(Sys);
         _parent = CreateTestProbe();
         _proposer = CreateTestProbe();
@@ -192,10 +193,14 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     {
         var acceptor = Start();
         _member.Routes.Register(Role.Acceptor, acceptor);
-        using var ticks = _member.CreateTickTimer(acceptor);
-        ticks.Change(TimeSpan.Zero, _member.Settings.HeartbeatInterval);
+        using var ticks = new Timer(
+            _ => acceptor.Tell(Tick.Instance),
+            null,
+            TimeSpan.Zero,
+            _member.Settings.HeartbeatInterval
+        );
         Volatile.Write(ref _hasDiskSpace, false);
-        AwaitCondition(() => _member.Facts.Value.DiskLevel == DiskLevel.Full);
+        AwaitCondition(() => _member.Facts.Acceptor.DiskLevel == DiskLevel.Full);
         var large = new byte[1 << 20];
         var bound = (int)StoragePolicy.GetMaxBacklog(new DiskUsage(0, 0));
         var sent = (bound / large.Length) + 20;
@@ -255,19 +260,23 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         }
 
         _hasDiskSpace = false;
-        var acceptor = Create();
-        acceptor.Tell(new StartAcceptor(Roles(JournalSummary.From(writes))));
+        var acceptor = Create(Roles(JournalSummary.From(writes)));
         acceptor.Tell(Tick.Instance);
 
         AwaitCondition(() => _journal.Events is [{ SequenceNr: 2 }]);
     }
 
+    protected override void AfterAll()
+    {
+        base.AfterAll();
+        _bench.Dispose();
+    }
+
     /// <summary>Starts an acceptor with an empty journal and waits for its first write.</summary>
     private IActorRef Start()
     {
-        var acceptor = Create();
         _roles = Roles(null);
-        acceptor.Tell(new StartAcceptor(_roles));
+        var acceptor = Create(_roles);
         _parent.ExpectMsg<AcceptorStarted>();
         Assert.Equal(_member.Identity.ToRecord("solo"), _journal.StartedWrites[0].Records[0]);
         _written = _journal.Events.Count;
@@ -279,12 +288,12 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     private Roles Roles(JournalSummary? journal) =>
         new(new RolesStart(_member.Self, InitialBase) { Journal = journal }, _member.Settings.Paxos);
 
-    private IActorRef Create()
+    private IActorRef Create(Roles roles)
     {
-        var member = _member;
-        var parent = _parent.Ref;
         var disk = new DiskSpace(TimeProvider.System, () => (0, Volatile.Read(ref _hasDiskSpace) ? 1L << 40 : 0));
-        return Sys.ActorOf(Props.Create(() => new AcceptorActor(member, parent, disk, NullLogger.Instance)));
+        var acceptor = _parent.ChildActorOf(_bench.Services.CreateAcceptor(roles, disk, Sys));
+        acceptor.Tell(new StartAcceptor());
+        return acceptor;
     }
 
     private PeerMessage Accept(int slot) => Accept(slot, [(byte)slot]);

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Tests.Actors;

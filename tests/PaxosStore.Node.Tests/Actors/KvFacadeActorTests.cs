@@ -6,7 +6,6 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
-using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Runtime;
@@ -17,22 +16,21 @@ namespace PaxosStore.Node.Tests.Actors;
 /// <summary>Tests reads and writes through the facade actor, with a test probe as the proposer.</summary>
 public sealed class KvFacadeActorTests : LongTimeoutTestKit
 {
-    private readonly MemberContext _member = TestMember.Context("request-timeout = 2s");
-    private readonly KvStateMachine _state = new();
+    private readonly ActorBench _bench = new("request-timeout = 2s");
+    private readonly MemberContext _member;
     private readonly TestProbe _proposer;
     private readonly IActorRef _facade;
     private readonly PaxosKvStore _store;
 
     public KvFacadeActorTests()
     {
+        _member = _bench.Member;
         _proposer = CreateTestProbe();
         _member.Routes.Register(Role.Proposer, _proposer);
-        _member.Facts.Update(facts => facts with { HasCaughtUp = true });
-        var member = _member;
-        var store = new PaxosKvStore(_member, _state, () => 0);
-        _facade = Sys.ActorOf(Props.Create(() => new KvFacadeActor(member, store, null, null)));
-        _store = store;
-        store.Attach(_facade);
+        _bench.Writers.HasCaughtUp.Publish(true);
+        _facade = Sys.ActorOf(_bench.Services.CreateFacade());
+        _store = _bench.Services.Store;
+        _store.Inbox.Attach(_facade);
         _member.Routes.Register(Role.Facade, _facade);
         Sys.RegisterOnTermination(_member.StartTicks().Dispose);
         _facade.Tell(new ServingChange(MayServe: true));
@@ -91,6 +89,12 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
         Assert.Equal("value", Text((await read).Range(Range("key"))));
     }
 
+    protected override void AfterAll()
+    {
+        base.AfterAll();
+        _bench.Dispose();
+    }
+
     private static async Task AssertFailsAsync(Task request, KvErrorCode code, KvOutcome outcome)
     {
         var error = await Assert.ThrowsAsync<KvException>(() => request);
@@ -113,7 +117,7 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
 
     private void Apply(KvCommand command)
     {
-        var number = _state.View.AppliedSlot + 2;
+        var number = _bench.State.View.AppliedSlot + 2;
         Apply([
             CommandCodec.Encode(1, 1, 1, new OpenClientSessionCommand()),
             CommandCodec.Encode(1, number, number, command),
@@ -122,8 +126,10 @@ public sealed class KvFacadeActorTests : LongTimeoutTestKit
 
     private void Apply(ReadOnlyMemory<byte>[] commands)
     {
-        var applied = _state.Apply(new LogBatch(_state.View.AppliedSlot + 1, 1, TimeSpan.Zero, 0, commands));
-        _member.RecordApplied(_state.View, _member.Elapsed);
-        _facade.Tell(new AppliedBatch(_state.View, applied));
+        var applied = _bench.State.Apply(
+            new LogBatch(_bench.State.View.AppliedSlot + 1, 1, TimeSpan.Zero, 0, commands)
+        );
+        _bench.Writers.Applied.Publish(_member.Facts.Applied with { View = _bench.State.View });
+        _facade.Tell(new AppliedBatch(_bench.State.View, applied));
     }
 }

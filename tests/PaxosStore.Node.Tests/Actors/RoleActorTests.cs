@@ -4,13 +4,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Node.Actors;
-using PaxosStore.Node.Disk.Journal;
-using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Facade;
-using PaxosStore.Node.Lifecycle.Fencing;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Rules;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Tests.Actors;
@@ -21,14 +18,11 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     // A probe answers no heartbeats, so a leader that sent them would step down.
     private const string NoHeartbeats = "heartbeat-interval = 10m, election-timeout = 50m";
 
-    private readonly DataDirectory _directory = DataDirectory.Open(
-        Directory.CreateTempSubdirectory("paxosstore-roles-").FullName
-    );
-    private readonly MemberContext _member = TestMember.Context();
-    private readonly KvStateMachine _state = new();
+    private readonly ActorBench _bench = new();
+    private readonly MemberContext _member;
 
     public RoleActorTests()
-        : base(JournalControl.Config) { }
+        : base(JournalControl.Config) => _member = _bench.Member;
 
     [Fact]
     public void The_learner_applies_chosen_values_and_notifies_the_facade_and_acceptor()
@@ -56,7 +50,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     {
         var peer = new Member(new MemberId(77), MemberKind.Voter, "http://127.0.0.1:1");
         _member.Routes.Connect(Sys);
-        _member.SetConfigurations(
+        _bench.Services.Applier.SetConfigurations(
             LogBase.Initial(_member.Newest.With([.. _member.Newest.Members, peer], 1)).Configurations
         );
         var report = new JournalReport(Run: 1, Start: 9, Current: 9);
@@ -79,20 +73,33 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     [Fact]
     public void A_single_proposer_becomes_leader_and_notifies_the_facade()
     {
-        var member = TestMember.Context(NoHeartbeats);
+        using var bench = new ActorBench(NoHeartbeats);
+        var member = bench.Member;
         var facade = CreateTestProbe();
-        Lead(member, CreateTestProbe(), facade);
+        Lead(bench, CreateTestProbe(), facade);
         Assert.Equal(member.Self, facade.ExpectMsg<LeaderChange>().Leader);
-        Assert.Equal(member.Self.Value, member.Facts.Value.Leader);
+        Assert.Equal(member.Self, member.Facts.Leader);
+    }
+
+    [Fact]
+    public void A_cold_voter_begins_no_election_until_its_standby_has_answered()
+    {
+        var rules = new ProposerRules(Roles(_member, []), _member.Facts, NullLogger.Instance);
+        _bench.Writers.Fencing.Publish(new FencingFacts(["standby"], []));
+        Assert.Empty(rules.Tick(_member.Clock.Now).Messages);
+
+        _bench.Writers.Fencing.Publish(new FencingFacts([], []));
+        Assert.NotEmpty(rules.Tick(_member.Clock.Now).Messages);
     }
 
     /// <summary>The heartbeat interval is ten minutes, so no regular tick can flush the batch.</summary>
     [Fact]
     public void The_proposer_flushes_a_partial_batch_without_waiting_for_a_tick()
     {
-        var member = TestMember.Context(NoHeartbeats);
+        using var bench = new ActorBench(NoHeartbeats);
+        var member = bench.Member;
         var acceptor = CreateTestProbe();
-        var (proposer, ballot) = Lead(member, acceptor, CreateTestProbe());
+        var (proposer, ballot) = Lead(bench, acceptor, CreateTestProbe());
         ReadOnlyMemory<byte> command = new byte[] { 1 };
         proposer.Tell(TestMember.MessageToSelf(member, new Accepted(ballot, new Slot(1), 1)));
         proposer.Tell(TestMember.MessageToSelf(member, new Propose(1, [command, command])));
@@ -108,13 +115,12 @@ public sealed class RoleActorTests : LongTimeoutTestKit
             m is PeerMessage { Message: Accept a } && a.First == slot && a.Values[0].Commands.Length == commands
         );
 
-    private (IActorRef Proposer, Ballot Ballot) Lead(MemberContext member, TestProbe acceptor, TestProbe facade)
+    private (IActorRef Proposer, Ballot Ballot) Lead(ActorBench bench, TestProbe acceptor, TestProbe facade)
     {
-        var roles = Roles(member, []);
+        var member = bench.Member;
         member.Routes.Register(Role.Acceptor, acceptor);
-        var proposer = Sys.ActorOf(
-            Props.Create(() => new ProposerActor(member, roles, facade.Ref, NullLogger.Instance))
-        );
+        member.Routes.Register(Role.Facade, facade);
+        var proposer = Sys.ActorOf(bench.Services.CreateProposer(Roles(member, [])));
         member.Routes.Register(Role.Proposer, proposer);
         proposer.Tell(Tick.Instance);
         var prepare = (Prepare)acceptor.ExpectMsg<PeerMessage>().Message;
@@ -134,12 +140,12 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     [Fact]
     public async Task A_role_that_breaks_an_invariant_stops_the_member()
     {
-        var (reason, supervisor) = await StartMemberAsync();
+        var supervisor = await StartMemberAsync();
         Sys.ActorSelection(supervisor.Path / "acceptor")
             .Tell(TestMember.MessageToSelf(_member, new Learned(new Slot(1), new Slot(1_000_000), [])));
         Assert.Contains(
             "a protocol invariant was violated",
-            await reason.WaitAsync(TimeSpan.FromSeconds(10)),
+            await _bench.Failed.WaitAsync(TimeSpan.FromSeconds(10)),
             StringComparison.Ordinal
         );
     }
@@ -147,7 +153,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     [Fact]
     public async Task A_role_that_throws_stops_the_member()
     {
-        var (reason, supervisor) = await StartMemberAsync();
+        var supervisor = await StartMemberAsync();
         var far = new Slot(_member.View.AppliedSlot + 1);
         var garbage = new Entries(
             far,
@@ -157,7 +163,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         Sys.ActorSelection(supervisor.Path / "learner").Tell(TestMember.MessageToSelf(_member, garbage));
         Assert.Contains(
             "paxosctl offline export",
-            await reason.WaitAsync(TimeSpan.FromSeconds(10)),
+            await _bench.Failed.WaitAsync(TimeSpan.FromSeconds(10)),
             StringComparison.Ordinal
         );
     }
@@ -166,11 +172,10 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     public async Task A_journal_that_fails_stops_the_member()
     {
         JournalControl.Of(Sys).Failure = new InvalidOperationException("no space left");
-        var reason = new TaskCompletionSource<string>();
-        StartSupervisor(reason);
+        StartSupervisor();
         Assert.Contains(
             "no space left",
-            await reason.Task.WaitAsync(TimeSpan.FromSeconds(10)),
+            await _bench.Failed.WaitAsync(TimeSpan.FromSeconds(10)),
             StringComparison.Ordinal
         );
     }
@@ -189,56 +194,22 @@ public sealed class RoleActorTests : LongTimeoutTestKit
 
     private IActorRef Learner(IActorRef facade, params JournalRecord[] journal)
     {
-        var member = _member;
-        var startup = new StartupState(Roles(_member, journal), null, null);
-        var services = CreateServices(fail: _ => { });
-        var unused = CreateTestProbe().Ref;
-        return Sys.ActorOf(Props.Create(() => new LearnerActor(member, startup, services, facade, unused)));
+        _member.Routes.Register(Role.Facade, facade);
+        return Sys.ActorOf(_bench.Services.CreateLearner(new StartupState(Roles(_member, journal), null, null)));
     }
 
     protected override void AfterAll()
     {
         base.AfterAll();
-        _directory.Dispose();
-        Directory.Delete(_directory.Path, recursive: true);
+        _bench.Dispose();
     }
 
-    private async Task<(Task<string> Reason, IActorRef Supervisor)> StartMemberAsync()
+    private async Task<IActorRef> StartMemberAsync()
     {
-        var reason = new TaskCompletionSource<string>();
-        var supervisor = StartSupervisor(reason);
+        var supervisor = StartSupervisor();
         await AwaitConditionAsync(() => Task.FromResult(_member.View.AppliedSlot > 0), TimeSpan.FromSeconds(10));
-        return (reason.Task, supervisor);
+        return supervisor;
     }
 
-    private IActorRef StartSupervisor(TaskCompletionSource<string> reason)
-    {
-        var member = _member;
-        var services = CreateServices(fail: r => reason.TrySetResult(r));
-        return Sys.ActorOf(Props.Create(() => new MemberSupervisor(member, services)), AkkaNames.RootActor);
-    }
-
-    private MemberServices CreateServices(Action<string> fail)
-    {
-        var member = _member;
-        var store = new PaxosKvStore(member, _state, () => 0);
-        var start = MemberStart.Begin(
-            member.Settings with
-            {
-                DataDirectory = _directory.Path,
-            },
-            _directory,
-            NullLogger.Instance
-        );
-        return new MemberServices(
-            _state,
-            store,
-            _directory,
-            start,
-            new SplitBrainGuard(member, _directory, tls: null, NullLogger.Instance, _ => { }, new(canceled: true)),
-            NullLogger.Instance,
-            fail,
-            CancellationToken.None
-        );
-    }
+    private IActorRef StartSupervisor() => Sys.ActorOf(_bench.Services.CreateSupervisor(), AkkaNames.RootActor);
 }

@@ -19,7 +19,7 @@ internal sealed class ViolationException(string invariant, string detail) : Exce
 internal sealed partial class ProtocolChecker
 {
     private readonly List<SlotFacts> _slots = [];
-    private readonly MemberFacts[] _nodes;
+    private readonly ObservedMember[] _nodes;
 
     // The slot of the state from which the cluster was bootstrapped.
     private readonly Slot _origin;
@@ -27,7 +27,7 @@ internal sealed partial class ProtocolChecker
     public ProtocolChecker(Plan plan, Configuration first)
     {
         _clock = new ClockCheck(plan);
-        _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(_ => new MemberFacts())];
+        _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(_ => new ObservedMember())];
         _origin = _watermark = _announcedSlot = new Slot(plan.Extras.Origin);
         OnBootstrapped(first);
     }
@@ -47,7 +47,7 @@ internal sealed partial class ProtocolChecker
     public Func<ReadOnlyMemory<byte>, bool> Asked { get; set; } = _ => false;
 
     /// <summary>Gets the facts about a node.</summary>
-    public MemberFacts this[int node] => _nodes[node];
+    public ObservedMember this[int node] => _nodes[node];
 
     // Durable records.
 
@@ -208,7 +208,7 @@ internal sealed partial class ProtocolChecker
     private IEnumerable<(Slot Slot, SlotFacts Facts)> GetChosenSlots() =>
         _slots.Select((facts, i) => (Slot: _origin + i + 1, Facts: facts)).Where(slot => slot.Facts.Chosen is not null);
 
-    private ulong GetNodeMask(Func<MemberFacts, bool> condition)
+    private ulong GetNodeMask(Func<ObservedMember, bool> condition)
     {
         ulong nodes = 0;
         for (var i = 0; i < _nodes.Length; i++)

@@ -154,7 +154,7 @@ internal sealed class DirectoryFaults(
     /// Checks what a node with an old image is about to do. It must not vote for a peer that can tell, nor lead by such
     /// a peer's promise. With other peers it can lose writes (exception 2 of the guarantees), which ends the run.
     /// </summary>
-    public void CheckOldImage(SimMember node, RoleOutput output)
+    public void CheckOldImage(SimMember node, IReadOnlyList<Outgoing> messages)
     {
         if (node.Proposer.Phase == ProposerPhase.Leading)
         {
@@ -163,7 +163,7 @@ internal sealed class DirectoryFaults(
             End(isExcused: BitOperations.PopCount(unaware) >= voters.QuorumSize, "leads");
         }
 
-        foreach (var (_, _, message) in output.MessagesToSend)
+        foreach (var (_, _, message) in messages)
         {
             var ballot = message switch
             {

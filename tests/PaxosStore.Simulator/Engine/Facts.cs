@@ -77,7 +77,7 @@ internal sealed class SlotFacts
 /// <summary>
 /// The checker's record of one node: its disk, and the highest ballots that it has promised or accepted in messages.
 /// </summary>
-internal sealed class MemberFacts
+internal sealed class ObservedMember
 {
     private readonly Dictionary<long, (Ballot Ballot, Value Value)> _votes = [];
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Rules;
 using static PaxosStore.Simulator.FullSystem.HistoryChecker;
 
 namespace PaxosStore.Simulator;
@@ -12,57 +13,73 @@ internal sealed partial class Simulation
     private readonly Dictionary<Ballot, long> _ballotSeenAt = [];
     private readonly Dictionary<(MemberId From, MemberId To), Ballot> _earlierPromises = [];
 
-    public void Perform(SimMember node, Role role, RoleOutput ready, bool answersFetch = false)
+    public void Perform(SimMember node, ProposerEffects effects)
+    {
+        CheckOldImage(node, effects.Messages);
+        RecordLeadership(node);
+        if (effects.TickAt is { } time)
+        {
+            var wait = Math.Max(1_000, (long)(time - node.Elapsed(_now)).TotalMicroseconds);
+            After(wait, new Event(EventKind.Deadline, Node: node.Index, Incarnation: node.Incarnation));
+        }
+
+        if (effects.LeaderChange is { } change)
+        {
+            Workload.OnLeaderChanged(node, change);
+        }
+
+        TrySend(node, Role.Proposer, effects.Messages);
+    }
+
+    public void Perform(SimMember node, AcceptorEffects effects, bool answersFetch = false)
     {
         // A fetch casts no vote. It only repeats the votes that the image already holds to the node's own learner.
-        if (node.HasOldImage && !answersFetch)
+        if (!answersFetch)
         {
-            Directories.CheckOldImage(node, ready);
+            CheckOldImage(node, effects.Messages);
         }
 
-        if (role == Role.Proposer)
-        {
-            RecordLeadership(node);
-            ScheduleDeadline(node);
-            Workload.OnProposer(node);
-        }
-
-        if (role == Role.Acceptor && node.Acceptor.Evicted > node.Acceptor.Base)
+        if (node.Acceptor.Evicted > node.Acceptor.Base)
         {
             _checker.OnEvicted(node.Index, node.Acceptor.Evicted);
         }
 
-        if (role == Role.Learner)
+        _loadChecker?.OnVoted(node.Index, node.Acceptor.UnchosenBytes);
+        if (!effects.RecordsToWrite.IsEmpty)
         {
-            node.AddRoutes(node.Learner.ActiveConfigurations);
-        }
-        else if (role == Role.Acceptor)
-        {
-            _loadChecker?.OnVoted(node.Index, node.Acceptor.UnchosenBytes);
+            BeginWrite(node, effects.RecordsToWrite);
         }
 
-        if (!ready.RecordsToWrite.IsEmpty)
-        {
-            BeginWrite(node, ready.RecordsToWrite);
-        }
-
-        if (CrashIfScheduled(node))
+        if (!TrySend(node, Role.Acceptor, effects.Messages))
         {
             return;
         }
 
-        foreach (var message in ready.MessagesToSend)
+        if (effects.DeleteThroughWrite > 0)
         {
-            if (node.DiesAfterChange >= 0 && message.Message is Accept { Values: [{ Next: not null }, ..] })
-            {
-                ScheduleCrash(node);
-            }
+            Storage.DeleteWrites(node, effects.DeleteThroughWrite);
+        }
 
-            Send(node, role, message);
-            if (CrashIfScheduled(node))
-            {
-                return;
-            }
+        if (effects.EntriesToServe is { } read && node.Journal.Serve(read) is { } entries)
+        {
+            Counters.JournalReads++;
+            Send(node, Role.Acceptor, entries);
+        }
+
+        if (effects.IsOutdated)
+        {
+            StopPermanently(node, StopReason.Outdated);
+        }
+    }
+
+    /// <summary>Executes a step of the learner.</summary>
+    public void Perform(SimMember node, RoleOutput ready)
+    {
+        CheckOldImage(node, ready.MessagesToSend);
+        node.AddRoutes(node.Learner.ActiveConfigurations);
+        if (!TrySend(node, Role.Learner, ready.MessagesToSend))
+        {
+            return;
         }
 
         foreach (var chosen in ready.ValuesToApply)
@@ -71,17 +88,6 @@ internal sealed partial class Simulation
             {
                 return;
             }
-        }
-
-        if (ready.DeleteThroughWrite > 0)
-        {
-            Storage.DeleteWrites(node, ready.DeleteThroughWrite);
-        }
-
-        if (ready.EntriesToServe is { } read && node.Journal.Serve(read) is { } entries)
-        {
-            Counters.JournalReads++;
-            Send(node, Role.Acceptor, entries);
         }
 
         if (ready.PieceToServe is var (to, request))
@@ -102,6 +108,39 @@ internal sealed partial class Simulation
         {
             Storage.TakeSnapshotIfDue(node);
         }
+    }
+
+    private void CheckOldImage(SimMember node, IReadOnlyList<Outgoing> messages)
+    {
+        if (node.HasOldImage)
+        {
+            Directories.CheckOldImage(node, messages);
+        }
+    }
+
+    /// <summary>Returns false if the node has crashed before or after one of the messages.</summary>
+    private bool TrySend(SimMember node, Role role, IReadOnlyList<Outgoing> messages)
+    {
+        if (CrashIfScheduled(node))
+        {
+            return false;
+        }
+
+        foreach (var message in messages)
+        {
+            if (node.DiesAfterChange >= 0 && message.Message is Accept { Values: [{ Next: not null }, ..] })
+            {
+                ScheduleCrash(node);
+            }
+
+            Send(node, role, message);
+            if (CrashIfScheduled(node))
+            {
+                return false;
+            }
+        }
+
+        return true;
     }
 
     private void Serve(SimMember node, MemberId to, SnapshotRequest request)
@@ -183,26 +222,11 @@ internal sealed partial class Simulation
             _checker.CheckSubmittedRecord(node.Index, record);
         }
 
-        if (node.Files is { } files)
-        {
-            files.Submit(records);
-        }
-        else if (Disks is null)
-        {
-            BeginFlush(node, records);
-        }
-        else
-        {
-            Disks.Submit(node, records);
-        }
-    }
-
-    /// <summary>Hands a write to the disk.</summary>
-    public void BeginFlush(SimMember node, ImmutableArray<JournalRecord> records)
-    {
         node.WriteInProgress = Defects.BaseWithoutPromise
             ? [.. records.Select(r => r is BaseRecord b ? b with { Promised = Ballot.None } : r)]
             : records;
+        Files?.CheckSizes(node);
+        Disks?.Check(node);
         var latency = 20 + (long)(-Math.Log(1 - _diskRandom.NextUnit()) * _plan.DiskMean);
         latency = (long)(latency * _plan.Extras.DiskFactors[node.Index]);
         if (node.SlowFlush > 0)
@@ -235,7 +259,7 @@ internal sealed partial class Simulation
         }
         else
         {
-            Perform(node, Role.Acceptor, node.Roles.OnWritten());
+            Perform(node, node.AcceptorRules.OnWritten(node.AcceptorRules.Facts.LastWrite + 1, node.Elapsed(_now)));
         }
     }
 
@@ -406,11 +430,7 @@ internal sealed partial class Simulation
 
     /// <summary>Hands a message to a node's own proposer immediately.</summary>
     public void ProposeHere(SimMember node, Message message) =>
-        Perform(node, Role.Proposer, node.Roles.Step(Role.Proposer, node.Id, message, node.Instant(_now)));
-
-    /// <summary>Sends from the facade of one node to that of another.</summary>
-    public void SendToClients(SimMember node, MemberId to, Message message) =>
-        Send(node, Role.Facade, new Outgoing(to, Role.Facade, message));
+        Perform(node, node.ProposerRules.Step(node.Id, message, node.Instant(_now)));
 
     // Crashes.
 

@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Node.Rules;
 
 namespace PaxosStore.Simulator;
 
@@ -36,10 +37,10 @@ internal sealed partial class Simulation
     {
         // A snapshot may have closed the gap.
         var hasGap = learned.First > node.Acceptor.Chosen.Next;
-        RoleOutput output;
+        AcceptorEffects effects;
         try
         {
-            output = node.Roles.Step(Role.Acceptor, node.Id, learned, node.Instant(_now));
+            effects = node.AcceptorRules.Step(node.Id, learned, node.Instant(_now));
         }
         catch (InvariantViolationException x) when (hasGap)
         {
@@ -57,7 +58,7 @@ internal sealed partial class Simulation
         }
 
         node.MissedSlots = false;
-        Perform(node, Role.Acceptor, output);
+        Perform(node, effects);
     }
 
     /// <summary>Restarts the nodes whose roles missed a message that the learner does not repeat.</summary>

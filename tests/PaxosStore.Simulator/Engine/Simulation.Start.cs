@@ -31,7 +31,7 @@ internal sealed partial class Simulation
         try
         {
             node.Files = node.Disk is { } disk ? new MemberFiles(this, node, _plan, disk) : null;
-            node.Start(_now);
+            node.Start(_now, node.Files?.MeasureDisk ?? Disks?.CreateMeasure(node) ?? SimMember.MeasureEndlessDisk);
         }
         catch (InvariantViolationException x)
         {
@@ -52,9 +52,9 @@ internal sealed partial class Simulation
         DrawLateStarts(node);
         Workload.OnStarted(node);
         var startedIncarnation = node.Incarnation;
-        foreach (var (role, ready) in GetFirstSteps(node))
+        foreach (var step in GetFirstSteps(node))
         {
-            Perform(node, role, ready);
+            step();
             if (!node.Up || node.Incarnation != startedIncarnation)
             {
                 return;
@@ -67,19 +67,19 @@ internal sealed partial class Simulation
         );
     }
 
-    private IEnumerable<(Role Role, RoleOutput Output)> GetFirstSteps(SimMember node)
+    private IEnumerable<Action> GetFirstSteps(SimMember node)
     {
         node.Files?.BeginReplay();
         foreach (var ready in node.Roles.Replay(node.Journal.Salvage))
         {
-            yield return (Role.Learner, ready);
+            yield return () => Perform(node, ready);
         }
 
         node.Files?.EndReplay();
-        yield return (Role.Acceptor, node.Roles.Begin());
+        yield return () => Perform(node, node.AcceptorRules.Begin(lastWrite: 0, node.Elapsed(_now)));
         foreach (var ready in node.Roles.BeginLearner(node.Instant(_now)))
         {
-            yield return (Role.Learner, ready);
+            yield return () => Perform(node, ready);
         }
 
         node.Files?.EndFirstSteps();

@@ -288,8 +288,7 @@ internal sealed partial class Simulation : IRun
                     Deliver(node, e);
                     break;
                 case EventKind.Deadline:
-                    node.TickDeadline = TimeSpan.MaxValue;
-                    Perform(node, Role.Proposer, node.Roles.Tick(Role.Proposer, node.Instant(_now)));
+                    Perform(node, node.ProposerRules.Tick(node.Instant(_now)));
                     break;
                 case EventKind.SnapshotDone:
                     Storage.OnSnapshotDone(node);
@@ -332,7 +331,7 @@ internal sealed partial class Simulation : IRun
 
         Trace.RecordDelivered(_now, e, message);
         var from = new MemberId((ulong)e.From + 1);
-        if (e.Role == Role.Facade)
+        if (e.Role == Role.Facade || message is StateChecksum)
         {
             Workload.OnMessage(node, from, message);
             Operator?.OnMessage(message);
@@ -356,27 +355,48 @@ internal sealed partial class Simulation : IRun
         }
         else
         {
-            var allocated = GC.GetAllocatedBytesForCurrentThread();
-            var output = node.Roles.Step(role, from, message, node.Instant(_now));
-            if (GC.GetAllocatedBytesForCurrentThread() - allocated > MaxBytesPerStep)
-            {
-                throw new ViolationException(
+            Step(node, role, from, message);
+        }
+    }
+
+    private void Step(SimMember node, Role role, MemberId from, Message message)
+    {
+        var now = node.Instant(_now);
+        var allocated = GC.GetAllocatedBytesForCurrentThread();
+        switch (role)
+        {
+            case Role.Proposer:
+                var effects = CheckMemory(node.ProposerRules.Step(from, message, now));
+                CheckAnswer(node, message, effects.Messages);
+                Perform(node, effects);
+                break;
+            case Role.Acceptor:
+                Perform(node, CheckMemory(node.AcceptorRules.Step(from, message, now)), answersFetch: message is Fetch);
+                break;
+            default:
+                Perform(node, CheckMemory(node.Roles.Step(role, from, message, now)));
+                break;
+        }
+
+        T CheckMemory<T>(T result) =>
+            GC.GetAllocatedBytesForCurrentThread() - allocated <= MaxBytesPerStep
+                ? result
+                : throw new ViolationException(
                     "memory grows with the slot",
                     $"n{node.Index + 1} at {Trace.Describe(message)}"
                 );
-            }
+    }
 
-            if (message is ReadRequested read && output.MessagesToSend is [{ Message: ReadBarrier }])
-            {
-                _checker.OnReadWithoutRound(node.Proposer.Ballot, node.Proposer.Chosen!.Value, read);
-            }
+    private void CheckAnswer(SimMember proposer, Message request, IReadOnlyList<Outgoing> answers)
+    {
+        if (request is ReadRequested read && answers is [{ Message: ReadBarrier }])
+        {
+            _checker.OnReadWithoutRound(proposer.Proposer.Ballot, proposer.Proposer.Chosen!.Value, read);
+        }
 
-            if (message is Reconfigure change && !output.MessagesToSend.Any(m => m.Message is ReconfigureRejected))
-            {
-                _checker.OnChangeTaken(node.Index, change.Next);
-            }
-
-            Perform(node, role, output, answersFetch: message is Fetch);
+        if (request is Reconfigure change && !answers.Any(m => m.Message is ReconfigureRejected))
+        {
+            _checker.OnChangeTaken(proposer.Index, change.Next);
         }
     }
 
@@ -400,8 +420,7 @@ internal sealed partial class Simulation : IRun
 
         if (HasStarted(node, Role.Proposer))
         {
-            node.TickDeadline = TimeSpan.MaxValue;
-            Perform(node, Role.Proposer, node.Roles.Tick(Role.Proposer, node.Instant(_now)));
+            Perform(node, node.ProposerRules.Tick(node.Instant(_now)));
         }
 
         if (IsStill(node, e))
@@ -411,12 +430,13 @@ internal sealed partial class Simulation : IRun
 
         if (IsStill(node, e) && HasStarted(node, Role.Acceptor))
         {
-            Perform(node, Role.Acceptor, node.Roles.Tick(Role.Acceptor, node.Instant(_now)));
+            Perform(node, node.AcceptorRules.Tick(node.Instant(_now)));
+            Counters.WritesWithoutFreeSpace += node.AcceptorRules.IsWriteDelayed ? 1 : 0;
         }
 
         if (IsStill(node, e) && HasStarted(node, Role.Learner))
         {
-            Perform(node, Role.Learner, node.Roles.Tick(Role.Learner, node.Instant(_now)));
+            Perform(node, node.Roles.Tick(Role.Learner, node.Instant(_now)));
         }
 
         var isRunning = IsStill(node, e) && HasStarted(node, Role.Acceptor) && HasStarted(node, Role.Learner);
@@ -427,7 +447,6 @@ internal sealed partial class Simulation : IRun
 
         if (Disks is not null && isRunning)
         {
-            Disks.Write(node);
             Disks.FreeSpace(node);
             Storage.TakeSnapshotIfDue(node);
         }
@@ -435,18 +454,6 @@ internal sealed partial class Simulation : IRun
         if (node.Up)
         {
             After((TickInterval * 19 / 20) + _localRandom.Below((int)TickInterval / 8), e);
-        }
-    }
-
-    /// <summary>Schedules the proposer's extra tick, as the proposer's actor does.</summary>
-    private void ScheduleDeadline(SimMember node)
-    {
-        var now = node.Instant(_now);
-        if (node.Proposer.GetTickDeadline(now) is { } deadline && deadline < node.TickDeadline)
-        {
-            node.TickDeadline = deadline;
-            var wait = Math.Max(1_000, (long)(deadline - now.Elapsed).TotalMicroseconds);
-            After(wait, new Event(EventKind.Deadline, Node: node.Index, Incarnation: node.Incarnation));
         }
     }
 

@@ -3,6 +3,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Diagnostics;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
+using PaxosStore.Node.Facts;
 using PaxosStore.Simulator.FullSystem;
 using static PaxosStore.Simulator.FullSystem.HistoryChecker;
 
@@ -29,11 +30,9 @@ internal sealed partial class FileChecks(Simulation sim, Plan plan, SimMember[] 
     /// <summary>Gets whether no quorum of the running voters has space for new data.</summary>
     public bool RefusesData =>
         sim.Defects.Files != FileDefect.NeverRefusesData
-        && nodes
-            .Where(node => node.Up && checker.Newest.IsVoter(node.Id))
-            .Select(node => node.Files!.Level)
-            .Order()
-            .ElementAtOrDefault(checker.Newest.QuorumSize - 1) >= DiskLevel.RefusesData;
+        && MemberFacts.GetQuorumLevel(checker.Newest, id =>
+            sim.Node(id) is { Up: true } node ? node.Files!.Level : null
+        ) >= DiskLevel.RefusesData;
 
     public void OnApplied(ChosenValue chosen)
     {

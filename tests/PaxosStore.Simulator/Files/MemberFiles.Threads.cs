@@ -15,7 +15,6 @@ internal sealed record FileWork(Action Run) : Message;
 internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
 {
     private const long MaxFlushWait = 5 * FilePlans.Second;
-    private const long MaxRepairWait = 30 * FilePlans.Second;
     private const long RepairInterval = FilePlans.Second / 4;
 
     private bool _isWriterDue;
@@ -113,7 +112,7 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
     IEnumerable<LargeValue> ISnapshotHost.GetQueuedHistory() => _history.GetQueuedValues();
 
     void ISnapshotHost.OnPieceStored(long stateBytes) =>
-        _sim.Perform(_node, Role.Learner, _node.Roles.OnPieceStored(_node.Elapsed(_sim.Now)));
+        _sim.Perform(_node, _node.Roles.OnPieceStored(_node.Elapsed(_sim.Now)));
 
     void ISnapshotHost.Install(CompletedSnapshot snapshot)
     {
@@ -126,7 +125,7 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
             _sim.Workload.OnInstalled(_node, covers);
         }
 
-        _sim.Perform(_node, Role.Learner, _node.Roles.Install(covers, _node.Elapsed(_sim.Now)));
+        _sim.Perform(_node, _node.Roles.Install(covers, _node.Elapsed(_sim.Now)));
     }
 
     private void RunInBackground(Action work, Action<Exception?> then)
@@ -282,7 +281,7 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
 
     private bool WaitForRepair(LargeValue value, bool isApplying)
     {
-        var (location, began) = (value.Location, _sim.Now);
+        var (location, began) = (value.Location, _clock.Elapsed);
         while (true)
         {
             var attempt = Values.Damaged.WaitAsync(value);
@@ -293,9 +292,7 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
                 return true;
             }
 
-            var isLate = _sim.Now - began >= MaxRepairWait;
-            var mayHelp = Values.Damaged.Find(location)?.AreAllPeersSilent == true;
-            if (isApplying ? attempt.IsCompleted && isLate && !mayHelp : attempt.IsCompleted || isLate)
+            if (_repair.ShouldGiveUp(location, _clock.Elapsed - began, attempt.IsCompleted, isApplying))
             {
                 return false;
             }

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Diagnostics;
@@ -8,6 +7,7 @@ using PaxosStore.Node.Disk.History;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Rules;
 using PaxosStore.Simulator.FullSystem;
 
 namespace PaxosStore.Simulator.Files;
@@ -34,7 +34,6 @@ internal sealed partial class MemberFiles : IDisposable
     private SnapshotManifest? _loaded;
     private StoragePolicy _policy = null!;
     private SnapshotKeeper? _keeper;
-    private ImmutableArray<JournalRecord> _unwritten = [];
     private bool _hasStarted;
 
     public MemberFiles(Simulation sim, SimMember node, Plan plan, MemberDisk disk)
@@ -69,7 +68,9 @@ internal sealed partial class MemberFiles : IDisposable
     public ValueFiles Values { get; }
 
     /// <summary>Gets the step that the disk has reached.</summary>
-    public DiskLevel Level { get; private set; }
+    public DiskLevel Level => _node.AcceptorRules.Facts.DiskLevel;
+
+    public MeasureDisk MeasureDisk => _space.RecordJournal;
 
     /// <inheritdoc cref="StoragePolicy.ErasureNeedsSlot"/>
     public bool ErasureNeedsSlot => _keeper?.Status.ErasureNeedsSlot == true;
@@ -195,7 +196,6 @@ internal sealed partial class MemberFiles : IDisposable
             _space.Measure();
         }
 
-        WriteJournal();
         TickThreads();
         RunMutants();
         if (!IgnoresGarbage)
@@ -216,38 +216,6 @@ internal sealed partial class MemberFiles : IDisposable
         T result = default!;
         _process.Run(DiskUser.Client, () => result = read());
         return result;
-    }
-
-    // The acceptor.
-
-    /// <summary>Takes the acceptor's next write, which begins when it has space.</summary>
-    public void Submit(ImmutableArray<JournalRecord> records)
-    {
-        _unwritten = records;
-        WriteJournal();
-    }
-
-    private void WriteJournal()
-    {
-        var roles = _node.Roles;
-        var usage = _space.RecordJournal(roles.JournalBytes, roles.PinnedBytes);
-        roles.MaxBacklogBytes = StoragePolicy.GetMaxBacklog(usage);
-        Level = StoragePolicy.GetLevel(usage);
-        var mayWrite = StoragePolicy.MayWrite(usage, _unwritten.Sum(record => record.Size), roles.IsTruncating);
-        if (!mayWrite && Defect != FileDefect.VotesOnFullDisk)
-        {
-            _sim.Counters.WritesWithoutFreeSpace += _unwritten.IsEmpty ? 0 : 1;
-            if (roles.TakeReplacedWrites() is > 0 and var through)
-            {
-                _sim.Storage.DeleteWrites(_node, through);
-            }
-        }
-        else if (!_unwritten.IsEmpty)
-        {
-            _sim.BeginFlush(_node, _unwritten);
-            _unwritten = [];
-            _sim.Files!.CheckSizes(_node);
-        }
     }
 
     private DiskSpace CreateSpace(Func<long> getFreeBytes) =>

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -6,6 +7,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Rules;
 using PaxosStore.Node.Rules.Requests;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Simulator.FullSystem;
 
@@ -14,30 +16,26 @@ namespace PaxosStore.Simulator.FullSystem;
 /// </summary>
 internal abstract record FacadeInput : Message;
 
-/// <summary>The state machine has applied a slot.</summary>
-internal sealed record AppliedInput(KvView View, IReadOnlyList<AppliedCommand> Commands) : FacadeInput
+/// <summary>Carries the news of another role.</summary>
+internal sealed record NewsInput(object News) : FacadeInput
 {
-    public override string ToString() => $"Applied #{View.AppliedSlot}";
+    public override string ToString() =>
+        News switch
+        {
+            AppliedBatch m => $"Applied #{m.View.AppliedSlot}",
+            StateInstalled m => $"Installed #{m.View.AppliedSlot}",
+            _ => $"{News}",
+        };
 }
-
-/// <summary>The state machine has installed a snapshot.</summary>
-internal sealed record InstalledInput(KvView View) : FacadeInput
-{
-    public override string ToString() => $"Installed #{View.AppliedSlot}";
-}
-
-/// <summary>The leader that this node knows, or null.</summary>
-internal sealed record LeaderInput(MemberId? Leader) : FacadeInput;
 
 /// <summary>
-/// The facade of one process. It drives the product's <see cref="RequestTracker"/> as the facade actor does, and
+/// The facade of one process. It drives the product's <see cref="FacadeRules"/> as the facade actor does, and
 /// remembers which client waits for which request.
 /// </summary>
 internal sealed class Facade
 {
-    private readonly RequestTracker _tracker;
+    private readonly FacadeRules _rules;
     private readonly Action<ReadOnlyMemory<byte>, Call?> _ask;
-    private MemberId? _leader;
 
     /// <param name="node">The node that hosts the facade.</param>
     /// <param name="replica">The node's state.</param>
@@ -56,16 +54,14 @@ internal sealed class Facade
         Roles = replica;
         Incarnation = node.Incarnation;
         _ask = ask;
-        Checksums = new ChecksumLedger(node.Id, TimeSpan.FromMicroseconds(Plan.Heartbeat));
-        _tracker = new RequestTracker(
-            replica.Machine.View,
-            requestTimeout,
-            TimeSpan.FromMicroseconds(Plan.ElectionTimeout),
-            newClientId
-        )
-        {
-            Self = node.Id,
-        };
+        var heartbeat = TimeSpan.FromMicroseconds(Plan.Heartbeat);
+        var electionTimeout = TimeSpan.FromMicroseconds(Plan.ElectionTimeout);
+        Checksums = new ChecksumRules(node.Roles, replica.Machine, node, heartbeat, NullLogger.Instance);
+        _rules = new FacadeRules(
+            node,
+            new RequestTracker(replica.Machine.View, requestTimeout, electionTimeout, newClientId),
+            new ChangeTracker(requestTimeout, electionTimeout, 0)
+        );
     }
 
     public SimMember Node { get; }
@@ -77,28 +73,10 @@ internal sealed class Facade
     /// <summary>Requests that wait for their answers, oldest first.</summary>
     public List<Call> Calls { get; } = [];
 
-    /// <summary>Returns whether the leader has changed since the last call.</summary>
-    public bool TryUpdateLeader(MemberId? leader)
-    {
-        if (_leader == leader)
-        {
-            return false;
-        }
-
-        _leader = leader;
-        return true;
-    }
-
-    public MemberId? Leader => _leader;
-
-    /// <summary>Decides when this node advances log time.</summary>
-    public LogTimeTrigger Pace { get; } = new();
-
-    /// <summary>Gets or sets the elapsed time at which the node applied its last slot.</summary>
-    public TimeSpan AppliedAt { get; set; }
+    public MemberId? Leader => _rules.Leader;
 
     /// <summary>Checksums of this node's state and of the others' states.</summary>
-    public ChecksumLedger Checksums { get; }
+    public ChecksumRules Checksums { get; }
 
     /// <summary>Gets or sets whether this process reports a history that the others don't have.</summary>
     public bool HasDiverged { get; set; }
@@ -107,48 +85,22 @@ internal sealed class Facade
     {
         call.Write = new PendingWrite(call.Command!);
         Calls.Add(call);
-        _tracker.Write(call.Write, now);
+        _rules.Write(call.Write, now);
     }
 
     public void Read(Call call, TimeSpan now)
     {
         call.Read = new PendingRead();
         Calls.Add(call);
-        _tracker.Read(call.Read, now);
+        _rules.Read(call.Read, now);
     }
 
-    public void Step(Message message, TimeSpan now)
-    {
-        switch (message)
-        {
-            case AppliedInput m:
-                _tracker.OnApplied(m.View, m.Commands, now);
-                break;
-            case InstalledInput m:
-                _tracker.OnInstalled(m.View, now);
-                break;
-            case LeaderInput m:
-                _tracker.OnLeaderChanged(m.Leader, now);
-                break;
-            default:
-                _tracker.Step(message, now);
-                break;
-        }
-    }
-
-    public void Tick(TimeSpan now) => _tracker.Tick(now);
+    public void Step(object input, TimeSpan now) => _rules.Step(input is NewsInput m ? m.News : input, now);
 
     /// <summary>Returns the messages to send, after reporting each command to the callback.</summary>
     public IReadOnlyList<Outgoing> Flush(TimeSpan now)
     {
-        _tracker.Flush(now);
-        if (_tracker.Outbox.Count == 0)
-        {
-            return [];
-        }
-
-        var outbox = _tracker.Outbox.ToArray();
-        _tracker.Outbox.Clear();
+        var outbox = _rules.Flush(now).ToArray();
         foreach (var message in outbox)
         {
             if (message.Message is not Propose propose)

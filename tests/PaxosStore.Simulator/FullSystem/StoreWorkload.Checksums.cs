@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Simulator.FullSystem;
 
@@ -25,6 +26,10 @@ internal sealed partial class StoreWorkload
         var node = facade.Node;
         facade.HasDiverged = node.Index == _divergingNode && node.Incarnation % 2 == 0 && _simulation.Now < _faultsEnd;
         RecordChecksum(facade, node.Learner.LastDeliveredSlot, node.Learner.Base.Hash);
+        if (_defect == FullSystemDefect.ServesBeforeComparing)
+        {
+            TellFacade(node, Role.Learner, new ServingChange(MayServe: true));
+        }
     }
 
     private static void RecordChecksum(Facade facade, Slot slot, LogHash log)
@@ -36,8 +41,7 @@ internal sealed partial class StoreWorkload
     private void CompareChecksums(Facade facade)
     {
         var node = facade.Node;
-        var checksums = facade.Checksums;
-        checksums.Evaluate(node.Learner.ActiveConfigurations[^1].Configuration, node.Proposer.Leader);
+        var checksums = facade.Checksums.Compare();
         foreach (var (member, slot) in checksums.Differences)
         {
             HistoryChecker.Check(
@@ -53,27 +57,21 @@ internal sealed partial class StoreWorkload
             "sound state taken for damaged",
             $"n{node.Index + 1} blames the wrong member"
         );
-        foreach (var report in checksums.Outbox)
+        foreach (var message in checksums.Messages)
         {
-            _simulation.SendToClients(node, report.To, report.Message);
+            _simulation.Send(node, Role.Learner, message);
         }
 
-        checksums.Outbox.Clear();
-        checksums.Differences.Clear();
-        checksums.CorruptPeers.Clear();
-        OnProposer(node);
+        if (checksums.ServingChange is { } change)
+        {
+            TellFacade(node, Role.Learner, change);
+        }
     }
-
-    /// <summary>Returns the leader that a node's facade may use.</summary>
-    private MemberId? GetUsableLeader(Facade facade) =>
-        facade.Checksums.MayServe || _defect == FullSystemDefect.ServesBeforeComparing
-            ? facade.Node.Proposer.Leader
-            : null;
 
     /// <summary>Restarts a diverged node with the true history, once it has noticed or the faults have ended.</summary>
     private void EndDivergence(Facade facade)
     {
-        if (facade.HasDiverged && (facade.Checksums.CorruptSlot is not null || _simulation.Now >= _faultsEnd))
+        if (facade.HasDiverged && (facade.Checksums.IsCorrupt || _simulation.Now >= _faultsEnd))
         {
             _simulation.Crash(facade.Node, Plan.Heartbeat);
         }

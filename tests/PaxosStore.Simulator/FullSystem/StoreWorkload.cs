@@ -5,6 +5,8 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Rules;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Simulator.FullSystem;
 
@@ -359,13 +361,10 @@ internal sealed partial class StoreWorkload : IWorkload
 
     public void OnResumed(SimMember node) => Pump(node);
 
-    public void OnProposer(SimMember node)
-    {
-        if (_facades[node.Index] is { } facade && facade.TryUpdateLeader(GetUsableLeader(facade)))
-        {
-            _simulation.SendLocally(node, Role.Proposer, Role.Facade, new LeaderInput(facade.Leader));
-        }
-    }
+    public void OnLeaderChanged(SimMember node, LeaderChange change) => TellFacade(node, Role.Proposer, change);
+
+    private void TellFacade(SimMember node, Role from, object news) =>
+        _simulation.SendLocally(node, from, Role.Facade, new NewsInput(news));
 
     public void OnTick(SimMember node)
     {
@@ -374,9 +373,8 @@ internal sealed partial class StoreWorkload : IWorkload
             return;
         }
 
-        for (var slices = 0; slices < 8 && facade.Roles.Machine.TrimHistory(); slices++) { }
-
-        facade.Checksums.Tick(node.Elapsed(_simulation.Now), node.Learner.ActiveConfigurations[^1]);
+        LogApplier.TrimHistory(facade.Roles.Machine);
+        facade.Checksums.Tick(node.Elapsed(_simulation.Now));
         CompareChecksums(facade);
         EndDivergence(facade);
         if (!node.Up)
@@ -384,19 +382,11 @@ internal sealed partial class StoreWorkload : IWorkload
             return;
         }
 
-        facade.Tick(node.Elapsed(_simulation.Now));
+        facade.Step(Tick.Instance, node.Elapsed(_simulation.Now));
         Pump(node);
-        if (
-            _defect != FullSystemDefect.IdleStoreForgetsLeases
-            && facade.Pace.IsDue(
-                node.Proposer.Chosen,
-                facade.Roles.Machine.View,
-                facade.AppliedAt,
-                node.Elapsed(_simulation.Now)
-            )
-        )
+        if (_defect != FullSystemDefect.IdleStoreForgetsLeases)
         {
-            _simulation.ProposeHere(node, new Propose(0, []));
+            _simulation.Perform(node, node.ProposerRules.AdvanceLogTime(node.Instant(_simulation.Now)));
         }
     }
 
@@ -404,13 +394,9 @@ internal sealed partial class StoreWorkload : IWorkload
     {
         var replica = (KvMemberState)node.State;
         _checker.OnApplied(node.Index, chosen, replica.Machine.View, replica.LastApplied);
-        _facades[node.Index]!.AppliedAt = node.Elapsed(_simulation.Now);
-        _simulation.SendLocally(
-            node,
-            Role.Learner,
-            Role.Facade,
-            new AppliedInput(replica.Machine.View, Tampering.ForFacade(_defect, replica.LastApplied))
-        );
+        node.AppliedAt = node.Elapsed(_simulation.Now);
+        var results = Tampering.ForFacade(_defect, replica.LastApplied);
+        TellFacade(node, Role.Learner, new AppliedBatch(replica.Machine.View, results));
         RecordChecksum(_facades[node.Index]!, chosen.Slot, chosen.Hash);
     }
 
@@ -418,19 +404,13 @@ internal sealed partial class StoreWorkload : IWorkload
     {
         var facade = _facades[node.Index]!;
         RecordChecksum(facade, snapshot.Through, snapshot.Hash);
-        _simulation.SendLocally(node, Role.Learner, Role.Facade, new InstalledInput(facade.Roles.Machine.View));
+        TellFacade(node, Role.Learner, new StateInstalled(facade.Roles.Machine.View));
     }
 
     public void OnMessage(SimMember node, MemberId from, Message message)
     {
         if (_facades[node.Index] is not { } facade)
         {
-            return;
-        }
-
-        if (message is StateChecksum && !node.Roles.IsJournalConfirmedBy(from))
-        {
-            _simulation.Send(node, Role.Learner, node.Roles.CreateJournalReport(from));
             return;
         }
 
@@ -451,7 +431,7 @@ internal sealed partial class StoreWorkload : IWorkload
             facade.Step(message, now);
         }
 
-        if (message is AppliedInput applied)
+        if (message is NewsInput { News: AppliedBatch applied })
         {
             CompleteOwnSessionCalls(facade, applied.Commands);
         }

@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Simulator;
 
@@ -359,7 +360,7 @@ internal sealed class Clients : IWorkload
         // See OnStarted.
     }
 
-    public void OnProposer(SimMember node)
+    public void OnLeaderChanged(SimMember node, LeaderChange change)
     {
         // Each attempt looks up the leader.
     }

@@ -4,6 +4,7 @@ using PaxosStore.Node;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Lifecycle.Startup;
+using PaxosStore.Node.Rules;
 using PaxosStore.Simulator.Files;
 
 namespace PaxosStore.Simulator;
@@ -21,7 +22,7 @@ internal sealed record Identity(ulong Directory, LogBase Start)
 /// One node: its roles, disks, clock and state machine. <see cref="Simulation"/> executes the work that its replica
 /// returns.
 /// </summary>
-internal sealed class SimMember
+internal sealed partial class SimMember
 {
     private readonly Plan _plan;
     private readonly Defects _defects;
@@ -167,7 +168,7 @@ internal sealed class SimMember
     public long[] LocalArrival { get; } = new long[16];
 
     /// <summary>Starts a new process from the node's disk.</summary>
-    public void Start(long now)
+    public void Start(long now, MeasureDisk measureDisk)
     {
         Incarnation++;
         Up = true;
@@ -198,6 +199,7 @@ internal sealed class SimMember
         }
 
         Roles = new Roles(start, options, _defects.Rules);
+        CreateRules(measureDisk);
         if (snapshot is not null)
         {
             State.Load(snapshot.Data);
@@ -255,9 +257,6 @@ internal sealed class SimMember
     }
 
     public TimeSpan Elapsed(long now) => TimeSpan.FromTicks((long)((_clock + ((now - _clockAt) * _rate)) * 10));
-
-    /// <summary>Gets or sets the node's time at which its proposer gets an extra tick.</summary>
-    public TimeSpan TickDeadline { get; set; } = TimeSpan.MaxValue;
 
     public Instant Instant(long now) => new(Elapsed(now), (now / 1000) + WallOffset);
 

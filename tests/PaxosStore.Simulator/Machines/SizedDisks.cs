@@ -1,11 +1,12 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Rules;
 
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Gives the disks a size, and drives the product's <see cref="StoragePolicy"/> as the actors of a member do. The
+/// Gives the disks a size, and drives the product's <see cref="StoragePolicy"/> for the snapshots. The
 /// clients ignore its level, like deletes and renewals.
 /// </summary>
 internal sealed class SizedDisks(Simulation sim, Plan plan)
@@ -30,45 +31,20 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
 
     public void OnApplied(SimMember node, ChosenValue chosen) => _disks[node.Index].Policy.OnApplied(chosen.Value.Size);
 
-    // The journal.
-
-    /// <summary>Takes the acceptor's next write, which begins when it has free space.</summary>
-    public void Submit(SimMember node, ImmutableArray<JournalRecord> records)
-    {
-        _disks[node.Index].Unwritten = records;
-        Write(node);
-    }
-
-    /// <summary>Begins the write that waits, if it has free space.</summary>
-    public void Write(SimMember node)
-    {
-        var disk = _disks[node.Index];
-        var usage = Measure(node);
-        var isTruncating = node.Roles.IsTruncating && Defect != DiskDefect.TruncationWaits;
-        if (Defect == DiskDefect.JournalHasNoLimit)
-        {
-            usage = usage with { JournalBytes = 0, PinnedBytes = 0 };
-        }
-
-        node.Roles.MaxBacklogBytes = StoragePolicy.GetMaxBacklog(usage);
-        if (
-            Defect != DiskDefect.WritesWithoutFreeSpace
-            && !StoragePolicy.MayWrite(usage, GetSize(disk.Unwritten), isTruncating)
-        )
-        {
-            sim.Counters.WritesWithoutFreeSpace += disk.Unwritten.IsEmpty ? 0 : 1;
-            if (node.Roles.TakeReplacedWrites() is > 0 and var through)
-            {
-                sim.Storage.DeleteWrites(node, through);
-            }
-        }
-        else if (!disk.Unwritten.IsEmpty)
-        {
-            sim.BeginFlush(node, disk.Unwritten);
-            disk.Unwritten = [];
-            Check(node);
-        }
-    }
+    /// <summary>Returns the measurement by which a node's acceptor decides whether its journal takes a write.</summary>
+    public MeasureDisk CreateMeasure(SimMember node) =>
+        (journalBytes, pinnedBytes) =>
+            Defect == DiskDefect.JournalHasNoLimit
+                ? Measure(node) with
+                {
+                    JournalBytes = 0,
+                    PinnedBytes = 0,
+                }
+                : Measure(node) with
+                {
+                    JournalBytes = journalBytes,
+                    PinnedBytes = pinnedBytes,
+                };
 
     // Snapshots.
 
@@ -192,9 +168,6 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
         public DiskPlan Plan => plan;
 
         public long ForeignBytes { get; set; }
-
-        /// <summary>Gets or sets the write that waits for free space.</summary>
-        public ImmutableArray<JournalRecord> Unwritten { get; set; } = [];
 
         public StoragePolicy Policy { get; } = new(maxSlots: long.MaxValue);
 

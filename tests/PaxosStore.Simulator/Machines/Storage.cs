@@ -87,7 +87,7 @@ internal sealed class Storage(
         }
 
         var unchosen = new Truncate(new LogBase(acceptor.Last, default, acceptor.Configurations));
-        sim.Perform(node, Role.Acceptor, node.Roles.Step(Role.Acceptor, node.Id, unchosen, node.Instant(sim.Now)));
+        sim.Perform(node, node.AcceptorRules.Step(node.Id, unchosen, node.Instant(sim.Now)));
     }
 
     /// <summary>Stores a durable snapshot and checks it.</summary>
@@ -161,7 +161,7 @@ internal sealed class Storage(
 
         intake.Add(piece);
         var incarnation = node.Incarnation;
-        sim.Perform(node, Role.Learner, node.Roles.OnPieceStored(node.Elapsed(sim.Now)));
+        sim.Perform(node, node.Roles.OnPieceStored(node.Elapsed(sim.Now)));
         if (!node.Up || node.Incarnation != incarnation || (piece.Index + 1 < piece.Count && !sim.Defects.InstallsPart))
         {
             return;
@@ -217,6 +217,6 @@ internal sealed class Storage(
             return;
         }
 
-        sim.Perform(node, Role.Learner, node.Roles.Install(whole.Base, node.Elapsed(sim.Now)));
+        sim.Perform(node, node.Roles.Install(whole.Base, node.Elapsed(sim.Now)));
     }
 }

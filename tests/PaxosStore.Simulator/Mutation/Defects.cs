@@ -78,6 +78,9 @@ internal sealed record Defects
     /// <summary>Gets the bug injected into the handling of an old image or a lost disk.</summary>
     public OldImageDefect OldImage { get; init; }
 
+    /// <summary>A leader promotes a candidate whatever its settings.</summary>
+    public bool PromotesAnybody { get; init; }
+
     /// <summary>A node drops the messages of members that it has not heard of.</summary>
     public bool IgnoresUnknownMembers { get; init; }
 

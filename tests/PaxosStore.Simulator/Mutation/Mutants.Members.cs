@@ -45,6 +45,12 @@ internal sealed partial record Mutant
             ),
             CreateRuleMutant("dense-log", 5, "the log takes memory for every slot before a vote", new DenseLog()),
             CreateRuleMutant("votes-without-bound", 5, "a voter that lags keeps all new votes", new NeverFull()),
+            new(
+                "promotes-unfit-member",
+                5,
+                "a candidate gets a vote although its settings would stop all writes",
+                new Defects { PromotesAnybody = true }
+            ),
         ];
 
     private sealed class DoneWhenChosen : SafetyRules

@@ -2,7 +2,7 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>How a second history of a cluster could arise; see <see cref="Stories.StoryRun"/>.</summary>
+/// <summary>What happens to a cluster as it grows; see <see cref="Stories.StoryRun"/>.</summary>
 internal enum Story
 {
     /// <summary>An ordinary run, with one cluster.</summary>
@@ -15,9 +15,12 @@ internal enum Story
     /// The disk of the sole initial member goes back to when it was alone, and its peers reach it late.
     /// </summary>
     InitialMemberGoesBack,
+
+    /// <summary>A member joins whose settings would stop the writes or shorten the history if it voted.</summary>
+    UnfitMemberJoins,
 }
 
-/// <summary>Generates runs in which the disk of the first member goes back in time, or is lost.</summary>
+/// <summary>Generates the runs that play a <see cref="Story"/>.</summary>
 internal static class StoryPlans
 {
     /// <summary>All seeds from here to <see cref="DiskPlans.First"/> give such runs.</summary>
@@ -32,7 +35,12 @@ internal static class StoryPlans
     public static Plan From(Plan usual) =>
         usual with
         {
-            Story = Plan.Mix(usual.Seed, 92) % 4 == 0 ? Story.InitialMemberIsWiped : Story.InitialMemberGoesBack,
+            Story = (Plan.Mix(usual.Seed, 92) % 5) switch
+            {
+                0 => Story.InitialMemberIsWiped,
+                1 => Story.UnfitMemberJoins,
+                _ => Story.InitialMemberGoesBack,
+            },
             Faults = [],
             Options = new PaxosOptions
             {

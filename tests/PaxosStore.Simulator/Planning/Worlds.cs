@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Simulator;
 
@@ -75,8 +76,8 @@ internal interface IWorkload
     /// <summary>Called when a paused node resumes.</summary>
     void OnResumed(SimMember node);
 
-    /// <summary>Called when a node's proposer may have changed its state.</summary>
-    void OnProposer(SimMember node);
+    /// <summary>Called when a node's proposer has found or lost a leader.</summary>
+    void OnLeaderChanged(SimMember node, LeaderChange change);
 
     /// <summary>Called at each tick of a node.</summary>
     void OnTick(SimMember node);

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node;
 using PaxosStore.Node.Disk.Journal;
@@ -40,6 +41,13 @@ internal sealed class Machine(Site site, int index)
 
     /// <summary>Gets or sets whether <c>auto-bootstrap</c> is off.</summary>
     public bool IsInstalled { get; set; }
+
+    /// <summary>Gets or sets the limits and the retention that the flags and the hardware give the member.</summary>
+    public PublishedSettings Settings { get; set; } =
+        new(FeatureLevel.Latest, FeatureLevel.Initial, QuotaBytes: 1 << 30, Retention.Default)
+        {
+            MemoryBytes = 1 << 30,
+        };
 
     /// <summary>Gets or sets the content of the directory. It is immutable, so a copy is an image.</summary>
     public DiskFacts Disk { get; set; } = new();
@@ -202,8 +210,6 @@ internal sealed class Machine(Site site, int index)
                 break;
             case JoinStep.Enter enter:
                 site.Counters.Joined++;
-                // The seeds in Mutants.txt depend on this draw.
-                site.CreateId();
                 Run(StartDecision.Enter(plan, enter));
                 break;
             case JoinStep.GiveUp refusal:
@@ -216,14 +222,8 @@ internal sealed class Machine(Site site, int index)
     private void Run(StartPlan plan)
     {
         var identity = plan.Identity;
-        var kept = plan.Action == StartAction.Resume ? Disk : new DiskFacts();
         Writes = plan.Action == StartAction.Resume ? Writes : [];
-        Disk = new DiskFacts
-        {
-            Identity = identity,
-            WasUsed = true,
-            Snapshot = kept.Snapshot,
-        };
+        Disk = new DiskFacts { Identity = identity, WasUsed = true };
         site.Note(this, $"runs as member {identity.Owner.Self} of cluster {identity.Owner.ClusterId:x}");
         _joiner = null;
         Member = new RunningMember(site, this, plan.ToRolesStart(Disk.Snapshot) with { Run = site.CreateId() });

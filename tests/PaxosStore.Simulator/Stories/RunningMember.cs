@@ -1,14 +1,23 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Rules;
+using PaxosStore.Node.Rules.Requests;
+using PaxosStore.Node.Runtime;
+using PaxosStore.Testing;
 
 namespace PaxosStore.Simulator.Stories;
 
 /// <summary>
-/// One process of a member: the server's roles, checksums and policies, and a client that keeps writing. Its state is
-/// the hash of its log.
+/// One process of a member: all rules that the server's actors and its housekeeper run, on the real state machine, and
+/// a client that keeps writing. It takes no snapshots.
 /// </summary>
 internal sealed class RunningMember
 {
@@ -18,10 +27,18 @@ internal sealed class RunningMember
     private readonly Machine _machine;
     private readonly DirectoryIdentity _identity;
     private readonly Roles _roles;
-    private readonly ChecksumLedger _checksums;
+    private readonly FactWriters _writers;
+    private readonly ProposerRules _proposer;
+    private readonly AcceptorRules _acceptor;
+    private readonly LogApplier _applier;
+    private readonly ChecksumRules _checksums;
+    private readonly FacadeRules _facade;
+    private readonly HousekeepingRules _housekeeping;
+    private readonly List<(PendingWrite Write, long SentAt)> _writes = [];
     private readonly Dictionary<MemberId, string> _routes = [];
     private readonly Dictionary<MemberId, long> _heardAt = [];
     private readonly Dictionary<Slot, LogHash> _hashes = [];
+    private PendingWrite? _chore;
 
     public RunningMember(Site site, Machine machine, RolesStart start)
     {
@@ -29,7 +46,30 @@ internal sealed class RunningMember
         _machine = machine;
         _identity = machine.Disk.Identity!;
         _roles = new Roles(start with { Seed = site.Random.Next() }, site.Plan.Options, site.Defects.Rules);
-        _checksums = new ChecksumLedger(Self, site.Plan.Options.HeartbeatInterval);
+        _writers = new FactWriters(_identity.Owner, Newest, new FactChanges(site));
+        var facts = new MemberFacts(_writers);
+        var state = new KvStateMachine();
+        var log = NullLogger.Instance;
+        var timeout = site.Plan.Options.ElectionTimeout;
+        _proposer = new ProposerRules(_roles, facts, log);
+        _acceptor = new AcceptorRules(_roles, facts, SimMember.MeasureEndlessDisk, log);
+        _applier = new LogApplier(state, facts, _writers.Applied, _writers.Watchdog, site.Clock, log)
+        {
+            Name = machine.Name,
+            MaxFeatureLevel = machine.Settings.SupportedLevel,
+            AddRoutes = AddRoutes,
+        };
+        _checksums = new ChecksumRules(_roles, state, facts, site.Plan.Options.HeartbeatInterval, log);
+        _facade = new FacadeRules(
+            facts,
+            new RequestTracker(state.View, 10 * timeout, timeout, site.CreateId),
+            new ChangeTracker(10 * timeout, timeout, 0)
+        );
+        _housekeeping = new HousekeepingRules(facts, new MemberAttributes(machine.Name, [], machine.Address));
+        if (site.Defects.PromotesAnybody)
+        {
+            _roles.Proposer.MayPromote = static _ => true;
+        }
     }
 
     public ulong ClusterId => _identity.Owner.ClusterId;
@@ -41,6 +81,9 @@ internal sealed class RunningMember
     /// <summary>Gets whether no membership change is in progress.</summary>
     public bool IsSettled => _roles.Acceptor.DoneVersion >= Newest.Version;
 
+    /// <summary>Gets whether the member's settings are in effect. A server is ready only then.</summary>
+    public bool IsReady => _housekeeping.GetNextCommand(_applier.View, _machine.Settings) is null;
+
     public Slot Applied => _roles.Learner.LastDeliveredSlot;
 
     private MemberId Self => _identity.Owner.Self;
@@ -51,19 +94,18 @@ internal sealed class RunningMember
 
     private bool HasStopped => _machine.Member != this;
 
-    private MemberId? Leader => _checksums.MayServe ? _roles.Proposer.Leader : null;
-
     public void Begin()
     {
-        _checksums.Record(_roles.Learner.LastDeliveredSlot, _roles.Learner.Base.Hash, 0);
-        AddRoutes();
-        Perform(_roles.Begin());
+        _applier.FollowMembership(_roles.Learner);
+        _checksums.Record(_roles.Learner.LastDeliveredSlot, _roles.Learner.Base.Hash, _applier.View.Checksum);
+        Perform(_acceptor.Begin(_machine.Writes.Count, Now.Elapsed));
         foreach (var output in _roles.BeginLearner(Now))
         {
             Perform(output);
         }
 
-        Repeat(Plan.Heartbeat, Tick);
+        Repeat(Plan.Heartbeat, TickRoles);
+        Repeat(Plan.ElectionTimeout, KeepHouse);
         Repeat(WriteInterval, Write);
     }
 
@@ -99,95 +141,115 @@ internal sealed class RunningMember
             action();
         });
 
-    private void Tick()
+    private void TickRoles()
     {
-        foreach (var role in (Role[])[Role.Proposer, Role.Acceptor, Role.Learner])
-        {
-            if (!HasStopped)
-            {
-                Perform(_roles.Tick(role, Now));
-            }
-        }
-
-        _checksums.Tick(Now.Elapsed, _roles.Learner.ActiveConfigurations[^1]);
+        Perform(_proposer.Tick(Now));
+        Perform(_proposer.AdvanceLogTime(Now));
+        Perform(_acceptor.Tick(Now));
+        Perform(_roles.Tick(Role.Learner, Now));
+        _checksums.Tick(Now.Elapsed);
+        _applier.Tick();
         CompareChecksums();
+        StepFacade(Tick.Instance);
     }
 
-    private void Write()
+    private void Write() => _writes.Add((Submit(Commands.Put(_machine.Name, $"{_site.Now}")), _site.Now));
+
+    private void KeepHouse()
     {
-        if (Leader is { } leader)
+        var view = _applier.View;
+        var command = _housekeeping.GetNextCommand(view, _machine.Settings)
+            ?? _housekeeping.GetCompaction(view, Now.Elapsed);
+        if (command is not null && _chore?.Completion.Task.IsCompleted != false)
         {
-            byte[] command = [(byte)_machine.Index, .. BitConverter.GetBytes(_site.Now)];
-            Send(new Outgoing(leader, Role.Proposer, new Propose(_site.Now, [command])));
+            _chore = Submit(command with { Caller = Caller.Member });
         }
+    }
+
+    private PendingWrite Submit(KvCommand command)
+    {
+        var write = new PendingWrite(command);
+        _facade.Write(write, Now.Elapsed);
+        Send(_facade.Flush(Now.Elapsed));
+        return write;
     }
 
     private void Step(Role role, MemberId from, Message message)
     {
         var ignoresStrangers = Defect == OldImageDefect.TrustsOwnList && Newest.Find(from) is null;
-        if (role == Role.Facade || (ignoresStrangers && message is StateChecksum or JournalReceipt))
+        if (ignoresStrangers && message is StateChecksum or JournalReceipt)
         {
             return;
         }
 
-        if (message is not StateChecksum checksum)
+        switch (role)
         {
-            Perform(_roles.Step(role, from, message, Now));
+            case Role.Facade:
+                StepFacade(message);
+                break;
+            case Role.Proposer:
+                Perform(_proposer.Step(from, message, Now));
+                break;
+            case Role.Acceptor:
+                Perform(_acceptor.Step(from, message, Now));
+                break;
+            case Role.Learner when message is StateChecksum report:
+                _checksums.OnReport(
+                    from,
+                    Defect == OldImageDefect.CountsOwnVoters ? report with { Version = 0 } : report
+                );
+                CompareChecksums();
+                break;
+            default:
+                Perform(_roles.Step(role, from, message, Now));
+                break;
         }
-        else if (!Newest.IsVoter(from) && !_roles.IsJournalConfirmedBy(from))
+    }
+
+    private void StepFacade(object? input)
+    {
+        if (input is not null && !HasStopped)
         {
-            Send(_roles.CreateJournalReport(from));
+            _facade.Step(input, Now.Elapsed);
+            Send(_facade.Flush(Now.Elapsed));
         }
-        else
+    }
+
+    private void Perform(ProposerEffects effects)
+    {
+        Send(effects.Messages);
+        _writers.Leadership.Publish(_proposer.Facts);
+        StepFacade(effects.LeaderChange);
+    }
+
+    private void Perform(AcceptorEffects effects)
+    {
+        _writers.Acceptor.Publish(_acceptor.Facts);
+        Send(effects.Messages);
+        if (effects.RecordsToWrite is { IsEmpty: false } records)
         {
-            _checksums.OnReport(
-                from,
-                Defect == OldImageDefect.CountsOwnVoters ? checksum with { Version = 0 } : checksum
-            );
-            CompareChecksums();
+            _machine.After(20 + _site.Random.Below((int)_site.Plan.DiskMean), () =>
+            {
+                _machine.Append(records);
+                Perform(_acceptor.OnWritten(_machine.Writes.Count, Now.Elapsed));
+            });
+        }
+
+        if (effects.IsOutdated)
+        {
+            StopPermanently(StopReason.Outdated);
         }
     }
 
     private void Perform(RoleOutput output)
     {
-        if (output.RecordsToWrite is { IsEmpty: false } records)
-        {
-            _machine.After(20 + _site.Random.Below((int)_site.Plan.DiskMean), () =>
-            {
-                _machine.Append(records);
-                Perform(_roles.OnWritten());
-            });
-        }
-
-        if (output.ValuesToApply.Count > 0)
-        {
-            AddRoutes();
-        }
-
+        _applier.FollowMembership(_roles.Learner);
         foreach (var chosen in output.ValuesToApply)
         {
             Apply(chosen);
         }
 
-        foreach (var message in output.MessagesToSend)
-        {
-            Send(message);
-        }
-
-        if (output.PieceToServe is var (to, request))
-        {
-            Message answer =
-                _machine.Disk.Snapshot is { } snapshot && snapshot.Through > request.Above
-                    ? new SnapshotPiece(snapshot, Count: 1, Index: 0, default, default)
-                    : new SnapshotGone(request.Slot);
-            Send(new Outgoing(to, Role.Learner, answer));
-        }
-
-        if (output.PieceToStore is { } piece)
-        {
-            _machine.After(0, () => Install(piece.Base));
-        }
-
+        Send(output.MessagesToSend);
         if (output.Stop != StopReason.None)
         {
             StopPermanently(output.Stop);
@@ -196,37 +258,27 @@ internal sealed class RunningMember
 
     private void Apply(ChosenValue chosen)
     {
+        var batch = _applier.Apply(chosen)!.Value.Batch;
         _hashes[chosen.Slot] = chosen.Hash;
-        _checksums.Record(chosen.Slot, chosen.Hash, 0);
-        foreach (var command in chosen.Value.Commands.Where(command => command.Span[0] == _machine.Index))
+        _checksums.Record(chosen.Slot, chosen.Hash, batch.View.Checksum);
+        StepFacade(batch);
+        foreach (var (write, sentAt) in _writes)
         {
-            var sentAt = BitConverter.ToInt64(command.Span[1..]);
-            if (sentAt >= _machine.StartedAt)
+            if (write.Completion.Task is { IsCompletedSuccessfully: true } task && task.Result is not RefusedResult)
             {
                 _site.Counters.Writes++;
                 _machine.LastWrite = new Acknowledgment(sentAt, ClusterId, chosen.Slot, chosen.Hash);
             }
         }
-    }
 
-    private void Install(LogBase snapshot)
-    {
-        Perform(_roles.OnPieceStored(Now.Elapsed));
-        _machine.Disk = _machine.Disk with { Snapshot = snapshot };
-        if (snapshot.Through > _roles.Learner.LastDeliveredSlot)
-        {
-            _checksums.Record(snapshot.Through, snapshot.Hash, 0);
-        }
-
-        Perform(_roles.Install(snapshot, Now.Elapsed));
+        _writes.RemoveAll(pending => pending.Write.Completion.Task.IsCompleted);
     }
 
     /// <summary>A member that is outdated or has lost its membership starts again to replace itself.</summary>
     private void StopPermanently(StopReason reason)
     {
-        var isReplaced = Newest.Members.Any(m => m.Address == _machine.Address && m.Directory is not null);
         _machine.Stop($"stops: {reason}");
-        if (reason == StopReason.Outdated || isReplaced)
+        if (reason == StopReason.Outdated || JoinPolicy.HasSuccessor(Newest, _machine.Address))
         {
             _site.Counters.Outdated++;
             _machine.Disk = _machine.Disk with { Joining = new JoiningDirectory(_site.CreateId(), IsOutdated: true) };
@@ -241,20 +293,28 @@ internal sealed class RunningMember
             return;
         }
 
-        _checksums.Evaluate(Newest, _roles.Proposer.Leader);
-        _checksums.Outbox.ForEach(Send);
-        _checksums.Outbox.Clear();
-        if (_checksums.CorruptSlot is { } slot)
+        var effects = _checksums.Compare();
+        Send(effects.Messages);
+        StepFacade(effects.ServingChange);
+        if (effects.CorruptSlot is { } slot)
         {
             _machine.Stop($"stops: it differs at {slot}");
         }
     }
 
-    private void AddRoutes()
+    private void AddRoutes(ImmutableArray<EffectiveConfiguration> configurations)
     {
-        foreach (var member in _roles.Learner.ActiveConfigurations.SelectMany(active => active.Configuration.Members))
+        foreach (var member in configurations.SelectMany(active => active.Configuration.Members))
         {
             _routes[member.Id] = member.Address;
+        }
+    }
+
+    private void Send(IReadOnlyList<Outgoing> messages)
+    {
+        foreach (var message in messages)
+        {
+            Send(message);
         }
     }
 
@@ -283,8 +343,8 @@ internal sealed class RunningMember
             DistrustsPeers = false,
             MaxNonVoting = 1,
             ActiveConfigurations = _roles.Learner.ActiveConfigurations,
-            Leader = Leader,
-            NameOf = GetName,
+            Leader = _facade.Leader,
+            NameOf = id => _applier.View.Members.GetValueOrDefault(id.Value)?.Name,
             SilenceOf = id => TimeSpan.FromMicroseconds(_site.Now - _heardAt.GetValueOrDefault(id, _machine.StartedAt)),
             MinSilence = TimeSpan.FromMicroseconds(3 * Machine.Second),
         };
@@ -294,9 +354,4 @@ internal sealed class RunningMember
             Step(Role.Proposer, Self, new Reconfigure(0, change.Next));
         }
     }
-
-    private string? GetName(MemberId member) =>
-        Newest.Find(member) is { Directory: not null } known
-            ? Array.Find(_site.Machines, machine => machine.Address == known.Address)!.Name
-            : null;
 }

@@ -1,9 +1,10 @@
 using PaxosStore.Consensus;
+using PaxosStore.Node.Facts;
 
 namespace PaxosStore.Simulator.Stories;
 
 /// <summary>Machines on one network, which may run several clusters. Messages go to addresses.</summary>
-internal sealed class Site
+internal sealed class Site : TimeProvider
 {
     private const int MachineCount = 3;
 
@@ -18,6 +19,7 @@ internal sealed class Site
         Plan = plan;
         Defects = defects;
         _trace = trace;
+        Clock = new MemberClock(this);
         Random = new SplitMix(Plan.Mix(plan.Seed, 91));
         Machines = [.. Enumerable.Range(0, MachineCount).Select(index => new Machine(this, index))];
     }
@@ -34,6 +36,12 @@ internal sealed class Site
 
     /// <summary>Gets the time in microseconds.</summary>
     public long Now { get; private set; }
+
+    public MemberClock Clock { get; }
+
+    public override long TimestampFrequency => 1_000_000;
+
+    public override long GetTimestamp() => Now;
 
     /// <summary>Returns a random positive ID.</summary>
     public ulong CreateId() => (Random.Next() >> 1) | 1;

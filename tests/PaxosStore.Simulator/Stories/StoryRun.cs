@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Lifecycle.Startup;
 
 namespace PaxosStore.Simulator.Stories;
@@ -27,13 +28,17 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
 
     public void Run()
     {
-        if (plan.Story == Story.InitialMemberIsWiped)
+        switch (plan.Story)
         {
-            InitialMemberIsWiped();
-        }
-        else
-        {
-            InitialMemberGoesBack();
+            case Story.InitialMemberIsWiped:
+                InitialMemberIsWiped();
+                break;
+            case Story.InitialMemberGoesBack:
+                InitialMemberGoesBack();
+                break;
+            default:
+                UnfitMemberJoins();
+                break;
         }
     }
 
@@ -87,6 +92,31 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
         ExpectOnly(others, [initialMember]);
     }
 
+    private void UnfitMemberJoins()
+    {
+        var first = Bootstrap();
+        var voters = 1 + Random.Below(2);
+        Grow(first, Machines[1..voters]);
+        var joiner = Machines[voters];
+        var fit = joiner.Settings;
+        joiner.Settings = Random.Below(3) switch
+        {
+            0 => fit with { QuotaBytes = 64 },
+            1 => fit with { MemoryBytes = 64 },
+            _ => fit with { Retention = new Retention(TimeSpan.FromSeconds(1)) },
+        };
+        Join(first, joiner);
+        AwaitWrites([joiner]);
+        _site.Run(10 * ElectionTimeout);
+        Check(IsSettled(first, voters), "unfit member votes", $"{joiner.Name} with {joiner.Settings}");
+        AwaitWrites(Machines[..voters]);
+
+        joiner.Stop();
+        joiner.Settings = fit;
+        joiner.Start();
+        AwaitVote(first, joiner, voters + 1);
+    }
+
     // The operator.
 
     /// <summary>Starts the first machine as a cluster of its own.</summary>
@@ -96,6 +126,7 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
         first.InitialMembers = [first];
         first.Start();
         AwaitWrites([first]);
+        Await(() => first.Member!.IsReady, "the first member is not ready");
         Pause(3);
         return first;
     }
@@ -106,14 +137,24 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
         foreach (var machine in machines)
         {
             var voters = via.Member!.Newest.Voters.Length + 1;
-            Add(via, machine);
-            machine.ReplaceDisk(new DiskFacts());
-            machine.InitialMembers = [];
-            machine.JoinsAt = via;
-            machine.Start();
-            Await(() => IsSettled(via, voters) && IsSettled(machine, voters), $"{machine.Name} gets no vote");
-            AwaitWrites([machine]);
+            Join(via, machine);
+            AwaitVote(via, machine, voters);
         }
+    }
+
+    private void Join(Machine via, Machine machine)
+    {
+        Add(via, machine);
+        machine.ReplaceDisk(new DiskFacts());
+        machine.InitialMembers = [];
+        machine.JoinsAt = via;
+        machine.Start();
+    }
+
+    private void AwaitVote(Machine via, Machine machine, int voters)
+    {
+        Await(() => IsSettled(via, voters) && IsSettled(machine, voters), $"{machine.Name} gets no vote");
+        AwaitWrites([machine]);
     }
 
     private static bool IsSettled(Machine machine, int voters) =>

@@ -36,14 +36,14 @@ internal sealed class HistoryThread : IHistoryHost
 
     public KvView View => _context.View;
 
-    public bool HasCaughtUp => _context.Facts.Value.HasCaughtUp;
+    public bool HasCaughtUp => _context.Facts.HasCaughtUp;
 
     /// <summary>Starts the thread, once the directory belongs to this member.</summary>
     public void Start(CancellationToken stopping) =>
         Stopped = OwnThread.RunAsync(() => Run(stopping), CancellationToken.None);
 
     public IReadOnlyList<MemberId> GetPeers() =>
-        [.. _context.Newest.Voters.Where(v => v != _context.Self && !_context.Facts.Value.GetPeer(v).IsUnreachable)];
+        [.. _context.Newest.Voters.Where(v => v != _context.Self && !_context.Facts.GetPeer(v).IsUnreachable)];
 
     public ulong CreateId() => MemberIdentity.CreateRandomId();
 

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Facts;
 
 namespace PaxosStore.Node.Disk.Journal;
 
@@ -11,7 +11,7 @@ internal static class DatabaseMonitor
     /// <summary>Keeps <see cref="MemberFacts.IsDatabaseDown"/> current until the member stops.</summary>
     public static async Task RunAsync(
         IJournalDatabase sql,
-        Published<MemberFacts> facts,
+        FactWriter<bool> isDown,
         ILogger log,
         CancellationToken stopping
     )
@@ -19,16 +19,16 @@ internal static class DatabaseMonitor
         while (!stopping.IsCancellationRequested)
         {
             var error = await sql.FindErrorAsync().ConfigureAwait(false);
-            if (error is not null && !facts.Value.IsDatabaseDown)
+            if (error is not null && !isDown.Value)
             {
                 log.DatabaseDown(error);
             }
-            else if (error is null && facts.Value.IsDatabaseDown)
+            else if (error is null && isDown.Value)
             {
                 log.DatabaseUp();
             }
 
-            facts.Update(known => known with { IsDatabaseDown = error is not null });
+            isDown.Publish(error is not null);
             await Task.Delay(Interval, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

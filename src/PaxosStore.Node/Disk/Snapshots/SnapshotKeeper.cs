@@ -5,7 +5,7 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
-using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Facts;
 
 namespace PaxosStore.Node.Disk.Snapshots;
 

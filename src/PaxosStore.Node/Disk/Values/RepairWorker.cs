@@ -18,7 +18,6 @@ internal sealed partial class RepairWorker
     private const int MaxQueuedMessages = 256;
 
     private static readonly TimeSpan StepInterval = TimeSpan.FromMilliseconds(250);
-    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
 
     private readonly MemberContext _context;
     private readonly ValueFiles _files;
@@ -89,10 +88,6 @@ internal sealed partial class RepairWorker
         }
     }
 
-    /// <summary>
-    /// A backup or the history gives up with a failed attempt. A command can't be skipped, so it waits through further
-    /// attempts, and without a limit while all peers are silent. After that the member needs a peer's snapshot.
-    /// </summary>
     private bool AwaitRepair(LargeValue value)
     {
         var (location, began) = (value.Location, _context.Elapsed);
@@ -105,9 +100,7 @@ internal sealed partial class RepairWorker
                 return true;
             }
 
-            var isLate = _context.Elapsed - began >= MaxWait;
-            var mayHelp = _files.Damaged.Find(location)?.AreAllPeersSilent == true;
-            if (ApplyFailedException.IsApplying ? hasEnded && isLate && !mayHelp : hasEnded || isLate)
+            if (_repair.ShouldGiveUp(location, _context.Elapsed - began, hasEnded, ApplyFailedException.IsApplying))
             {
                 return false;
             }

@@ -43,6 +43,7 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
 
     private static readonly TimeSpan ReadRetryInterval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
 
     // The peers whose last request got no answer. They are asked last, so that a dead one delays only a few values.
     private readonly HashSet<MemberId> _silent = [];
@@ -96,6 +97,18 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
         var requests = AskPeers(running, peers, now);
         UseOwnCopies(running.FindAll(value => value.Pending is null && peers.All(value.Asked!.Contains)), now);
         return requests;
+    }
+
+    /// <summary>Returns whether a thread stops waiting for the repair of a value. Any thread may call it.</summary>
+    /// <remarks>
+    /// A backup or the history gives up with a failed attempt. A command can't be skipped, so it waits through further
+    /// attempts, and without a limit while all peers are silent. After that the member needs a peer's snapshot.
+    /// </remarks>
+    public bool ShouldGiveUp(long location, TimeSpan waited, bool hasAttemptFailed, bool isApplying)
+    {
+        var isLate = waited >= MaxWait;
+        var mayHelp = files.Damaged.Find(location)?.AreAllPeersSilent == true;
+        return isApplying ? hasAttemptFailed && isLate && !mayHelp : hasAttemptFailed || isLate;
     }
 
     /// <summary>Takes a peer's answer, also a late one.</summary>

@@ -4,6 +4,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Network.Tls;
 using PaxosStore.Node.Network.Transport;
 using PaxosStore.Node.Network.Wire;
@@ -16,6 +17,7 @@ namespace PaxosStore.Node.Lifecycle.Fencing;
 /// and tells the proposer when it may run for leader. It is no actor, because the transport needs an answer at once.
 /// </summary>
 /// <param name="context">The member.</param>
+/// <param name="findings">Publishes what the calls have shown.</param>
 /// <param name="directory">Its data directory.</param>
 /// <param name="tls">Its certificates for the peer port, or null.</param>
 /// <param name="log">Its log.</param>
@@ -28,6 +30,7 @@ namespace PaxosStore.Node.Lifecycle.Fencing;
 /// </remarks>
 internal sealed class SplitBrainGuard(
     MemberContext context,
+    FactWriter<FencingFacts> findings,
     DataDirectory directory,
     PeerTls? tls,
     ILogger log,
@@ -93,7 +96,7 @@ internal sealed class SplitBrainGuard(
     {
         lock (_gate)
         {
-            if (context.Generation is not null)
+            if (context.Facts.Generation is not null)
             {
                 Hear(heard, isTrusted: true);
                 return SplitBrainRules.CreateGreeting(GetFacts());
@@ -114,7 +117,7 @@ internal sealed class SplitBrainGuard(
         IReadOnlyList<string> logged = [];
         while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
         {
-            var awaited = context.Facts.Value.AwaitedStandbys;
+            var awaited = findings.Value.AwaitedStandbys;
             var isOverridden = awaited.Length > 0 && TakeOverride();
             lock (_gate)
             {
@@ -181,7 +184,7 @@ internal sealed class SplitBrainGuard(
         if (_rules.FindFenced(facts, heard) is { } former)
         {
             log.FormerMemberFenced(former.Name, former.PeerUrl);
-            context.Facts.Update(known => known with { Fenced = known.Fenced.Add(former) });
+            findings.Publish(findings.Value with { Fenced = findings.Value.Fenced.Add(former) });
         }
 
         if (isTrusted && _fence is null && _rules.Judge(facts, heard) is { } fence)
@@ -221,9 +224,9 @@ internal sealed class SplitBrainGuard(
     private void PublishAwaitedStandbys(SplitBrainFacts facts)
     {
         ImmutableArray<string> awaited = [.. _rules.GetAwaitedStandbys(facts).Select(standby => standby.Name)];
-        if (!awaited.SequenceEqual(context.Facts.Value.AwaitedStandbys))
+        if (!awaited.SequenceEqual(findings.Value.AwaitedStandbys))
         {
-            context.Facts.Update(known => known with { AwaitedStandbys = awaited });
+            findings.Publish(findings.Value with { AwaitedStandbys = awaited });
         }
     }
 
@@ -236,7 +239,7 @@ internal sealed class SplitBrainGuard(
 
     private SplitBrainFacts GetFacts()
     {
-        var (identity, facts, view) = (directory.Identity, context.Facts.Value, context.View);
+        var (identity, leadership, view) = (directory.Identity, context.Facts.Leadership, context.View);
         var members = GetMembers();
         var peerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
         return new SplitBrainFacts(identity.Generation, identity.Name, peerUrl, identity.Token)
@@ -247,10 +250,10 @@ internal sealed class SplitBrainGuard(
             // leader lists it as a voter. Before Start, the member list comes from the options, so a member whose
             // cluster has grown since would look alone, and could be fenced by mistake.
             IsBootstrappedByFlags = identity.IsBootstrappedByFlags && _members is not null,
-            HasLeader = facts.Leader != 0,
-            IsCold = !facts.HasHadLeader && !_isOverridden,
+            HasLeader = leadership.Leader is not null,
+            IsCold = !leadership.HasHadLeader && !_isOverridden,
             Peers = [.. members.Members.Where(member => member.Id != context.Self).Select(Describe)],
-            FormerMembers = view.Cluster.FormerMembers.RemoveRange(facts.Fenced),
+            FormerMembers = view.Cluster.FormerMembers.RemoveRange(findings.Value.Fenced),
             Fence = _fence,
         };
 
@@ -262,7 +265,8 @@ internal sealed class SplitBrainGuard(
             {
                 HasStarted = member.Directory is not null,
                 HasRunThere = published?.PeerUrl == address,
-                IsConnected = facts.GetPeer(member.Id).GetLink(member.Id.Value, context.Elapsed).State == LinkState.Up,
+                IsConnected =
+                    context.Facts.GetPeer(member.Id).GetLink(member.Id.Value, context.Elapsed).State == LinkState.Up,
                 LastAnswer = _lastAnswers.GetValueOrDefault(address),
             };
         }

@@ -1,18 +1,20 @@
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Joining;
 
 /// <summary>Drives a <see cref="JoinAttempt"/>, sends its last step to the parent, and stops.</summary>
-internal sealed class JoinActor(MemberContext context, JoinAttempt attempt, ILogger log) : UntypedActor, IWithTimers
+internal sealed class JoinActor(MemberContext context, JoinAttempt attempt, FactWriter<string?> progress, ILogger log)
+    : UntypedActor,
+        IWithTimers
 {
     // The minimum time before each log line about the join. A normal first start finishes sooner, and logs none.
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(2);
 
     private TimeSpan _reportAt;
-    private string _reported = "";
 
     public ITimerScheduler Timers { get; set; } = null!;
 
@@ -58,12 +60,11 @@ internal sealed class JoinActor(MemberContext context, JoinAttempt attempt, ILog
             context.Routes.RootAt(new Uri(peer)).Tell(ask.Request, Self);
         }
 
-        if (now >= _reportAt && attempt.Describe(now) is { Length: > 0 } status && status != _reported)
+        if (now >= _reportAt && attempt.Describe(now) is { Length: > 0 } status && status != progress.Value)
         {
             _reportAt = now + ReportInterval;
-            _reported = status;
             log.Joining(status);
-            context.Facts.Update(facts => facts with { JoinProgress = status });
+            progress.Publish(status);
         }
     }
 }

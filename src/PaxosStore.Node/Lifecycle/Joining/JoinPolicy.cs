@@ -3,7 +3,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Network.Wire;
-using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Rules;
 
 namespace PaxosStore.Node.Lifecycle.Joining;
 
@@ -63,6 +63,13 @@ internal sealed record JoinPolicy
         members.Members.FirstOrDefault(member =>
             member.Address == request.PeerUrl && member.Directory == request.Directory
         );
+
+    /// <summary>
+    /// Returns whether another directory has replaced a removed member, which has now returned to its address. Such a
+    /// member replaces itself, whereas one that an operator has removed stays down.
+    /// </summary>
+    public static bool HasSuccessor(Configuration members, string address) =>
+        members.Members.Any(member => member.Address == address && member.Directory is not null);
 
     public JoinAnswer Answer(JoinRequest request)
     {

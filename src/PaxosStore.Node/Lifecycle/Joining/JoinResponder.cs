@@ -46,7 +46,7 @@ internal sealed class JoinResponder(MemberContext context, ILogger log)
     private JoinPolicy CreatePolicy() =>
         new()
         {
-            Generation = context.Generation!.Value,
+            Generation = context.Facts.Generation!.Value,
             Self = context.Self,
             Name = context.Settings.Name,
             PeerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl),
@@ -55,11 +55,9 @@ internal sealed class JoinResponder(MemberContext context, ILogger log)
             DistrustsPeers = context.View.Auth.Enabled && !context.Settings.AuthenticatesPeers,
             MaxNonVoting = context.Settings.MaxNonVoting,
             ActiveConfigurations = context.ActiveConfigurations,
-            Leader = context.Facts.Value is { HasCaughtUp: true, Leader: not 0 and var leader }
-                ? new MemberId(leader)
-                : null,
+            Leader = context.Facts.HasCaughtUp ? context.Facts.Leader : null,
             NameOf = member => context.View.Members.GetValueOrDefault(member.Value)?.Name,
-            SilenceOf = member => context.Elapsed - (context.Facts.Value.GetPeer(member).HeardAt ?? _startedAt),
+            SilenceOf = member => context.Elapsed - (context.Facts.GetPeer(member).HeardAt ?? _startedAt),
             MinSilence = MinSilence,
         };
 }

@@ -4,6 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Maintenance;
@@ -12,7 +13,7 @@ namespace PaxosStore.Node.Lifecycle.Maintenance;
 /// Disables authentication once a majority of the voters asks for it. Write access to those directories can
 /// replace the data anyway. A request lives only in memory and only briefly, so that it can't add up with a later one.
 /// </summary>
-internal sealed class AuthOffRequest(MemberContext context, IKvStore store, ILogger log)
+internal sealed class AuthOffRequest(MemberContext context, IKvStore store, FactWriter<bool> isRequested, ILogger log)
 {
     /// <summary>The time in which the requests of the other members arrive.</summary>
     public static readonly TimeSpan ReportAge = TimeSpan.FromSeconds(3);
@@ -26,14 +27,14 @@ internal sealed class AuthOffRequest(MemberContext context, IKvStore store, ILog
     {
         var revision = store.View.Auth.Revision;
         var end = context.Elapsed + Lifetime;
-        context.Facts.Update(facts => facts with { RequestsAuthOff = true });
+        isRequested.Publish(true);
         while (store.View.Auth is { Enabled: true } auth && auth.Revision == revision && context.Elapsed < end)
         {
             await TrySwitchAsync(stopping).ConfigureAwait(false);
             await Task.Delay(context.Settings.HeartbeatInterval, stopping).ConfigureAwait(false);
         }
 
-        context.Facts.Update(facts => facts with { RequestsAuthOff = false });
+        isRequested.Publish(false);
         if (store.View.Auth.Enabled)
         {
             log.AuthOffEnded();
@@ -69,7 +70,7 @@ internal sealed class AuthOffRequest(MemberContext context, IKvStore store, ILog
 
     private bool Requests(MemberId voter) =>
         voter == context.Self
-        || context.Facts.Value.GetPeer(voter).FindStatus(context.Elapsed, ReportAge) is { RequestsAuthOff: true };
+        || context.Facts.GetPeer(voter).FindStatus(context.Elapsed, ReportAge) is { RequestsAuthOff: true };
 
     private void Report(string obstacle)
     {

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
@@ -14,23 +13,13 @@ using PaxosStore.Node.Runtime;
 namespace PaxosStore.Node.Lifecycle.Maintenance;
 
 /// <summary>
-/// Proposes background commands that publish this member, update the cluster settings and compact the history.
+/// Proposes the commands of the <see cref="HousekeepingRules"/>, and logs changes of the cluster's settings and alarms.
 /// </summary>
-/// <remarks>
-/// Only the settings of the voters count. Any other member publishes its own for <see cref="Promotion"/>.
-/// <para>
-/// The feature level rises in two phases. Each voter first records in its data directory the level that all voters
-/// support. The cluster then moves to the level that all voters have recorded. An older version of a voter therefore
-/// either starts and prevents the increase, or rejects the directory.
-/// </para>
-/// </remarks>
 internal sealed partial class Housekeeper(MemberContext context, IKvStore store, DataDirectory directory, ILogger log)
 {
-    private const long MinHistoryBytes = 2 << 20;
-
     private static readonly TimeSpan EarlyCompactionLogInterval = TimeSpan.FromMinutes(10);
 
-    private readonly CompactionSchedule _compaction = new();
+    private readonly HousekeepingRules _rules = new(context.Facts, GetAttributes(context.Settings));
     private long _quotaBytes = FitQuota(context.Settings, log);
     private long _memoryBytes = store.Memory.MaxStateBytes;
     private bool _hasSeenData;
@@ -42,6 +31,12 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
     private long _loggedEarlyCompaction;
     private TimeSpan _nextEarlyCompactionLog;
 
+    private PublishedSettings OwnSettings =>
+        new(context.Settings.MaxFeatureLevel, directory.FeatureLevel, _quotaBytes, context.Settings.Retention)
+        {
+            MemoryBytes = _memoryBytes,
+        };
+
     /// <summary>Proposes commands until the state holds this member's settings and they are in effect.</summary>
     /// <exception cref="KvException">The cluster did not decide a command.</exception>
     public async Task SynchronizeAsync(CancellationToken cancellation)
@@ -51,8 +46,8 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
             var view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
             CoverStoredData(view);
             _wasNonVoting |= store.Status.IsNonVoting;
-            directory.RequireFeatureLevel(GetOwnSettings(view).StoredLevel);
-            if (GetNextCommand(view) is not { } command)
+            directory.RequireFeatureLevel(_rules.GetLevelToStore(view, OwnSettings));
+            if (_rules.GetNextCommand(view, OwnSettings) is not { } command)
             {
                 return;
             }
@@ -73,17 +68,20 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
             LogObstacle(view);
             try
             {
-                if (GetNextCommand(view) is not null)
+                if (_rules.GetNextCommand(view, OwnSettings) is not null)
                 {
                     await SynchronizeAsync(stopping);
                 }
 
                 await RecordPromotionAsync(stopping);
-                await CompactAsync(view, stopping);
+                if (_rules.GetCompaction(view, context.Elapsed) is { } compaction)
+                {
+                    await store.ExecuteAsync(compaction with { Caller = Caller.Member }, stopping);
+                }
 
                 // An erasure of the history needs one more slot before it can truncate the journal. An idle cluster
                 // would never choose one, so propose a command without effect.
-                if (context.Facts.Value.Snapshots.ErasureNeedsSlot)
+                if (context.Facts.Snapshots.Status.ErasureNeedsSlot)
                 {
                     await store.ExecuteAsync(new LeaseKeepAliveCommand([]) { Caller = Caller.Member }, stopping);
                 }
@@ -156,60 +154,12 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
         }
     }
 
-    private PublishedSettings GetOwnSettings(KvView view)
-    {
-        var settings = context.Settings;
-        var common = Math.Min(Promotion.GetSupportedLevel(view.Cluster, context.Newest), settings.MaxFeatureLevel);
-        var stored = Math.Max(common, directory.FeatureLevel);
-        return new PublishedSettings(settings.MaxFeatureLevel, stored, _quotaBytes, settings.Retention)
-        {
-            MemoryBytes = _memoryBytes,
-        };
-    }
-
-    private KvCommand? GetNextCommand(KvView view)
-    {
-        var self = context.Self.Value;
-        var members = context.Newest;
-        if (members.Find(context.Self) is null)
-        {
-            return null;
-        }
-
-        ImmutableArray<string> urls = [.. context.Settings.AdvertiseClientUrls.Select(MemberSettings.FormatUrl)];
-        var peerUrl = MemberSettings.FormatUrl(context.Settings.AdvertisePeerUrl);
-        if (view.Members.GetValueOrDefault(self) != new MemberAttributes(context.Settings.Name, urls, peerUrl))
-        {
-            return new PublishMemberCommand(self, context.Settings.Name, urls, peerUrl);
-        }
-
-        var settings = GetOwnSettings(view);
-        if (view.Cluster.Published.GetValueOrDefault(self) != settings)
-        {
-            return new PublishSettingsCommand(self, settings);
-        }
-
-        var voters = Promotion.GetVoterIds(members);
-        if (voters.Contains(self) && view.Cluster.Combine(voters) != view.Cluster.Settings)
-        {
-            return new ConfigureCommand(voters);
-        }
-
-        if (view.Cluster.FormerMembers.FirstOrDefault(context.Facts.Value.Fenced.Contains) is { } fenced)
-        {
-            return new ForgetMemberCommand(fenced.Id);
-        }
-
-        if (context.IsLeader)
-        {
-            var removed = view
-                .Members.Keys.Concat(view.Cluster.Published.Keys)
-                .Except(Promotion.GetRememberedIds(members));
-            return removed.Select(id => new ForgetMemberCommand(id)).FirstOrDefault();
-        }
-
-        return null;
-    }
+    private static MemberAttributes GetAttributes(MemberSettings settings) =>
+        new(
+            settings.Name,
+            [.. settings.AdvertiseClientUrls.Select(MemberSettings.FormatUrl)],
+            MemberSettings.FormatUrl(settings.AdvertisePeerUrl)
+        );
 
     private async Task RecordPromotionAsync(CancellationToken cancellation)
     {
@@ -220,28 +170,6 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
                 cancellation
             );
             _wasNonVoting = false;
-        }
-    }
-
-    private async Task CompactAsync(KvView view, CancellationToken cancellation)
-    {
-        // Every member keeps the schedule, so that a new leader continues where the last one stopped.
-        var target = _compaction.Target(view.Cluster.Settings.Retention, context.Elapsed, view.Revision);
-        if (
-            context.Facts.Value.QuorumDiskLevel >= DiskLevel.Short
-            && (view.Used - view.Charged).Bytes > MinHistoryBytes
-        )
-        {
-            // The disks are short of space, and old revisions take space in the snapshots and the value files. Compact
-            // the older half, regardless of the retention. The newer half stays, so that most watchers can still
-            // resume.
-            target = Math.Max(target, view.Revision - ((view.Revision - view.CompactRevision) / 2));
-        }
-
-        var isFrozen = view.Cluster.IsSuspended || view.HasAlarm(AlarmKind.Corrupt);
-        if (context.IsLeader && target > Math.Max(0, view.CompactRevision) && !isFrozen)
-        {
-            await store.ExecuteAsync(new CompactCommand(target) { Caller = Caller.Member }, cancellation);
         }
     }
 

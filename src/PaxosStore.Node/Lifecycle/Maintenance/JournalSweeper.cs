@@ -80,7 +80,7 @@ internal sealed class JournalSweeper(
     /// a voter has its vote, a former member's journal may hold one of only two copies of a write.
     /// </summary>
     private bool IsSettled(Configuration members) =>
-        members.Version <= context.Facts.Value.DoneVersion
+        members.Version <= context.Facts.DoneVersion
         && members.Find(context.Self) is { Kind: not MemberKind.Candidate };
 
     /// <summary>Returns false if the members have begun to change, so that the sweep must be repeated.</summary>

@@ -1,5 +1,7 @@
+using System.Collections.Immutable;
 using Akka.Actor;
 using PaxosStore.Consensus;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Runtime;
 
@@ -9,7 +11,11 @@ namespace PaxosStore.Node.Lifecycle.Reporting;
 /// Asks each peer for its status every second, which also tests the link in both directions, and answers their
 /// requests. It sends an important change at once.
 /// </summary>
-internal sealed class StatusActor(MemberContext context, StatusBuilder builder) : UntypedActor, IWithTimers, IDisposable
+internal sealed class StatusActor(
+    MemberContext context,
+    StatusBuilder builder,
+    FactWriter<ImmutableDictionary<MemberId, PeerFacts>> peers
+) : UntypedActor, IWithTimers, IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
@@ -23,7 +29,7 @@ internal sealed class StatusActor(MemberContext context, StatusBuilder builder) 
     public ITimerScheduler Timers { get; set; } = null!;
 
     private IEnumerable<Member> Peers =>
-        context.Facts.Value.HasStarted ? context.Newest.Members.Where(member => member.Id != context.Self) : [];
+        context.Facts.Life.HasStarted ? context.Newest.Members.Where(member => member.Id != context.Self) : [];
 
     /// <inheritdoc/>
     public void Dispose() => _stopped.Dispose();
@@ -60,21 +66,28 @@ internal sealed class StatusActor(MemberContext context, StatusBuilder builder) 
     /// Returns the facts whose change the peers must learn at once. The disk level is among them, because one more
     /// second of writes at full speed could use up the reserve of a nearly full disk.
     /// </summary>
-    private static (bool, bool, bool, ulong, DiskLevel, bool) GetUrgentPart(MemberFacts facts) =>
-        (facts.HasStarted, facts.HasCaughtUp, facts.MayVote, facts.Leader, facts.DiskLevel, facts.RequestsAuthOff);
+    private static (bool, bool, bool, MemberId?, DiskLevel, bool) GetUrgentPart(MemberFacts facts) =>
+        (
+            facts.Life.HasStarted,
+            facts.HasCaughtUp,
+            facts.Acceptor.MayVote,
+            facts.Leader,
+            facts.Acceptor.DiskLevel,
+            facts.RequestsAuthOff
+        );
 
     private void OnTick()
     {
         // Build a status and discard it. Its rates and percentiles use sliding windows that advance only when they are
         // read, so they would otherwise cover all the time since somebody last asked.
         builder.Describe(users: []);
-        var former = context.Facts.Value.Peers.Keys.Except(Peers.Select(peer => peer.Id)).ToList();
-        context.Facts.Update(facts => facts with { Peers = facts.Peers.RemoveRange(former) });
+        var former = context.Facts.Peers.Keys.Except(Peers.Select(peer => peer.Id)).ToList();
+        peers.Publish(peers.Value.RemoveRange(former));
         former.ForEach(peer => _askedAt.Remove(peer));
         foreach (var peer in Peers)
         {
             Ask(peer);
-            if (context.Facts.Value.GetPeer(peer.Id).IsUnreachable)
+            if (context.Facts.GetPeer(peer.Id).IsUnreachable)
             {
                 context.Metrics.RecordPingFailure(peer.Id);
             }
@@ -83,12 +96,12 @@ internal sealed class StatusActor(MemberContext context, StatusBuilder builder) 
 
     private void OnChanged()
     {
-        var known = context.Facts.Value;
+        var known = GetUrgentPart(context.Facts);
         context
-            .Facts.WaitAsync(facts => GetUrgentPart(facts) != GetUrgentPart(known), _stopped.Token)
+            .Facts.Changes.WaitAsync(() => GetUrgentPart(context.Facts) != known, _stopped.Token)
             .PipeTo(Self, success: () => new Changed());
         PeerMessage? report = null;
-        foreach (var peer in Peers.Where(peer => !known.GetPeer(peer.Id).IsUnreachable))
+        foreach (var peer in Peers.Where(peer => !context.Facts.GetPeer(peer.Id).IsUnreachable))
         {
             report ??= Wrap(new StatusReply(Request: null, builder.Describe(users: []).Encode()));
             context.Routes.StatusActorOf(peer)?.Tell(report, Self);
@@ -143,7 +156,7 @@ internal sealed class StatusActor(MemberContext context, StatusBuilder builder) 
     private void AskIfNotUp(Member peer)
     {
         var now = context.Elapsed;
-        var isUp = context.Facts.Value.GetPeer(peer.Id).GetLink(peer.Id.Value, now).State == LinkState.Up;
+        var isUp = context.Facts.GetPeer(peer.Id).GetLink(peer.Id.Value, now).State == LinkState.Up;
         if (!isUp && (!_askedAt.TryGetValue(peer.Id, out var askedAt) || now - askedAt >= MinInterval))
         {
             Ask(peer);
@@ -159,7 +172,7 @@ internal sealed class StatusActor(MemberContext context, StatusBuilder builder) 
     }
 
     private void Update(MemberId peer, Func<PeerFacts, PeerFacts> change) =>
-        context.Facts.Update(facts => facts.WithPeer(peer, change).CompareDisks(context.Self, context.Newest));
+        peers.Publish(peers.Value.SetItem(peer, change(context.Facts.GetPeer(peer))));
 
     private PeerMessage Wrap(Message message) => new(context.ClusterId, context.Self, message);
 

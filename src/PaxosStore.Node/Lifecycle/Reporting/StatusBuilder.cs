@@ -3,7 +3,9 @@ using PaxosStore.Node.Disk.History;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Network.Tls;
+using PaxosStore.Node.Rules;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Reporting;
@@ -51,7 +53,7 @@ internal sealed class StatusBuilder(
     public Observation Observe()
     {
         var members = store.Status.Members;
-        var (facts, now) = (context.Facts.Value, context.Elapsed);
+        var (facts, now) = (context.Facts, context.Elapsed);
         var peers =
             from member in members
             let last = facts.GetPeer(new(member.Id)).Last
@@ -77,7 +79,8 @@ internal sealed class StatusBuilder(
     {
         // Read the facts before the IDs. Startup sets the final IDs before HasStarted, so in this order a status never
         // shows a started member with provisional IDs.
-        var facts = context.Facts.Value;
+        var facts = context.Facts;
+        var hasStarted = facts.Life.HasStarted;
         var reasons = string.Join("; ", ((string?[])[facts.JoinProgress, BootstrapAdvice]).OfType<string>());
         return new MemberStatus
         {
@@ -87,7 +90,7 @@ internal sealed class StatusBuilder(
             Name = context.Settings.Name,
             Version = MemberStatus.ProgramVersion,
             WaitReason =
-                facts.HasStarted ? null
+                hasStarted ? null
                 : context.ClusterId != 0 ? "it reads its journal"
                 : reasons.Length == 0 ? "it waits to join a cluster"
                 : $"it waits to join a cluster ({reasons})",
@@ -97,19 +100,21 @@ internal sealed class StatusBuilder(
     /// <param name="users">The users for <see cref="ServingStatus.LastSeen"/>.</param>
     public MemberStatus Describe(IReadOnlyList<string> users)
     {
-        var (facts, applied, now) = (context.Facts.Value, context.Applied.Value, context.Elapsed);
+        // Read this before the state, so that a status never shows a state from before the member caught up.
+        var hasCaughtUp = context.Facts.HasCaughtUp;
+        var (facts, applied, now) = (context.Facts, context.Facts.Applied, context.Elapsed);
         var sample = TakeSample();
         var status = Identify() with
         {
             Generation = facts.Generation ?? default,
-            AwaitedStandbys = facts.AwaitedStandbys,
+            AwaitedStandbys = facts.Fencing.AwaitedStandbys,
             LacksVote = store.LacksVote,
-            LeaderId = facts.Leader,
+            LeaderId = facts.Leader?.Value ?? 0,
             Term = applied.View.Term,
             ChosenSlot = applied.ChosenSlot,
             AppliedSlot = applied.View.AppliedSlot,
             SettledSlot = sample.SettledSlot,
-            StuckSlot = context.Watchdog.FindStuckSlot(now),
+            StuckSlot = context.Facts.FindStuckSlot(now),
             RequestsAuthOff = facts.RequestsAuthOff,
             Links = [.. facts.Peers.Select(peer => peer.Value.GetLink(peer.Key.Value, now))],
             Options = context.Settings.PublicOptions,
@@ -118,7 +123,7 @@ internal sealed class StatusBuilder(
             PeerTls = tls?.GetStatus(),
             Storage = DescribeStorage(facts, sample),
             Process = sample.Process with { Uptime = now },
-            State = facts.HasCaughtUp ? StateStatus.Of(applied.View) : null,
+            State = hasCaughtUp ? StateStatus.Of(applied.View) : null,
         };
         status = Backups?.Describe(status) ?? status;
         return _describeApis?.Invoke(status, users) ?? status;
@@ -131,16 +136,18 @@ internal sealed class StatusBuilder(
             BytesInUse = context.View.Charged.Bytes,
             FreeBytes = sample.Disk?.FreeBytes,
             MissingBytes =
-                facts.HasStarted && sample.Disk is { } usage ? Math.Max(0, StoragePolicy.GetShortage(usage)) : 0,
-            Level = facts.DiskLevel,
-            RefusesData = facts.QuorumDiskLevel >= DiskLevel.RefusesData,
+                facts.Life.HasStarted && sample.Disk is { } usage ? Math.Max(0, StoragePolicy.GetShortage(usage)) : 0,
+            Level = facts.Acceptor.DiskLevel,
+            RefusesData = facts.RefusesData,
             IsDatabaseDown = facts.IsDatabaseDown,
             IsCopyingHistory = history.IsCopying,
             RepairedValues = repair.Repairs,
             DamagedValues = repair.Unrepaired,
             ValueDamage = repair.Damage,
-            SnapshotError = facts.Snapshots.Error,
-            CleanupError = facts.Snapshots.DeleteError ?? facts.Snapshots.CopyError ?? facts.JournalDeleteError,
+            SnapshotError = facts.Snapshots.Status.Error,
+            CleanupError = facts.Snapshots.Status.DeleteError
+                ?? facts.Snapshots.Status.CopyError
+                ?? facts.Acceptor.DeleteError,
             HistoryError = history.Error,
             ShortHistory = history.Shortfall,
             ValueError = values.Error,

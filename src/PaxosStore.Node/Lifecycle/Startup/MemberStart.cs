@@ -11,9 +11,11 @@ using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Lifecycle.Fencing;
 using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Rules;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Startup;
@@ -182,7 +184,9 @@ internal sealed class MemberStart
     }
 
     /// <summary>Makes the plan durable and builds the roles.</summary>
-    /// <param name="context">The context, which receives the final identity.</param>
+    /// <param name="context">The member.</param>
+    /// <param name="identity">Publishes the final identity.</param>
+    /// <param name="applier">Gets the members that the journal lists.</param>
     /// <param name="system">The member's ActorSystem, which reads a journal in a database.</param>
     /// <param name="joined">The last step of the member's <see cref="JoinAttempt"/>, or null if it needed none.</param>
     /// <param name="guard">Asks the members of a cluster that this one replaces.</param>
@@ -192,6 +196,8 @@ internal sealed class MemberStart
     /// <param name="cancellation">Ends the start.</param>
     public async Task<StartupState> RunAsync(
         MemberContext context,
+        FactWriter<IdentityFacts> identity,
+        LogApplier applier,
         ActorSystem system,
         JoinStep? joined,
         SplitBrainGuard guard,
@@ -240,14 +246,13 @@ internal sealed class MemberStart
         FormerJournals.SetAside(plan, rows, _directory, _log);
         DeleteMarkerFiles();
 
-        context.SetIdentity(plan.Identity.Owner);
-        context.Facts.Update(facts => facts with { Generation = plan.Identity.Generation });
+        identity.Publish(new IdentityFacts(plan.Identity.Owner, plan.Identity.Generation));
         var startup = BuildRoles(plan, snapshots, source, context.Routes);
         history?.Start(cancellation);
 
         // Set up the routes to the peers and the repair before the replay. A replayed command may read a value that is
         // damaged on this disk, and can go on only with a peer's copy.
-        context.SetConfigurations(startup.Roles.Acceptor.Configurations);
+        applier.SetConfigurations(startup.Roles.Acceptor.Configurations);
         repair?.Start(startup.State, OpenJournal(context, system, plan.Journal?.LastWrite ?? 0), cancellation);
         values?.BeginReplay();
         startup = Replay(startup, source, history?.Worker, cancellation);
@@ -283,7 +288,7 @@ internal sealed class MemberStart
         var answers = await AskOldMembersAsync(plan.Backup, guard).ConfigureAwait(false);
         var replaced = plan.Backup?.Replaced?.Generation;
         var clusterId = plan.Identity.Owner.ClusterId;
-        return new SplitBrainRules().CreateGeneration(replaced, answers, clusterId, context.Now.WallClock);
+        return new SplitBrainRules().CreateGeneration(replaced, answers, clusterId, context.Clock.Now.WallClock);
     }
 
     /// <summary>
@@ -332,7 +337,7 @@ internal sealed class MemberStart
                 ? JournalContents.SalvageFiles(DataDirectory.GetJournalPath(_directory.Path))
                 : JournalContents.ReadBackwards(
                     JournalReader.Open(system, context.Identity),
-                    Math.Max(writesAtStart, context.Facts.Value.LastWrite)
+                    Math.Max(writesAtStart, context.Facts.Acceptor.LastWrite)
                 );
 
     /// <summary>Applies the part of the log that is too long for the memory. The learner applies the rest.</summary>

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Rules;
 
 namespace PaxosStore.Node.Tests.Disk.Storage;
 

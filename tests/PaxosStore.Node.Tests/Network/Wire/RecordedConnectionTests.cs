@@ -11,6 +11,7 @@ using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Network.Transport;
 using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Runtime;
+using PaxosStore.Node.Tests.Actors;
 using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Testing.Processes;
 
@@ -120,7 +121,8 @@ public sealed class RecordedConnectionTests
     /// <summary>Starts a member's transport, with a <see cref="Collector"/> in the place of each actor.</summary>
     private async Task<ActorSystem> StartReceiverAsync(Uri listenUrl)
     {
-        var context = TestMember.Context();
+        using var bench = new ActorBench();
+        var context = bench.Member;
         var settings = context.Settings with { ListenPeerUrl = listenUrl, AdvertisePeerUrl = ReceiverUrl };
         var system = AkkaConfig.Start(
             settings,

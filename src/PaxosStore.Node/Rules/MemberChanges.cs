@@ -2,40 +2,44 @@ using System.Collections.Immutable;
 using System.Globalization;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Node.Runtime;
+namespace PaxosStore.Node.Rules;
 
-/// <summary>Remembers the latest membership changes with their authors. Only the learner adds to it.</summary>
-internal sealed class MemberChanges
+/// <summary>Describes membership changes with their authors.</summary>
+internal static class MemberChanges
 {
     private const int MaxChanges = 256;
-
-    private volatile ImmutableList<MemberChange> _latest = [];
-
-    /// <summary>The changes, oldest first.</summary>
-    public IReadOnlyList<MemberChange> Latest => _latest;
 
     /// <summary>Returns the text for <see cref="Configuration.Author"/>.</summary>
     public static string Encode(Author author) =>
         string.Create(CultureInfo.InvariantCulture, $"{(byte)author.Source} {author.Address} {author.User}");
 
-    /// <summary>Records the change between two successive configurations.</summary>
+    /// <summary>Adds the change between two successive configurations to a list.</summary>
+    /// <param name="latest">The earlier changes, oldest first.</param>
     /// <param name="previous">The configuration before the change.</param>
     /// <param name="next">The configuration after it.</param>
     /// <param name="value">The value that carries the change.</param>
-    /// <param name="nameOf">Returns the name that a member has published, or null.</param>
-    public void Add(Configuration previous, Configuration next, Value value, Func<MemberId, string?> nameOf)
+    /// <param name="view">The state, which has the names of the members.</param>
+    public static ImmutableList<MemberChange> Add(
+        ImmutableList<MemberChange> latest,
+        Configuration previous,
+        Configuration next,
+        Value value,
+        KvView view
+    )
     {
         var before = previous.Members.Except(next.Members).FirstOrDefault();
         var after = next.Members.Except(previous.Members).FirstOrDefault();
         if ((after ?? before) is not { } member)
         {
-            return;
+            return latest;
         }
 
         var leader = value.Ballot.Member;
-        var author = Decode(next.Author) ?? new Author(ChangeSource.Member, nameOf(leader) ?? $"{leader}");
+        var name = view.Members.GetValueOrDefault(leader.Value)?.Name ?? $"{leader}";
+        var author = Decode(next.Author) ?? new Author(ChangeSource.Member, name);
         var operation = Describe(before, after);
         var change = new MemberChange(
             next.Version,
@@ -45,7 +49,7 @@ internal sealed class MemberChanges
             member.Id.Value,
             member.Address
         );
-        _latest = (_latest.Count < MaxChanges ? _latest : _latest.RemoveAt(0)).Add(change);
+        return (latest.Count < MaxChanges ? latest : latest.RemoveAt(0)).Add(change);
     }
 
     private static Author? Decode(string text) =>

@@ -1,4 +1,4 @@
-namespace PaxosStore.Node.Runtime;
+namespace PaxosStore.Node.Facts;
 
 /// <summary>The state of a member's snapshots and of its garbage collection.</summary>
 /// <param name="Error">Why the last snapshot has failed, or null.</param>

@@ -1,6 +1,6 @@
-namespace PaxosStore.Node.Runtime;
+namespace PaxosStore.Node.Facts;
 
-/// <summary>A member's knowledge of one peer. All times are those of <see cref="MemberContext.Elapsed"/>.</summary>
+/// <summary>A member's knowledge of one peer. All times are those of <see cref="MemberClock.Elapsed"/>.</summary>
 internal sealed record PeerFacts
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
@@ -12,9 +12,6 @@ internal sealed record PeerFacts
 
     /// <summary>When the peer last sent a request or a status, or null if it has not.</summary>
     public TimeSpan? HeardAt { get; init; }
-
-    /// <summary>When this member last refused to hand over to the peer.</summary>
-    public TimeSpan? HandOverRejectedAt { get; init; }
 
     /// <summary>Whether no request has been answered for five seconds.</summary>
     public bool IsUnreachable { get; private init; }

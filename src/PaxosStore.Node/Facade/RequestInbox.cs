@@ -1,0 +1,100 @@
+using System.Threading.Channels;
+using Akka.Actor;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Rules;
+using PaxosStore.Node.Rules.Requests;
+
+namespace PaxosStore.Node.Facade;
+
+/// <summary>Tells the facade that requests wait in the <see cref="RequestInbox"/>.</summary>
+internal sealed record Submitted : INoSerializationVerificationNeeded
+{
+    public static readonly Submitted Instance = new();
+}
+
+/// <summary>
+/// Carries requests from the threads of the APIs to the facade actor. Unlike a mailbox, it refuses a request at once
+/// when it is full, and the actor takes a whole batch in one turn.
+/// </summary>
+internal sealed class RequestInbox
+{
+    /// <summary>
+    /// The limit for the writes on their way to the facade, and for the read barriers that it awaits.
+    /// </summary>
+    public const int MaxPendingRequests = 20_000;
+
+    private readonly Channel<PendingWrite> _writes = CreateChannel<PendingWrite>(MaxPendingRequests);
+    private readonly Channel<PendingChange> _changes = CreateChannel<PendingChange>(64);
+    private IActorRef _facade = ActorRefs.Nobody;
+    private int _signalled;
+
+    // All linearizable reads that the facade has not taken yet share this one, so no caller can fill a queue of reads.
+    private PendingRead? _nextRead;
+
+    /// <summary>Connects the facade actor and signals it to process requests that are already queued.</summary>
+    public void Attach(IActorRef facade)
+    {
+        Volatile.Write(ref _facade, facade);
+        facade.Tell(Submitted.Instance, ActorRefs.NoSender);
+    }
+
+    /// <exception cref="KvException">Too many writes wait.</exception>
+    public void Submit(PendingWrite write) => Submit(_writes.Writer, write);
+
+    /// <exception cref="KvException">Too many changes wait.</exception>
+    public void Submit(PendingChange change) => Submit(_changes.Writer, change);
+
+    /// <summary>Returns a read whose barrier the facade has not requested yet.</summary>
+    public PendingRead SubmitRead()
+    {
+        var created = new PendingRead();
+        var read = Interlocked.CompareExchange(ref _nextRead, created, null) ?? created;
+        Signal();
+        return read;
+    }
+
+    /// <summary>Resets the signal before <see cref="Drain"/>, so that the next request signals again.</summary>
+    public void ResetSignal() => Volatile.Write(ref _signalled, 0);
+
+    /// <summary>Passes the waiting requests to the facade's rules.</summary>
+    public void Drain(FacadeRules rules, TimeSpan now)
+    {
+        // Other threads refill the channel while this loop drains it. Without the limit, the actor might never get to
+        // send these writes or to handle its other messages.
+        for (var i = 0; i < MaxPendingRequests && _writes.Reader.TryRead(out var write); i++)
+        {
+            rules.Write(write, now);
+        }
+
+        if (rules.PendingReads < MaxPendingRequests && Interlocked.Exchange(ref _nextRead, null) is { } read)
+        {
+            rules.Read(read, now);
+        }
+
+        while (_changes.Reader.TryRead(out var change))
+        {
+            rules.Change(change, now);
+        }
+    }
+
+    private static Channel<T> CreateChannel<T>(int capacity) =>
+        Channel.CreateBounded<T>(new BoundedChannelOptions(capacity) { SingleReader = true });
+
+    private void Submit<T>(ChannelWriter<T> channel, T item)
+    {
+        if (!channel.TryWrite(item))
+        {
+            throw new KvException(KvErrorCode.Overloaded);
+        }
+
+        Signal();
+    }
+
+    private void Signal()
+    {
+        if (Interlocked.Exchange(ref _signalled, 1) == 0)
+        {
+            _facade.Tell(Submitted.Instance, ActorRefs.NoSender);
+        }
+    }
+}

@@ -1,0 +1,78 @@
+using System.Collections.Immutable;
+using PaxosStore.Consensus;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Node.Rules;
+
+namespace PaxosStore.Node.Facts;
+
+/// <summary>Who the member is. Startup replaces the provisional identity before any role runs.</summary>
+/// <param name="Identity">The IDs of the member and of its cluster.</param>
+/// <param name="Generation">The cluster, or null until the identity file names it.</param>
+internal sealed record IdentityFacts(MemberIdentity Identity, Generation? Generation = null);
+
+/// <summary>What the supervisor knows about the start and the end of the member.</summary>
+internal sealed record LifeFacts
+{
+    /// <summary>Whether the identity is final. Until then the process must not use its member ID.</summary>
+    public bool HasStarted { get; init; }
+
+    /// <summary>Whether a quorum has released the member after its removal.</summary>
+    public bool IsReleased { get; init; }
+
+    /// <summary>Whether the directory is marked as outdated, so that the next start replaces the member.</summary>
+    public bool IsOutdated { get; init; }
+
+    /// <summary>Whether the member stops because its log or state differs from that of the others.</summary>
+    public bool IsCorrupt { get; init; }
+}
+
+/// <summary>What the proposer knows about the leader.</summary>
+/// <param name="Leader">The leader, or null.</param>
+/// <param name="HasHadLeader">Whether the process has known a leader since its start.</param>
+/// <param name="ContactAt">When this member last led or heard from a leader.</param>
+internal sealed record LeaderFacts(MemberId? Leader = null, bool HasHadLeader = false, TimeSpan ContactAt = default);
+
+/// <summary>What the acceptor knows about its vote and its journal.</summary>
+internal sealed record AcceptorFacts
+{
+    /// <summary>Whether this member is a voter, and the change that made it one is done.</summary>
+    public bool MayVote { get; init; }
+
+    /// <summary>The highest configuration version that the acceptor knows to be done.</summary>
+    public long DoneVersion { get; init; }
+
+    /// <summary>The sequence number of the last durable journal write, or 0 if none is known yet.</summary>
+    public long LastWrite { get; init; }
+
+    /// <summary>Why the last truncation of the journal has failed, or null.</summary>
+    public string? DeleteError { get; init; }
+
+    /// <inheritdoc cref="StorageStatus.Level"/>
+    public DiskLevel DiskLevel { get; init; }
+}
+
+/// <summary>What the member has made of the log so far.</summary>
+/// <param name="View">The applied state, even if it is incomplete. It must not reach a client.</param>
+/// <param name="Configurations">The configurations that govern the slots after the applied ones.</param>
+internal sealed record AppliedState(KvView View, ImmutableArray<EffectiveConfiguration> Configurations)
+{
+    /// <summary>When the member applied its last slot.</summary>
+    public TimeSpan At { get; init; }
+
+    /// <summary>The slot up to which all are known to be chosen. It never decreases.</summary>
+    public long ChosenSlot { get; init; }
+
+    /// <summary>The latest membership changes, oldest first.</summary>
+    public ImmutableList<MemberChange> MemberChanges { get; init; } = [];
+}
+
+/// <summary>What the learner knows about its snapshots.</summary>
+/// <param name="Status">Their status.</param>
+/// <param name="LastWork">The changes of snapshot files that were in progress when the learner stopped.</param>
+internal sealed record SnapshotFacts(SnapshotStatus Status, Task LastWork);
+
+/// <summary>What the guard against a split brain has found out.</summary>
+/// <param name="AwaitedStandbys">See <see cref="MemberStatus.AwaitedStandbys"/>.</param>
+/// <param name="Fenced">The former members that have confirmed to this process that they are fenced.</param>
+internal sealed record FencingFacts(ImmutableArray<string> AwaitedStandbys, ImmutableHashSet<FormerMember> Fenced);

@@ -1,0 +1,207 @@
+using System.Collections.Immutable;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Facts;
+
+namespace PaxosStore.Node.Rules;
+
+/// <summary>Returns the usage of the disk; see <see cref="DiskSpace.RecordJournal"/>.</summary>
+internal delegate DiskUsage MeasureDisk(long journalBytes, long pinnedBytes);
+
+/// <summary>What the host must do after a step of the <see cref="AcceptorRules"/>.</summary>
+/// <param name="Messages">The messages that may leave now. The next step reuses the list.</param>
+internal readonly record struct AcceptorEffects(IReadOnlyList<Outgoing> Messages)
+{
+    /// <summary>The next write, or none. Call <see cref="AcceptorRules.OnWritten"/> once it is durable.</summary>
+    public ImmutableArray<JournalRecord> RecordsToWrite { get; init; } = [];
+
+    /// <inheritdoc cref="RoleOutput.DeleteThroughWrite"/>
+    public long DeleteThroughWrite { get; init; }
+
+    /// <inheritdoc cref="RoleOutput.EntriesToServe"/>
+    public JournalRead? EntriesToServe { get; init; }
+
+    /// <summary>Whether the records of the start have just become durable. It is true once.</summary>
+    public bool HasStarted { get; init; }
+
+    /// <summary>Whether a peer has shown that the journal is an old copy. The member must stop.</summary>
+    public bool IsOutdated { get; init; }
+}
+
+/// <summary>
+/// Steps the <see cref="Acceptor"/>, and decides when its journal takes a write. A full disk, or a database that is
+/// known to be down, delays the write, and with it the votes.
+/// </summary>
+internal sealed class AcceptorRules(Roles roles, IAcceptorInputs member, MeasureDisk measureDisk, ILogger log)
+{
+    // A write that lacks disk space normally waits only until a snapshot has freed the journal. A large snapshot takes
+    // a while, so such a wait alone reports the disk as full only after this time.
+    private static readonly TimeSpan MaxWaitForFreeSpace = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan DeletionRetryDelay = TimeSpan.FromSeconds(5);
+
+    private ImmutableArray<JournalRecord> _unwritten = [];
+    private TimeSpan _hadFreeSpaceAt;
+    private (long Through, TimeSpan RetryAt)? _failedDeletion;
+    private bool _hasBegun;
+    private bool _awaitsFirstWrite;
+
+    /// <summary>Gets the record that names the journal's owner, or null for a journal that needs none.</summary>
+    public JournalRecord? Owner { get; init; }
+
+    /// <summary>Is <see cref="StoragePolicy.MayWrite"/>. Only the simulator's mutants replace it.</summary>
+    public Func<DiskUsage, long, bool, bool> MayWrite { get; set; } = StoragePolicy.MayWrite;
+
+    /// <summary>Gets the facts after the last step.</summary>
+    public AcceptorFacts Facts { get; private set; } = new();
+
+    /// <summary>Gets whether a write waits for free space or for the database.</summary>
+    public bool IsWriteDelayed => !_unwritten.IsEmpty;
+
+    /// <summary>Writes the records that the journal lacks at the start. Earlier messages are dropped.</summary>
+    /// <param name="lastWrite">The sequence number of the journal's last write.</param>
+    /// <param name="now">The elapsed time.</param>
+    public AcceptorEffects Begin(long lastWrite, TimeSpan now)
+    {
+        _hasBegun = true;
+        _hadFreeSpaceAt = now;
+        Facts = Facts with { LastWrite = lastWrite, MayVote = roles.Acceptor.Configurations.IsVoterInAll(member.Self) };
+        var output = roles.Begin();
+        _awaitsFirstWrite = !output.RecordsToWrite.IsEmpty;
+        return Complete(output, now) with { HasStarted = !_awaitsFirstWrite };
+    }
+
+    public AcceptorEffects Step(MemberId from, Message message, Instant now) =>
+        _hasBegun ? Complete(roles.Step(Role.Acceptor, from, message, now), now.Elapsed) : new AcceptorEffects([]);
+
+    /// <summary>Looks at the disk again, and repeats a write that waits and a deletion that has failed.</summary>
+    public AcceptorEffects Tick(Instant now)
+    {
+        var effects = Complete(roles.Tick(Role.Acceptor, now), now.Elapsed, checksDisk: true);
+        TrackVote();
+
+        // The next snapshot would delete these writes too, but it may not fit on the disk until they are gone.
+        return _failedDeletion is var (through, retryAt) && now.Elapsed >= retryAt ? Delete(effects, through) : effects;
+    }
+
+    /// <summary>Releases the promises and votes that have waited for a write, and begins the next write.</summary>
+    /// <param name="write">The sequence number of the write, which is durable.</param>
+    /// <param name="now">The elapsed time.</param>
+    public AcceptorEffects OnWritten(long write, TimeSpan now)
+    {
+        Facts = Facts with { LastWrite = write };
+        var effects = Complete(roles.OnWritten(), now) with { HasStarted = _awaitsFirstWrite };
+        _awaitsFirstWrite = false;
+        return effects;
+    }
+
+    /// <summary>Takes the result of a deletion: its error, or null.</summary>
+    public AcceptorEffects OnDeleted(long through, Exception? error, TimeSpan now)
+    {
+        Facts = Facts with { DeleteError = error?.GetBaseException().Message };
+        if (Facts.DeleteError is { } reason)
+        {
+            log.JournalTruncationFailed(reason);
+            _failedDeletion = (through, now + DeletionRetryDelay);
+        }
+
+        return new AcceptorEffects([]);
+    }
+
+    private AcceptorEffects Complete(RoleOutput output, TimeSpan now, bool checksDisk = false)
+    {
+        var effects = new AcceptorEffects(output.MessagesToSend)
+        {
+            EntriesToServe = output.EntriesToServe,
+            IsOutdated = output.Stop == StopReason.Outdated,
+        };
+        effects = Delete(effects, output.DeleteThroughWrite);
+        var records = output.RecordsToWrite;
+        if (!records.IsEmpty)
+        {
+            // A BaseRecord allows the deletion of earlier writes, including the one that names the journal's owner.
+            // Repeat that identity here, or the next start could not tell whose journal this is.
+            _unwritten = Owner is not null && records.Any(r => r is BaseRecord) ? [Owner, .. records] : records;
+        }
+
+        return checksDisk || !records.IsEmpty ? TryWrite(effects, now) : effects;
+    }
+
+    private AcceptorEffects TryWrite(AcceptorEffects effects, TimeSpan now)
+    {
+        var usage = measureDisk(roles.JournalBytes, roles.PinnedBytes);
+        var hasFreeSpace = MayWrite(usage, _unwritten.Sum(record => record.Size), roles.IsTruncating);
+        roles.MaxBacklogBytes = StoragePolicy.GetMaxBacklog(usage);
+        TrackDiskLevel(usage, hasFreeSpace, now);
+        if (!hasFreeSpace)
+        {
+            return Delete(effects, roles.TakeReplacedWrites());
+        }
+
+        if (!member.IsDatabaseDown)
+        {
+            effects = effects with { RecordsToWrite = _unwritten };
+            _unwritten = [];
+        }
+
+        return effects;
+    }
+
+    private AcceptorEffects Delete(AcceptorEffects effects, long through)
+    {
+        if (through <= effects.DeleteThroughWrite)
+        {
+            return effects;
+        }
+
+        _failedDeletion = null;
+        return effects with { DeleteThroughWrite = through };
+    }
+
+    private void TrackVote()
+    {
+        if (roles.Acceptor.DoneVersion > Facts.DoneVersion)
+        {
+            Facts = Facts with { DoneVersion = roles.Acceptor.DoneVersion };
+        }
+
+        var newest = member.Newest;
+        if (!Facts.MayVote && newest.IsVoter(member.Self) && newest.Version <= Facts.DoneVersion)
+        {
+            Facts = Facts with { MayVote = true };
+            log.Votes();
+        }
+    }
+
+    private void TrackDiskLevel(DiskUsage usage, bool hasFreeSpace, TimeSpan now)
+    {
+        _hadFreeSpaceAt = hasFreeSpace ? now : _hadFreeSpaceAt;
+        var level = StoragePolicy.GetLevel(usage);
+        if (!hasFreeSpace && (level == DiskLevel.RefusesData || now - _hadFreeSpaceAt > MaxWaitForFreeSpace))
+        {
+            level = DiskLevel.Full;
+        }
+
+        if (level == Facts.DiskLevel)
+        {
+            return;
+        }
+
+        Facts = Facts with { DiskLevel = level };
+        switch (level)
+        {
+            case DiskLevel.Ample:
+                log.DiskHasSpace();
+                break;
+            case DiskLevel.Short:
+                log.DiskShort(usage.FreeBytes);
+                break;
+            case DiskLevel.RefusesData:
+                log.DiskRefusesData(usage.FreeBytes, usage.JournalBytes);
+                break;
+            default:
+                log.DiskFull(usage.FreeBytes, usage.JournalBytes);
+                break;
+        }
+    }
+}

@@ -1,0 +1,97 @@
+using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Facts;
+
+namespace PaxosStore.Node.Rules;
+
+/// <summary>
+/// Decides which commands a member proposes on its own: to publish itself, to update the cluster settings, and to
+/// compact the history.
+/// </summary>
+/// <remarks>
+/// Only the settings of the voters count. Any other member publishes its own for <see cref="Promotion"/>.
+/// <para>
+/// The feature level rises in two phases. Each voter first records in its data directory the level that all voters
+/// support. The cluster then moves to the level that all voters have recorded. An older version of a voter therefore
+/// either starts and prevents the increase, or rejects the directory.
+/// </para>
+/// </remarks>
+/// <param name="member">The member's facts.</param>
+/// <param name="attributes">Its name and addresses.</param>
+internal sealed class HousekeepingRules(MemberFacts member, MemberAttributes attributes)
+{
+    private const long MinHistoryBytes = 2 << 20;
+
+    private readonly CompactionSchedule _compaction = new();
+
+    /// <summary>Returns the feature level that the directory must record before the next command is proposed.</summary>
+    public int GetLevelToStore(KvView view, PublishedSettings own)
+    {
+        var common = Math.Min(Promotion.GetSupportedLevel(view.Cluster, member.Newest), own.SupportedLevel);
+        return Math.Max(common, own.StoredLevel);
+    }
+
+    /// <summary>Returns the next command, or null once the member's own settings are published and in effect.</summary>
+    public KvCommand? GetNextCommand(KvView view, PublishedSettings own)
+    {
+        var self = member.Self.Value;
+        var members = member.Newest;
+        if (members.Find(member.Self) is null)
+        {
+            return null;
+        }
+
+        if (view.Members.GetValueOrDefault(self) != attributes)
+        {
+            return new PublishMemberCommand(self, attributes.Name, attributes.ClientUrls, attributes.PeerUrl);
+        }
+
+        var settings = own with { StoredLevel = GetLevelToStore(view, own) };
+        if (view.Cluster.Published.GetValueOrDefault(self) != settings)
+        {
+            return new PublishSettingsCommand(self, settings);
+        }
+
+        var voters = Promotion.GetVoterIds(members);
+        if (voters.Contains(self) && view.Cluster.Combine(voters) != view.Cluster.Settings)
+        {
+            return new ConfigureCommand(voters);
+        }
+
+        if (view.Cluster.FormerMembers.FirstOrDefault(member.Fencing.Fenced.Contains) is { } fenced)
+        {
+            return new ForgetMemberCommand(fenced.Id);
+        }
+
+        if (member.IsLeader)
+        {
+            var removed = view
+                .Members.Keys.Concat(view.Cluster.Published.Keys)
+                .Except(Promotion.GetRememberedIds(members));
+            return removed.Select(id => new ForgetMemberCommand(id)).FirstOrDefault();
+        }
+
+        return null;
+    }
+
+    /// <summary>Returns the compaction that is due, or null.</summary>
+    public KvCommand? GetCompaction(KvView view, TimeSpan now)
+    {
+        // Every member keeps the schedule, so that a new leader continues where the last one stopped.
+        var target = _compaction.Target(view.Cluster.Settings.Retention, now, view.Revision);
+        if (member.QuorumDiskLevel >= DiskLevel.Short && (view.Used - view.Charged).Bytes > MinHistoryBytes)
+        {
+            // The disks are short of space, and old revisions take space in the snapshots and the value files. Compact
+            // the older half, regardless of the retention. The newer half stays, so that most watchers can still
+            // resume.
+            target = Math.Max(target, view.Revision - ((view.Revision - view.CompactRevision) / 2));
+        }
+
+        var isFrozen = view.Cluster.IsSuspended || view.HasAlarm(AlarmKind.Corrupt);
+        return member.IsLeader && target > Math.Max(0, view.CompactRevision) && !isFrozen
+            ? new CompactCommand(target)
+            : null;
+    }
+}
