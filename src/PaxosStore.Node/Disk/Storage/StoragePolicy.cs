@@ -16,7 +16,7 @@ internal enum SnapshotKind
 }
 
 /// <summary>
-/// Makes all decisions about a member's disk, from facts alone. The static members decide what a filling disk gives
+/// Decides how a member uses its disk, from facts alone. The static members decide what a filling disk gives
 /// up, on any thread. An instance decides when to take a snapshot, to collect garbage and to erase, on the thread that
 /// applies the log. <c>docs/design/storage.md</c> explains the rules with an example.
 /// </summary>
