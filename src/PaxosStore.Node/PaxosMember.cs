@@ -304,7 +304,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private async Task WaitForActorsAsync()
     {
         await _system.WhenTerminated.ConfigureAwait(false);
-        await _context.Facts.Snapshots.LastWork.ConfigureAwait(false);
+        await _context.Facts.Learner.SnapshotWork.ConfigureAwait(false);
     }
 
     /// <summary>
@@ -331,7 +331,7 @@ public sealed class PaxosMember : IAsyncDisposable
     /// </summary>
     private async Task KeepCorruptJournalAsync()
     {
-        if (!_context.Facts.Life.IsCorrupt || _settings.Sql is not { } sql)
+        if (!_context.Facts.Learner.IsCorrupt || _settings.Sql is not { } sql)
         {
             return;
         }

@@ -1,5 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Tests;
 

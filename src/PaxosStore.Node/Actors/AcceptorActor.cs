@@ -26,7 +26,7 @@ internal sealed record AcceptorJournal(string PersistenceId, IJournalTable? Tabl
 /// A vote takes two steps, and so does a promise:
 /// <list type="number">
 /// <item>The leader's <see cref="ProposerActor"/> sends <see cref="Accept"/>. Unless a higher ballot is promised, the
-/// step returns the vote as a record to persist, and passes the value to this member's <see cref="LearnerActor"/>. It
+/// step queues the vote as a record to persist, and passes the value to this member's <see cref="LearnerActor"/>. It
 /// holds the answer back, because a crash could still lose the vote.</item>
 /// <item>When the record is durable, <see cref="AcceptorRules.OnWritten"/> returns <see cref="Accepted"/> for the
 /// leader. All votes that have arrived meanwhile share the next write.</item>
@@ -62,7 +62,7 @@ internal sealed class AcceptorActor(
             case StartAcceptor:
                 Perform(rules.Begin(LastSequenceNr, clock.Elapsed));
                 break;
-            case PeerMessage m when routes.Accepts(m):
+            case PeerMessage m when routes.Admits(m):
                 Perform(rules.Step(m.From, m.Message, clock.Now));
                 break;
             case PeerMessage m:
@@ -96,21 +96,25 @@ internal sealed class AcceptorActor(
 
     private void Perform(AcceptorEffects effects)
     {
+        // A stop records the last write, which must cover every vote that has left.
         facts.Publish(rules.Facts);
         routes.Send(effects.Messages);
-        if (!effects.RecordsToWrite.IsEmpty)
+
+        var work = rules.TakeJournalWork(clock.Elapsed);
+        facts.Publish(rules.Facts);
+        if (!work.Records.IsEmpty)
         {
-            Write(new JournalBatch(effects.RecordsToWrite));
+            Write(new JournalBatch(work.Records));
+        }
+
+        if (work.DeleteThroughWrite > 0)
+        {
+            Delete(work.DeleteThroughWrite);
         }
 
         if (effects.EntriesToServe is { } read)
         {
             CatchUp.Tell(new ServeEntries(read));
-        }
-
-        if (effects.DeleteThroughWrite > 0)
-        {
-            Delete(effects.DeleteThroughWrite);
         }
 
         if (effects.HasStarted)
@@ -129,9 +133,8 @@ internal sealed class AcceptorActor(
         var startedAt = clock.Elapsed;
         PersistAsync(batch, _ =>
         {
-            var now = clock.Elapsed;
-            journal.RecordWriteTime(now - startedAt);
-            Perform(rules.OnWritten(LastSequenceNr, now));
+            journal.RecordWriteTime(clock.Elapsed - startedAt);
+            Perform(rules.OnWritten(LastSequenceNr));
         });
     }
 

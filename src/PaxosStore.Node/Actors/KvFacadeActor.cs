@@ -13,13 +13,18 @@ namespace PaxosStore.Node.Actors;
 /// <remarks>
 /// A write begins and ends here, on the member that the client has called:
 /// <list type="number">
-/// <item>An API puts the write into the inbox. The facade gives it a session ID and a request number, and sends all
-/// waiting writes in one <see cref="Propose"/> to the leader's <see cref="ProposerActor"/>.</item>
+/// <item>An API puts the write into the inbox. The facade gives it a session ID and a request number, and sends a
+/// batch of writes as one <see cref="Propose"/> to the leader's <see cref="ProposerActor"/>.</item>
 /// <item>Once a majority has voted, this member's <see cref="LearnerActor"/> applies the write, and sends an
 /// <see cref="AppliedBatch"/>. The facade finds its request number there, and completes the API's task.</item>
 /// </list>
-/// After a <see cref="LeaderChange"/>, the facade sends open writes again. The state machine remembers the request
-/// numbers, so it applies each write only once.
+/// The facade sends open writes again if they got lost, or after a <see cref="LeaderChange"/>. The state machine
+/// remembers the request numbers, so it applies each write only once.
+/// <para>
+/// All four actors work alike. They get a <see cref="Tick"/> in each heartbeat interval. <see cref="Routes"/> carries
+/// their messages, within the member or over Akka.Remote, and admits only those of this cluster. What they publish
+/// through a <see cref="FactWriter{T}"/> is for the member's status and its other parts, and never decides a quorum.
+/// </para>
 /// </remarks>
 internal sealed class KvFacadeActor(
     FacadeRules rules,
@@ -38,7 +43,7 @@ internal sealed class KvFacadeActor(
             case Submitted:
                 inbox.ResetSignal();
                 break;
-            case PeerMessage m when !routes.Accepts(m):
+            case PeerMessage m when !routes.Admits(m):
                 break;
             case PeerMessage { Message: HistoryRequest or HistoryPiece or ValueRequest or ValueReply } m:
                 // The threads that copy history and repair values are no actors, so peers reach them through this one.

@@ -84,7 +84,7 @@ internal sealed partial class LearnerActor : ISnapshotHost
 
     protected override void PostStop()
     {
-        facts.Publish(facts.Value with { LastWork = Task.WhenAll(_backgroundWork) });
+        facts.Publish(facts.Value with { SnapshotWork = Task.WhenAll(_backgroundWork) });
         _snapshots?.Dispose();
     }
 
@@ -111,9 +111,9 @@ internal sealed partial class LearnerActor : ISnapshotHost
                 break;
         }
 
-        if (_snapshots.Status != facts.Value.Status)
+        if (_snapshots.Status != facts.Value.Snapshots)
         {
-            facts.Publish(facts.Value with { Status = _snapshots.Status });
+            facts.Publish(facts.Value with { Snapshots = _snapshots.Status });
         }
     }
 

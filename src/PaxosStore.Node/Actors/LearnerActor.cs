@@ -12,7 +12,7 @@ namespace PaxosStore.Node.Actors;
 /// applies them, and the <see cref="ChecksumRules"/> compare the result with that of the peers.
 /// </summary>
 /// <remarks>
-/// A value crosses the network only once, in the leader's <see cref="Accept"/>:
+/// The leader sends a value to each member only once, in its <see cref="Accept"/>:
 /// <list type="number">
 /// <item>This member's <see cref="AcceptorActor"/> passes it on as <see cref="LocallyAccepted"/>.</item>
 /// <item>The leader's <see cref="ChosenUpTo"/> says up to which slot the votes of its ballot are chosen. The learner
@@ -20,6 +20,8 @@ namespace PaxosStore.Node.Actors;
 /// <item>The learner applies the chosen values to the key-value state in slot order, and sends the results to this
 /// member's <see cref="KvFacadeActor"/>, which answers the client.</item>
 /// </list>
+/// For a lone write through a follower, the acceptors also send <see cref="Accepted"/> to the learners. Those count the
+/// votes themselves, which saves step 2. <c>LearnerActor.Snapshots.cs</c> connects this actor to the snapshots.
 /// </remarks>
 internal sealed partial class LearnerActor(
     Roles roles,
@@ -28,7 +30,7 @@ internal sealed partial class LearnerActor(
     LearnerDisk disk,
     Routes routes,
     MemberClock clock,
-    FactWriter<SnapshotFacts> facts
+    FactWriter<LearnerFacts> facts
 ) : UntypedActor
 {
     private readonly IActorRef _supervisor = Context.Parent;
@@ -58,7 +60,7 @@ internal sealed partial class LearnerActor(
         roles.IsApplyBehind = disk.IsBehind;
         switch (message)
         {
-            case PeerMessage m when !routes.Accepts(m):
+            case PeerMessage m when !routes.Admits(m):
                 break;
             case PeerMessage { Message: StateChecksum report } m:
                 checksums.OnReport(m.From, report);
@@ -101,6 +103,7 @@ internal sealed partial class LearnerActor(
 
     private void Apply(ChosenValue chosen)
     {
+        // A state with a damaged value applies nothing until a snapshot has replaced it.
         if (applier.Apply(chosen) is not { } applied)
         {
             return;
@@ -131,6 +134,7 @@ internal sealed partial class LearnerActor(
 
         if (effects.CorruptSlot is { } slot)
         {
+            facts.Publish(facts.Value with { IsCorrupt = true });
             _supervisor.Tell(new MemberDiffers(slot));
         }
     }

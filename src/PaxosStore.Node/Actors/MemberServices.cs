@@ -111,7 +111,7 @@ internal sealed class MemberServices(MemberContext context, FactWriters writers,
         var checksums = new ChecksumRules(roles, state, context.Facts, Settings.HeartbeatInterval, log);
         var disk = new LearnerDisk(context.Self, OpenSnapshots, History?.Worker, Values, Stopping);
         return Props.Create(() =>
-            new LearnerActor(roles, Applier, checksums, disk, context.Routes, context.Clock, writers.Snapshots)
+            new LearnerActor(roles, Applier, checksums, disk, context.Routes, context.Clock, writers.Learner)
         );
 
         SnapshotKeeper OpenSnapshots(ISnapshotHost host) =>

@@ -104,7 +104,7 @@ internal sealed class MemberSupervisor : UntypedActor, IWithTimers
                 Load(m);
                 break;
             case StartupState m:
-                Start(m);
+                StartOrFail(m);
                 break;
             case AcceptorStarted when !_services.Directory.Identity.HasJournal:
                 Task.Run(() => _services.Directory.RecordLastJournalWrite(_context.Facts.Acceptor.LastWrite))
@@ -117,7 +117,6 @@ internal sealed class MemberSupervisor : UntypedActor, IWithTimers
                 RaiseCorrupt(m);
                 break;
             case MemberDiffers m:
-                _life.Publish(_life.Value with { IsCorrupt = true });
                 StopLater(MemberFailures.Corrupt(_context, m.Slot.Number));
                 break;
             case MemberReleased:
@@ -171,6 +170,19 @@ internal sealed class MemberSupervisor : UntypedActor, IWithTimers
                 _ => $"the member can't start: {error}",
             }
         );
+
+    /// <summary>An exception would make Akka restart this actor, and so create the roles a second time.</summary>
+    private void StartOrFail(StartupState startup)
+    {
+        try
+        {
+            Start(startup);
+        }
+        catch (Exception e)
+        {
+            _services.Fail(Describe(e));
+        }
+    }
 
     private void Start(StartupState m)
     {

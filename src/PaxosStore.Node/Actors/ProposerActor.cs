@@ -10,9 +10,9 @@ namespace PaxosStore.Node.Actors;
 
 /// <summary>The proposer of Multi-Paxos. <see cref="ProposerRules"/> decides, and this actor sends.</summary>
 /// <remarks>
-/// Every member has one. If it hears no leader, it runs phase 1 once for all open slots: it sends
-/// <see cref="Prepare"/>, and leads when a majority has answered with <see cref="Promise"/>. A write then needs only
-/// phase 2:
+/// Every member has one. If neither it nor a majority hears a leader, it runs phase 1 once for all open slots: it sends
+/// <see cref="Prepare"/>, and leads when a majority has answered with <see cref="Promise"/>. It proposes the values of
+/// the reported votes again, and fills the gaps with empty ones. A new write then needs only phase 2:
 /// <list type="number">
 /// <item>A <see cref="KvFacadeActor"/> sends <see cref="Propose"/>. The leader puts the waiting commands into the next
 /// slot, and sends <see cref="Accept"/> to each <see cref="AcceptorActor"/>.</item>
@@ -42,7 +42,7 @@ internal sealed class ProposerActor(
         var now = clock.Now;
         switch (message)
         {
-            case PeerMessage m when routes.Accepts(m):
+            case PeerMessage m when routes.Admits(m):
                 Perform(rules.Step(m.From, m.Message, now));
                 break;
             case Tick:

@@ -80,11 +80,12 @@ internal sealed class PaxosKvStore : IKvStore
             var applied = _context.Facts.Applied;
             var view = applied.View;
             var facts = _context.Facts;
+            var (leader, _, contactAt) = facts.Leadership;
             var configuration = _context.Newest;
             return new StoreStatus(
                 ClusterId: _context.ClusterId,
                 MemberId: _context.Self.Value,
-                LeaderId: facts.Leader?.Value ?? 0,
+                LeaderId: leader?.Value ?? 0,
                 Term: view.Term,
                 ChosenSlot: applied.ChosenSlot,
                 AppliedSlot: view.AppliedSlot,
@@ -100,7 +101,7 @@ internal sealed class PaxosKvStore : IKvStore
                 IsDatabaseDown = facts.IsDatabaseDown,
                 RefusesData = facts.RefusesData,
                 StuckSlot = _context.Facts.FindStuckSlot(_context.Elapsed),
-                TimeSinceLeaderContact = facts.IsLeader ? TimeSpan.Zero : _context.Elapsed - facts.Leadership.ContactAt,
+                TimeSinceLeaderContact = leader == _context.Self ? TimeSpan.Zero : _context.Elapsed - contactAt,
             };
         }
     }

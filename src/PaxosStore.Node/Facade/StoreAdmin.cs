@@ -242,9 +242,9 @@ internal sealed class StoreAdmin(MemberContext context, PaxosKvStore store, IBac
         var requestedAt = context.Elapsed;
         context.Routes.Forward(new DefragmentRequested(), Role.Learner);
         await context
-            .Facts.Changes.WaitAsync(() => HasEnded(context.Facts.Snapshots.Status), cancellationToken)
+            .Facts.Changes.WaitAsync(() => HasEnded(context.Facts.Learner.Snapshots), cancellationToken)
             .ConfigureAwait(false);
-        if (context.Facts.Snapshots.Status is not { Error: null, DeleteError: null, CopyError: null })
+        if (context.Facts.Learner.Snapshots is not { Error: null, DeleteError: null, CopyError: null })
         {
             throw new KvException(KvErrorCode.DefragmentFailed);
         }

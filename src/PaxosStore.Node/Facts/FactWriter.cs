@@ -10,7 +10,7 @@ internal sealed class FactWriter<T>(T initial, FactChanges changes)
 
     public T Value => (T)_value!;
 
-    /// <summary>Replaces the fact. Publishing the same object again costs nothing.</summary>
+    /// <summary>Replaces the fact. Publishing the same instance again takes no lock.</summary>
     public void Publish(T value)
     {
         object? next = value;

@@ -22,7 +22,7 @@ internal sealed class FactWriters(MemberIdentity identity, Configuration members
     public FactWriter<AcceptorFacts> Acceptor { get; } = new(new(), changes);
 
     /// <summary>For <c>LearnerActor</c>.</summary>
-    public FactWriter<SnapshotFacts> Snapshots { get; } = new(new(default, Task.CompletedTask), changes);
+    public FactWriter<LearnerFacts> Learner { get; } = new(new(default, Task.CompletedTask), changes);
 
     /// <summary>For <c>LogApplier</c>.</summary>
     public FactWriter<AppliedState> Applied { get; } =

@@ -22,9 +22,6 @@ internal sealed record LifeFacts
 
     /// <summary>Whether the directory is marked as outdated, so that the next start replaces the member.</summary>
     public bool IsOutdated { get; init; }
-
-    /// <summary>Whether the member stops because its log or state differs from that of the others.</summary>
-    public bool IsCorrupt { get; init; }
 }
 
 /// <summary>What the proposer knows about the leader.</summary>
@@ -67,10 +64,11 @@ internal sealed record AppliedState(KvView View, ImmutableArray<EffectiveConfigu
     public ImmutableList<MemberChange> MemberChanges { get; init; } = [];
 }
 
-/// <summary>What the learner knows about its snapshots.</summary>
-/// <param name="Status">Their status.</param>
-/// <param name="LastWork">The changes of snapshot files that were in progress when the learner stopped.</param>
-internal sealed record SnapshotFacts(SnapshotStatus Status, Task LastWork);
+/// <summary>What the learner knows beyond the applied state.</summary>
+/// <param name="Snapshots">The status of its snapshots.</param>
+/// <param name="SnapshotWork">The changes of snapshot files that were in progress when the learner stopped.</param>
+/// <param name="IsCorrupt">Whether the member stops because its log or state differs from that of the others.</param>
+internal sealed record LearnerFacts(SnapshotStatus Snapshots, Task SnapshotWork, bool IsCorrupt = false);
 
 /// <summary>What the guard against a split brain has found out.</summary>
 /// <param name="AwaitedStandbys">See <see cref="MemberStatus.AwaitedStandbys"/>.</param>

@@ -62,7 +62,7 @@ internal sealed class MemberFacts(FactWriters facts) : IProposerInputs, IAccepto
     /// </summary>
     public long DoneVersion => Math.Max(Acceptor.DoneVersion, Life.IsReleased ? Newest.Version : 0);
 
-    public SnapshotFacts Snapshots => facts.Snapshots.Value;
+    public LearnerFacts Learner => facts.Learner.Value;
 
     public ImmutableDictionary<MemberId, PeerFacts> Peers => facts.Peers.Value;
 

@@ -13,12 +13,6 @@ internal delegate DiskUsage MeasureDisk(long journalBytes, long pinnedBytes);
 /// <param name="Messages">The messages that may leave now. The next step reuses the list.</param>
 internal readonly record struct AcceptorEffects(IReadOnlyList<Outgoing> Messages)
 {
-    /// <summary>The next write, or none. Call <see cref="AcceptorRules.OnWritten"/> once it is durable.</summary>
-    public ImmutableArray<JournalRecord> RecordsToWrite { get; init; } = [];
-
-    /// <inheritdoc cref="RoleOutput.DeleteThroughWrite"/>
-    public long DeleteThroughWrite { get; init; }
-
     /// <inheritdoc cref="RoleOutput.EntriesToServe"/>
     public JournalRead? EntriesToServe { get; init; }
 
@@ -28,6 +22,11 @@ internal readonly record struct AcceptorEffects(IReadOnlyList<Outgoing> Messages
     /// <summary>Whether a peer has shown that the journal is an old copy. The member must stop.</summary>
     public bool IsOutdated { get; init; }
 }
+
+/// <summary>What the journal must do next.</summary>
+/// <param name="Records">A write, or none. Call <see cref="AcceptorRules.OnWritten"/> once it is durable.</param>
+/// <param name="DeleteThroughWrite">The last write to delete, or 0 for none.</param>
+internal readonly record struct JournalWork(ImmutableArray<JournalRecord> Records, long DeleteThroughWrite);
 
 /// <summary>
 /// Steps the <see cref="Acceptor"/>, and decides when its journal takes a write. A full disk, or a database that is
@@ -43,6 +42,8 @@ internal sealed class AcceptorRules(Roles roles, IAcceptorInputs member, Measure
     private ImmutableArray<JournalRecord> _unwritten = [];
     private TimeSpan _hadFreeSpaceAt;
     private (long Through, TimeSpan RetryAt)? _failedDeletion;
+    private long _deleteThrough;
+    private bool _mustMeasure;
     private bool _hasBegun;
     private bool _awaitsFirstWrite;
 
@@ -68,29 +69,34 @@ internal sealed class AcceptorRules(Roles roles, IAcceptorInputs member, Measure
         Facts = Facts with { LastWrite = lastWrite, MayVote = roles.Acceptor.Configurations.IsVoterInAll(member.Self) };
         var output = roles.Begin();
         _awaitsFirstWrite = !output.RecordsToWrite.IsEmpty;
-        return Complete(output, now) with { HasStarted = !_awaitsFirstWrite };
+        return Complete(output) with { HasStarted = !_awaitsFirstWrite };
     }
 
     public AcceptorEffects Step(MemberId from, Message message, Instant now) =>
-        _hasBegun ? Complete(roles.Step(Role.Acceptor, from, message, now), now.Elapsed) : new AcceptorEffects([]);
+        _hasBegun ? Complete(roles.Step(Role.Acceptor, from, message, now)) : new AcceptorEffects([]);
 
     /// <summary>Looks at the disk again, and repeats a write that waits and a deletion that has failed.</summary>
     public AcceptorEffects Tick(Instant now)
     {
-        var effects = Complete(roles.Tick(Role.Acceptor, now), now.Elapsed, checksDisk: true);
+        var effects = Complete(roles.Tick(Role.Acceptor, now));
+        _mustMeasure = true;
         TrackVote();
 
         // The next snapshot would delete these writes too, but it may not fit on the disk until they are gone.
-        return _failedDeletion is var (through, retryAt) && now.Elapsed >= retryAt ? Delete(effects, through) : effects;
+        if (_failedDeletion is var (through, retryAt) && now.Elapsed >= retryAt)
+        {
+            Delete(through);
+        }
+
+        return effects;
     }
 
-    /// <summary>Releases the promises and votes that have waited for a write, and begins the next write.</summary>
+    /// <summary>Releases the promises and votes that have waited for a write.</summary>
     /// <param name="write">The sequence number of the write, which is durable.</param>
-    /// <param name="now">The elapsed time.</param>
-    public AcceptorEffects OnWritten(long write, TimeSpan now)
+    public AcceptorEffects OnWritten(long write)
     {
         Facts = Facts with { LastWrite = write };
-        var effects = Complete(roles.OnWritten(), now) with { HasStarted = _awaitsFirstWrite };
+        var effects = Complete(roles.OnWritten()) with { HasStarted = _awaitsFirstWrite };
         _awaitsFirstWrite = false;
         return effects;
     }
@@ -108,26 +114,45 @@ internal sealed class AcceptorRules(Roles roles, IAcceptorInputs member, Measure
         return new AcceptorEffects([]);
     }
 
-    private AcceptorEffects Complete(RoleOutput output, TimeSpan now, bool checksDisk = false)
+    /// <summary>
+    /// Returns the work that the steps so far have made due. Call it after each step, when the step's messages have
+    /// left. It may measure the disk, and a vote that is durable must not wait for that.
+    /// </summary>
+    public JournalWork TakeJournalWork(TimeSpan now)
     {
-        var effects = new AcceptorEffects(output.MessagesToSend)
+        ImmutableArray<JournalRecord> records = [];
+        if (_mustMeasure && CheckFreeSpace(now) && !member.IsDatabaseDown)
         {
-            EntriesToServe = output.EntriesToServe,
-            IsOutdated = output.Stop == StopReason.Outdated,
-        };
-        effects = Delete(effects, output.DeleteThroughWrite);
+            records = _unwritten;
+            _unwritten = [];
+        }
+
+        var work = new JournalWork(records, _deleteThrough);
+        _mustMeasure = false;
+        _deleteThrough = 0;
+        return work;
+    }
+
+    private AcceptorEffects Complete(RoleOutput output)
+    {
+        Delete(output.DeleteThroughWrite);
         var records = output.RecordsToWrite;
         if (!records.IsEmpty)
         {
             // A BaseRecord allows the deletion of earlier writes, including the one that names the journal's owner.
             // Repeat that identity here, or the next start could not tell whose journal this is.
             _unwritten = Owner is not null && records.Any(r => r is BaseRecord) ? [Owner, .. records] : records;
+            _mustMeasure = true;
         }
 
-        return checksDisk || !records.IsEmpty ? TryWrite(effects, now) : effects;
+        return new AcceptorEffects(output.MessagesToSend)
+        {
+            EntriesToServe = output.EntriesToServe,
+            IsOutdated = output.Stop == StopReason.Outdated,
+        };
     }
 
-    private AcceptorEffects TryWrite(AcceptorEffects effects, TimeSpan now)
+    private bool CheckFreeSpace(TimeSpan now)
     {
         var usage = measureDisk(roles.JournalBytes, roles.PinnedBytes);
         var hasFreeSpace = MayWrite(usage, _unwritten.Sum(record => record.Size), roles.IsTruncating);
@@ -135,27 +160,19 @@ internal sealed class AcceptorRules(Roles roles, IAcceptorInputs member, Measure
         TrackDiskLevel(usage, hasFreeSpace, now);
         if (!hasFreeSpace)
         {
-            return Delete(effects, roles.TakeReplacedWrites());
+            Delete(roles.TakeReplacedWrites());
         }
 
-        if (!member.IsDatabaseDown)
-        {
-            effects = effects with { RecordsToWrite = _unwritten };
-            _unwritten = [];
-        }
-
-        return effects;
+        return hasFreeSpace;
     }
 
-    private AcceptorEffects Delete(AcceptorEffects effects, long through)
+    private void Delete(long through)
     {
-        if (through <= effects.DeleteThroughWrite)
+        if (through > _deleteThrough)
         {
-            return effects;
+            _deleteThrough = through;
+            _failedDeletion = null;
         }
-
-        _failedDeletion = null;
-        return effects with { DeleteThroughWrite = through };
     }
 
     private void TrackVote()

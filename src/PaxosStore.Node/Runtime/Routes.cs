@@ -153,7 +153,7 @@ internal sealed class Routes(MemberFacts facts, string ownUrl)
     /// Returns whether a message comes from this cluster, and remembers how to answer a sender that is unknown or has
     /// moved. A member that has missed a membership change may need that sender for a quorum.
     /// </summary>
-    public bool Accepts(PeerMessage message)
+    public bool Admits(PeerMessage message)
     {
         if (message.ClusterId != ClusterId || _isClosed)
         {

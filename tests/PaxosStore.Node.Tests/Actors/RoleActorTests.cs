@@ -56,10 +56,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         var report = new JournalReport(Run: 1, Start: 9, Current: 9);
 
         Assert.True(PeerMessage.NeedsSenderUrl(report));
-        Assert.Equal(
-            isAccepted,
-            _member.Routes.Accepts(new(_member.ClusterId, peer.Id, report) { SenderUrl = sender })
-        );
+        Assert.Equal(isAccepted, _member.Routes.Admits(new(_member.ClusterId, peer.Id, report) { SenderUrl = sender }));
     }
 
     [Fact]

@@ -45,9 +45,10 @@ internal sealed partial class Simulation
         }
 
         _loadChecker?.OnVoted(node.Index, node.Acceptor.UnchosenBytes);
-        if (!effects.RecordsToWrite.IsEmpty)
+        var work = node.AcceptorRules.TakeJournalWork(node.Elapsed(_now));
+        if (!work.Records.IsEmpty)
         {
-            BeginWrite(node, effects.RecordsToWrite);
+            BeginWrite(node, work.Records);
         }
 
         if (!TrySend(node, Role.Acceptor, effects.Messages))
@@ -55,9 +56,9 @@ internal sealed partial class Simulation
             return;
         }
 
-        if (effects.DeleteThroughWrite > 0)
+        if (work.DeleteThroughWrite > 0)
         {
-            Storage.DeleteWrites(node, effects.DeleteThroughWrite);
+            Storage.DeleteWrites(node, work.DeleteThroughWrite);
         }
 
         if (effects.EntriesToServe is { } read && node.Journal.Serve(read) is { } entries)
@@ -259,7 +260,7 @@ internal sealed partial class Simulation
         }
         else
         {
-            Perform(node, node.AcceptorRules.OnWritten(node.AcceptorRules.Facts.LastWrite + 1, node.Elapsed(_now)));
+            Perform(node, node.AcceptorRules.OnWritten(node.AcceptorRules.Facts.LastWrite + 1));
         }
     }
 

@@ -400,7 +400,7 @@ internal sealed partial class Simulation : IRun
         }
     }
 
-    /// <summary>Learns the address of an unknown sender, as <see cref="Routes.Accepts"/> does.</summary>
+    /// <summary>Learns the address of an unknown sender, as <see cref="Routes.Admits"/> does.</summary>
     private bool Accepts(SimMember node, int from, Message message)
     {
         if (PeerMessage.NeedsSenderUrl(message) && !Defects.IgnoresUnknownMembers)

@@ -226,12 +226,12 @@ internal sealed class RunningMember
     {
         _writers.Acceptor.Publish(_acceptor.Facts);
         Send(effects.Messages);
-        if (effects.RecordsToWrite is { IsEmpty: false } records)
+        if (_acceptor.TakeJournalWork(Now.Elapsed).Records is { IsEmpty: false } records)
         {
             _machine.After(20 + _site.Random.Below((int)_site.Plan.DiskMean), () =>
             {
                 _machine.Append(records);
-                Perform(_acceptor.OnWritten(_machine.Writes.Count, Now.Elapsed));
+                Perform(_acceptor.OnWritten(_machine.Writes.Count));
             });
         }
 

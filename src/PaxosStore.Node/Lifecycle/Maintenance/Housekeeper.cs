@@ -81,7 +81,7 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
 
                 // An erasure of the history needs one more slot before it can truncate the journal. An idle cluster
                 // would never choose one, so propose a command without effect.
-                if (context.Facts.Snapshots.Status.ErasureNeedsSlot)
+                if (context.Facts.Learner.Snapshots.ErasureNeedsSlot)
                 {
                     await store.ExecuteAsync(new LeaseKeepAliveCommand([]) { Caller = Caller.Member }, stopping);
                 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using PaxosStore.Consensus;
 using PaxosStore.Node.Disk.History;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
@@ -53,10 +54,10 @@ internal sealed class StatusBuilder(
     public Observation Observe()
     {
         var members = store.Status.Members;
-        var (facts, now) = (context.Facts, context.Elapsed);
+        var (known, now) = (context.Facts.Peers, context.Elapsed);
         var peers =
             from member in members
-            let last = facts.GetPeer(new(member.Id)).Last
+            let last = known.GetValueOrDefault(new MemberId(member.Id))?.Last
             where last is not null
             select new AgedStatus(last.Value.Status, now - last.Value.At);
         return new Observation(Describe(AskedUsers), members, [.. peers]);
@@ -144,9 +145,9 @@ internal sealed class StatusBuilder(
             RepairedValues = repair.Repairs,
             DamagedValues = repair.Unrepaired,
             ValueDamage = repair.Damage,
-            SnapshotError = facts.Snapshots.Status.Error,
-            CleanupError = facts.Snapshots.Status.DeleteError
-                ?? facts.Snapshots.Status.CopyError
+            SnapshotError = facts.Learner.Snapshots.Error,
+            CleanupError = facts.Learner.Snapshots.DeleteError
+                ?? facts.Learner.Snapshots.CopyError
                 ?? facts.Acceptor.DeleteError,
             HistoryError = history.Error,
             ShortHistory = history.Shortfall,
