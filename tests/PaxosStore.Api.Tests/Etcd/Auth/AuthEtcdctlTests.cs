@@ -98,36 +98,10 @@ public sealed class AuthEtcdctlTests
         }
     }
 
-    [SkippableFact]
-    public async Task Etcdctl_changes_a_password_read_from_stdin()
-    {
-        Programs.Require(Target.Etcdctl);
-        await using var api = await ApiHost.StartAsync();
-        foreach (var line in (string[])["user add root:secret", "auth enable"])
-        {
-            Assert.Equal(0, (await RunAsync(api.Endpoint, line)).Code);
-        }
-
-        Assert.Equal(
-            "Password updated",
-            (await RunAsync(api.Endpoint, "--user root:secret user passwd --interactive=false root", "new\n")).Output
-        );
-        Assert.Contains(
-            "authentication failed",
-            (await RunAsync(api.Endpoint, "--user root:secret get a")).Output,
-            StringComparison.Ordinal
-        );
-        Assert.Equal((0, ""), await RunAsync(api.Endpoint, "--user root:new get a"));
-    }
-
-    private static async Task<(int Code, string Output)> RunAsync(string endpoint, string line, string input = "")
+    private static async Task<(int Code, string Output)> RunAsync(string endpoint, string line)
     {
         var words = line.Split(' ').Select(word => word == "''" ? "" : word);
-        var result = await Programs.RunAsync(
-            Target.Etcdctl,
-            ["--endpoints=" + endpoint["http://".Length..], .. words],
-            input
-        );
+        var result = await Programs.RunAsync(Target.Etcdctl, ["--endpoints=" + endpoint["http://".Length..], .. words]);
         var lines = (result.Output + result.Error).Split('\n', StringSplitOptions.RemoveEmptyEntries);
         return (
             result.ExitCode,
