@@ -45,7 +45,8 @@ void RunProject(FilePath project, string filter, string part = "", int niceness 
     var exit = StartDotNet(
         name,
         $"test \"{AssemblyOf(project)}\" --nologo --filter \"{filter}\" --logger \"trx;LogFileName={name}.trx\" "
-            + $"--logger \"console;verbosity=minimal\" --results-directory \"{MakeAbsolute(testResults)}\" --blame-hang-timeout 15m --blame-hang-dump-type none",
+            + $"--logger \"console;verbosity=minimal\" --results-directory \"{MakeAbsolute(testResults)}\" "
+            + "--blame-hang-timeout 15m --blame-hang-dump-type none",
         niceness,
         testEnvironment);
     tally.Add(ReadReport(name, exit));
@@ -62,7 +63,8 @@ void BuildDocs()
 // Each commit runs other seeds, and a failure can be repeated.
 long FirstSeed()
 {
-    StartProcess("git", new ProcessSettings { Arguments = "rev-parse HEAD", RedirectStandardOutput = true }, out var lines);
+    var settings = new ProcessSettings { Arguments = "rev-parse HEAD", RedirectStandardOutput = true };
+    StartProcess("git", settings, out var lines);
     return Convert.ToInt64(lines.FirstOrDefault()?[..9] ?? "0", 16);
 }
 
@@ -80,15 +82,14 @@ void RunSimulator()
 void RunDotNet(string arguments, int niceness = 19)
 {
     var exit = StartDotNet($"dotnet {arguments}", arguments, niceness);
-    tally.Add(exit == 0 ? new Counts(1, 0, 0) : new Counts(0, 1, 0) { Failures = [$"dotnet {arguments} ended with exit code {exit}"] });
+    tally.Add(exit == 0 ? new Counts(1, 0, 0) : Counts.Failure($"dotnet {arguments} ended with exit code {exit}"));
 }
 
 int StartDotNet(string name, string arguments, int niceness, Dictionary<string, string> environment = null)
 {
     var clock = System.Diagnostics.Stopwatch.StartNew();
-    var exit = IsRunningOnUnix()
-        ? StartProcess("nice", new ProcessSettings { Arguments = $"-n {niceness} dotnet {arguments}", EnvironmentVariables = environment })
-        : StartProcess("dotnet", new ProcessSettings { Arguments = arguments, EnvironmentVariables = environment });
+    var (program, words) = IsRunningOnUnix() ? ("nice", $"-n {niceness} dotnet {arguments}") : ("dotnet", arguments);
+    var exit = StartProcess(program, new ProcessSettings { Arguments = words, EnvironmentVariables = environment });
     durations.Add((name, clock.Elapsed));
     return exit;
 }

@@ -65,7 +65,10 @@ void PublishNative(DirectoryPath output, Func<DotNetMSBuildSettings> properties)
             NoBuild = true,
             OutputDirectory = work,
             // One thread for each worker of the native compiler; see src/ToolPackage.props.
-            EnvironmentVariables = new Dictionary<string, string>(compilerEnvironment) { ["DOTNET_ThreadPool_ForceMinWorkerThreads"] = "8" },
+            EnvironmentVariables = new Dictionary<string, string>(compilerEnvironment)
+            {
+                ["DOTNET_ThreadPool_ForceMinWorkerThreads"] = "8",
+            },
             Verbosity = DotNetVerbosity.Quiet,
             MSBuildSettings = properties().WithProperty("Native", "true"),
         });

@@ -16,28 +16,34 @@ Counts ReadReport(string name, int exit)
 {
     var report = (FilePath)(testResults + File(name + ".trx"));
     if (!FileExists(report))
-        return new Counts(0, 1, 0) { Failures = [$"{name} left no report: exit code {exit}"] };
+        return Counts.Failure($"{name} left no report: exit code {exit}");
     var run = XDocument.Load(report.FullPath);
     var results = run.Descendants().Where(e => e.Name.LocalName == "UnitTestResult").ToArray();
     foreach (var result in results.Where(e => e.Attribute("duration") is not null))
     {
         var method = ((string)result.Attribute("testName")).Split('(')[0];
-        durations.Add((System.IO.Path.GetFileNameWithoutExtension(method), TimeSpan.Parse((string)result.Attribute("duration"))));
+        var time = TimeSpan.Parse((string)result.Attribute("duration"));
+        durations.Add((System.IO.Path.GetFileNameWithoutExtension(method), time));
     }
 
     var counters = run.Descendants().Single(e => e.Name.LocalName == "Counters");
     int Count(string attribute) => (int)counters.Attribute(attribute);
-    var counts = new Counts(Count("passed"), Count("failed") + Count("error") + Count("timeout") + Count("aborted"), Count("total") - Count("executed"))
+    var failed = Count("failed") + Count("error") + Count("timeout") + Count("aborted");
+    var counts = new Counts(Count("passed"), failed, Count("total") - Count("executed"))
     {
         Failures = results.Where(e => (string)e.Attribute("outcome") == "Failed").Select(Describe).ToArray(),
     };
-    return exit == 0 || counts.Failed > 0 ? counts : counts with { Failed = 1, Failures = [$"{name} ended with exit code {exit}"] };
+    return exit == 0 || counts.Failed > 0
+        ? counts
+        : counts with { Failed = 1, Failures = [$"{name} ended with exit code {exit}"] };
 }
 
 // Shows where to shorten CI. The times overlap: commands run in parallel, and they include their test classes.
 void PrintSlowest()
 {
-    var sums = durations.GroupBy(d => d.Name, (name, parts) => (Name: name, Seconds: parts.Sum(d => d.Time.TotalSeconds)));
+    var sums = durations.GroupBy(
+        d => d.Name,
+        (name, parts) => (Name: name, Seconds: parts.Sum(d => d.Time.TotalSeconds)));
     Information("The slowest commands and test classes:");
     foreach (var (name, seconds) in sums.OrderByDescending(sum => sum.Seconds).Take(60))
         Information("{0}", $"{seconds,6:F0} s  {name}");
@@ -53,6 +59,8 @@ string Describe(XElement result)
 record Counts(int Passed, int Failed, int Skipped)
 {
     public string[] Failures { get; init; } = [];
+
+    public static Counts Failure(string reason) => new(0, 1, 0) { Failures = [reason] };
 }
 
 class Tally
