@@ -171,6 +171,7 @@ public sealed class LeaseTests : StoreTestKit
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_holder_whose_key_is_deleted_loses_the_lease()
     {
         var lease = LeaseOf(StartSystem());

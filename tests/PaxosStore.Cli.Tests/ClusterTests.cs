@@ -203,6 +203,7 @@ public sealed class ClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_request_without_a_response_times_out()
     {
         _api.Store.Stall = new TaskCompletionSource();

@@ -29,6 +29,7 @@ public sealed class UserTests : IAsyncLifetime
     public async Task DisposeAsync() => await _api.DisposeAsync();
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(true, "--user=root:wrong")]
     [InlineData(false, "--user=root:p:w")]
     [InlineData(false, "--user=ann:p:w")]

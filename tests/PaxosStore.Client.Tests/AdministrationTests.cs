@@ -23,6 +23,7 @@ public class AdministrationTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_saved_snapshot_has_a_valid_checksum()
     {
         await using var server = await StartStoreAsync();

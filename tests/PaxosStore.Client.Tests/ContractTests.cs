@@ -273,6 +273,7 @@ public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLi
     }
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task A_deposed_leader_is_notified_and_observers_see_the_new_leader()
     {
         var store = await StartAsync();

@@ -155,6 +155,7 @@ public class ExtensionsTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_health_check_fails_when_reads_fail()
     {
         await using var api = await ApiHost.StartAsync();

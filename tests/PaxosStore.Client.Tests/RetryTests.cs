@@ -189,6 +189,7 @@ public class RetryTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Disposal_ends_open_watches()
     {
         await using var server = await StartStoreAsync();

@@ -211,6 +211,7 @@ public partial class ApplyCostTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Trees_are_scanned_only_for_a_caller_who_may_read_some_of_them()
     {
         AddKeys(_machine, 30_000);
@@ -227,6 +228,7 @@ public partial class ApplyCostTests
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(1_000, KvErrorCode.NoSpace)]
     [InlineData(100_000, KvErrorCode.TooCostly)]
     public void A_rename_that_multiplies_the_service_name_is_refused(int nameLength, KvErrorCode expected)

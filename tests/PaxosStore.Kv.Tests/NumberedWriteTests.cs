@@ -64,6 +64,7 @@ public class NumberedWriteTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_client_that_never_acknowledges_loses_its_oldest_results()
     {
         _machine.RunAll([.. Enumerable.Range(1, 12_000).Select(number => Put(number))]);

@@ -57,6 +57,7 @@ public sealed class DataDirectoryTests : IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_size_can_be_read_while_files_are_created_and_deleted()
     {
         using var directory = DataDirectory.Open(_path);

@@ -93,6 +93,7 @@ public sealed class SimulationTests
         });
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Store_outages_short_pauses_and_joins_down_nobody() => WithCluster(minSize: 1, (world, nodes) =>
         {
             var all = nodes.ToList();
@@ -250,6 +251,7 @@ public sealed class SimulationTests
         });
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void The_record_stays_bounded_and_still_excludes_a_node_that_it_has_forgotten()
     {
         var world = new Simulation(seed: 1);

@@ -21,6 +21,7 @@ public sealed class RecoveryTests : PersistenceTestKit
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_page_of_large_events_stays_below_one_mebibyte()
     {
         var notebook = await Notebook.OpenAsync(App);

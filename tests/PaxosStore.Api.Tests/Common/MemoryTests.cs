@@ -335,6 +335,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Znode_watches_close_their_connection_when_the_account_is_full()
     {
         using var client = await ZkClient.ConnectAsync(_others.Port);

@@ -123,6 +123,7 @@ public class ConsulRequestTests : ConsulTestBase
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_session_is_created_while_the_last_other_one_of_its_host_ends()
     {
         await ConfigureAsync(options => options with { UseSharedNode = true });

@@ -199,6 +199,7 @@ public sealed class KvContractTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Responses_can_exceed_four_megabytes()
     {
         var value = new string('x', 1_000_000);

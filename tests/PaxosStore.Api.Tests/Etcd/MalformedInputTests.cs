@@ -110,6 +110,7 @@ public sealed class MalformedInputTests : IAsyncLifetime
     }
 
     [Theory]
+    [Trait("Suite", "Long")]
     [InlineData(1)]
     [InlineData(7)]
     [InlineData(100_000)]

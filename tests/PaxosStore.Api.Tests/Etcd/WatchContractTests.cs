@@ -378,6 +378,7 @@ public sealed class WatchContractTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_slow_client_loses_no_events()
     {
         await CreatedAsync(new WatchCreateRequest { Key = Bytes("k") });

@@ -4,6 +4,7 @@ namespace PaxosStore.Consensus.Tests;
 public class MembershipTests
 {
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_removal_is_refused_while_the_remaining_voters_lag()
     {
         var cluster = ReturnWithoutCatchingUp(size: 5, missed: Configuration.DefaultAlpha + 1, 2, 3);

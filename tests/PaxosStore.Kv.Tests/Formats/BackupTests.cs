@@ -188,6 +188,7 @@ public class BackupTests
     /// Covers values larger than a page, more keys than one branch page holds, and the precomputed backup length.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public void Large_values_and_many_keys_span_multiple_pages()
     {
         var machine = new StateMachineHarness();
@@ -282,6 +283,7 @@ public class BackupTests
     /// undetected, but it must not crash the reader.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public void Corrupt_truncated_and_random_files_are_rejected()
     {
         var machine = new StateMachineHarness();

@@ -188,6 +188,7 @@ public class ClientSessionTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void The_oldest_session_is_evicted_at_the_limit()
     {
         var machine = new StateMachineHarness();

@@ -120,6 +120,7 @@ public class KeyTreeTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_tree_of_ascending_keys_is_shallow_and_shrinks_with_them()
     {
         KeyNode? root = null;

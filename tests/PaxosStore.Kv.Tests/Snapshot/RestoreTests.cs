@@ -454,6 +454,7 @@ public class RestoreTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Damage_under_a_valid_hash_never_stops_a_member()
     {
         _source.Run(new UserAddCommand("u", "hash"));

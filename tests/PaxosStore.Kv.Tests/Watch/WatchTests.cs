@@ -221,6 +221,7 @@ public class WatchTests
     /// revision may span two reads. A watcher never reports a revision before it has delivered that revision's events.
     /// </summary>
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task Watchers_miss_no_events_during_concurrent_writes()
     {
         var machine = new StateMachineHarness();

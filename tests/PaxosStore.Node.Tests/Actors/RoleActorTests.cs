@@ -135,6 +135,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_role_that_breaks_an_invariant_stops_the_member()
     {
         var supervisor = await StartMemberAsync();

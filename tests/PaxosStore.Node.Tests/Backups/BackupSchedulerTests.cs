@@ -9,6 +9,7 @@ public sealed class BackupSchedulerTests
     private const string Failed = "a scheduled backup failed";
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_schedule_and_the_age_survive_a_restart_unless_the_backup_is_damaged()
     {
         await using var cluster = new InProcessCluster();

@@ -82,6 +82,7 @@ public sealed class AgentAccessTests : AgentTestBase
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task The_default_token_of_an_agent_serves_its_files_its_dns_and_requests_without_credentials()
     {
         await EnableAclsAsync();

@@ -74,6 +74,7 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void Deleted_data_frees_its_space_without_any_later_write()
     {
         Put(40);
@@ -86,6 +87,7 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_defragmentation_frees_the_garbage_that_a_regular_snapshot_tolerates_and_the_whole_log()
     {
         Put(64);

@@ -203,6 +203,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_request_to_bootstrap_is_used_once()
     {
         RequestBootstrap();
@@ -367,6 +368,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_peer_port_in_use_fails_the_start_instead_of_hanging()
     {
         using (var occupant = new TcpListener(IPAddress.Loopback, new Uri(_cluster.PeerUrl("a")).Port))
@@ -433,6 +435,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public async Task A_lost_write_after_a_clean_shutdown_is_not_treated_as_a_torn_write()
     {
         await StartAsync();

@@ -50,6 +50,7 @@ public sealed class FairWriteTests
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
     public void A_caller_who_got_no_share_of_a_batch_goes_first_in_the_next()
     {
         var puts = Enumerable.Range(0, 1_000).Select(i => new PutOp((byte[])[(byte)(i >> 8), (byte)i], default));
