@@ -86,6 +86,7 @@ internal sealed class KeyQueue(CallerStore store)
             lease,
             created,
             outcome.Succeeded,
+            existing?.ModRevision > created,
             existing?.Value ?? value,
             first.CreateRevision == created,
             result
@@ -108,13 +109,27 @@ internal sealed class KeyQueue(CallerStore store)
         }
     }
 
-    /// <summary>Removes the entry from its queue.</summary>
+    /// <summary>Protects an entry from <see cref="LeaveAsync"/>. Returns false if it is already deleted.</summary>
+    internal async ValueTask<bool> TryClaimAsync(
+        QueueEntry entry,
+        ReadOnlyMemory<byte> value,
+        CancellationToken cancellation
+    )
+    {
+        var put = new PutOp(entry.Key, value) { Lease = entry.Lease };
+        var txn = new TxnOp([CreatedAt(entry.Key, entry.Created)], [put], []);
+        var result = (WriteResult)await store.ExecuteAsync(new WriteCommand(txn), cancellation);
+        return ((TxnResult)result.Op).Succeeded;
+    }
+
+    /// <summary>Removes the entry from its queue, unless another call has claimed it.</summary>
     internal async ValueTask LeaveAsync(QueueEntry entry)
     {
-        var delete = new DeleteRangeOp(KeyRange.SingleKey(entry.Key));
+        var key = KeyRange.SingleKey(entry.Key);
+        var isUnclaimed = new Comparison(key, CompareTarget.Mod, CompareResult.Equal, entry.Created, default);
         try
         {
-            await store.UndoAsync(new WriteCommand(new TxnOp([CreatedAt(entry.Key, entry.Created)], [delete], [])));
+            await store.UndoAsync(new WriteCommand(new TxnOp([isUnclaimed], [new DeleteRangeOp(key)], [])));
         }
         catch (KvException)
         {
@@ -190,6 +205,7 @@ internal sealed class KeyQueue(CallerStore store)
 /// <param name="Lease">The key's lease.</param>
 /// <param name="Created">The key's create revision.</param>
 /// <param name="IsNew">Whether this call created the key.</param>
+/// <param name="IsClaimed">Whether the key was written after its creation, so that no clean-up deletes it.</param>
 /// <param name="Value">The key's value.</param>
 /// <param name="IsFirst">Whether the entry was first in the queue when the call joined.</param>
 /// <param name="Result">The store's reply.</param>
@@ -199,6 +215,7 @@ internal sealed record QueueEntry(
     long Lease,
     long Created,
     bool IsNew,
+    bool IsClaimed,
     ReadOnlyMemory<byte> Value,
     bool IsFirst,
     KvResult Result

@@ -1,40 +1,94 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
 namespace PaxosStore.Api.Etcd.Recipes;
 
 /// <summary>A call that waits in a queue. On failure, it removes any entry and lease that it created.</summary>
-internal sealed class QueueCall(CallerStore caller, TimeProvider time, CancellationToken cancellation)
+/// <remarks>
+/// Calls with the same lease share one entry, so a late clean-up could take a lock from its holder:
+/// <list type="number">
+/// <item>A client waits at a member that stalls. It gives up, and retries at another member.</item>
+/// <item>The retry finds the entry of the first call, and gets the lock.</item>
+/// <item>The first member wakes and deletes the entry, so the next client holds the lock too.</item>
+/// </list>
+/// So a call that has found its entry writes the key before it reports success, and a clean-up deletes only a key that
+/// nobody has written since its creation. If the clean-up comes first, the retry joins the queue again.
+/// </remarks>
+/// <param name="caller">The store.</param>
+/// <param name="name">The queue.</param>
+/// <param name="value">The value that the entry's key must have, or null if any will do.</param>
+/// <param name="cancellation">Cancelled when the call ends.</param>
+internal sealed class QueueCall(
+    CallerStore caller,
+    ReadOnlyMemory<byte> name,
+    ReadOnlyMemory<byte>? value,
+    CancellationToken cancellation
+)
 {
-    /// <summary>Joins the queue and runs the call.</summary>
-    /// <param name="name">The queue.</param>
+    private readonly KeyQueue _queue = new(caller);
+    private QueueEntry? _entry;
+
+    /// <summary>Joins the queue, and waits until the entry is first. Returns null if the entry was deleted.</summary>
     /// <param name="lease">The client's lease, or 0 to grant a new lease.</param>
-    /// <param name="value">The value of the entry's key.</param>
-    /// <param name="serve">Waits until the entry is first, and returns the reply.</param>
-    internal async Task<T> RunAsync<T>(
-        ReadOnlyMemory<byte> name,
-        long lease,
-        ReadOnlyMemory<byte> value,
-        Func<KeyQueue, QueueEntry, Task<T>> serve
-    )
+    /// <param name="time">The clock for the renewals of a new lease.</param>
+    internal async Task<QueueHead?> AcquireAsync(long lease, TimeProvider time)
     {
         await using var session = await QueueLease.OpenAsync(caller, lease, time, cancellation);
-        var queue = new KeyQueue(caller);
-        QueueEntry? entry = null;
+        QueueHead? head = null;
         try
         {
-            // Do not cancel this write. It could still be applied, and without its result the code below could not
-            // remove the key, which would block the queue until its lease ends.
-            entry = await queue.JoinAsync(name, session.Id, value, CancellationToken.None);
-            return await serve(queue, entry);
-        }
-        catch
-        {
-            // An existing entry belongs to another call with the same lease.
-            if (entry is { IsNew: true })
+            do
             {
-                await queue.LeaveAsync(entry);
-            }
+                head = await TryAcquireAsync(session.Id);
+            } while (head is null && _entry is { IsNew: false });
 
-            await session.RevokeIfOwnedAsync();
-            throw;
+            return head;
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.LeaseNotFound && _entry is not null)
+        {
+            // The entry was deleted because its lease has ended.
+            return null;
+        }
+        finally
+        {
+            if (head is null)
+            {
+                await CleanUpAsync(session);
+            }
         }
     }
+
+    private async Task<QueueHead?> TryAcquireAsync(long lease)
+    {
+        cancellation.ThrowIfCancellationRequested();
+
+        // Do not cancel this write. It could still be applied, and without its result the clean-up could not remove the
+        // key, which would block the queue until its lease ends.
+        var entry = _entry = await _queue.JoinAsync(name, lease, value ?? default, CancellationToken.None);
+        var view = entry.IsFirst ? null : await _queue.WaitUntilFirstAsync(entry, cancellation);
+        if (!entry.IsFirst && view is null)
+        {
+            return null;
+        }
+
+        var wanted = value ?? entry.Value;
+        var isSettled = entry.IsNew || (entry.IsClaimed && wanted.Span.SequenceEqual(entry.Value.Span));
+        return isSettled || await _queue.TryClaimAsync(entry, wanted, cancellation) ? new QueueHead(entry, view) : null;
+    }
+
+    private async Task CleanUpAsync(QueueLease session)
+    {
+        // An existing entry belongs to another call with the same lease.
+        if (_entry is { IsNew: true })
+        {
+            await _queue.LeaveAsync(_entry);
+        }
+
+        await session.RevokeIfOwnedAsync();
+    }
 }
+
+/// <summary>An entry that is first in its queue.</summary>
+/// <param name="Entry">The entry.</param>
+/// <param name="View">The state in which it became first, or null if it was first when the call joined.</param>
+internal sealed record QueueHead(QueueEntry Entry, KvView? View);

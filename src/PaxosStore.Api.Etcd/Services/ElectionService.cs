@@ -26,29 +26,16 @@ internal sealed class ElectionService(
     public override async Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context)
     {
         using var end = streams.Begin(context);
-        var caller = context.Store();
-        var call = new QueueCall(caller, time, end.Token);
-        return await call.RunAsync(request.Name.Memory, request.Lease, request.Value.Memory, async (queue, entry) =>
+        var call = new QueueCall(context.Store(), request.Name.Memory, request.Value.Memory, end.Token);
+        var (entry, _) = await call.AcquireAsync(request.Lease, time) ?? throw EtcdErrors.CandidateExpired;
+        var leader = new LeaderKey
         {
-            var leader = new LeaderKey
-            {
-                Name = request.Name,
-                Key = ByteString.CopyFrom(entry.Key.Span),
-                Rev = entry.Created,
-                Lease = entry.Lease,
-            };
-            if (!entry.Value.Span.SequenceEqual(request.Value.Span))
-            {
-                await ProclaimAsync(caller, leader, request.Value, end.Token);
-            }
-
-            if (!entry.IsFirst && await queue.WaitUntilFirstAsync(entry, end.Token) is null)
-            {
-                throw EtcdErrors.CandidateExpired;
-            }
-
-            return new CampaignResponse { Header = headers.At(entry.Result), Leader = leader };
-        });
+            Name = request.Name,
+            Key = ByteString.CopyFrom(entry.Key.Span),
+            Rev = entry.Created,
+            Lease = entry.Lease,
+        };
+        return new CampaignResponse { Header = headers.At(entry.Result), Leader = leader };
     }
 
     /// <inheritdoc/>

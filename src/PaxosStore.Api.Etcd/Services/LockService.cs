@@ -20,17 +20,13 @@ internal sealed class LockService(ReplyHeaders headers, StreamCancellation strea
     public override async Task<LockResponse> Lock(LockRequest request, ServerCallContext context)
     {
         using var end = streams.Begin(context);
-        var call = new QueueCall(context.Store(), time, end.Token);
-        return await call.RunAsync(request.Name.Memory, request.Lease, default, async (queue, entry) =>
+        var call = new QueueCall(context.Store(), request.Name.Memory, value: null, end.Token);
+        var (entry, view) = await call.AcquireAsync(request.Lease, time) ?? throw EtcdErrors.LockExpired;
+        return new LockResponse
         {
-            var header = headers.At(entry.Result);
-            if (!entry.IsFirst)
-            {
-                header = headers.At(await queue.WaitUntilFirstAsync(entry, end.Token) ?? throw EtcdErrors.LockExpired);
-            }
-
-            return new LockResponse { Header = header, Key = ByteString.CopyFrom(entry.Key.Span) };
-        });
+            Header = view is null ? headers.At(entry.Result) : headers.At(view),
+            Key = ByteString.CopyFrom(entry.Key.Span),
+        };
     }
 
     /// <inheritdoc/>

@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
@@ -89,6 +90,46 @@ public sealed class LockElectionTests : IAsyncLifetime
         await Assert.ThrowsAsync<RpcException>(() => second);
         await client.Lock.UnlockAsync(new UnlockRequest { Key = held.Key });
         Assert.Equal("lock/2", (await first.WaitAsync(MaxWait)).Key.ToStringUtf8());
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task A_late_clean_up_does_not_delete_the_entry_that_a_retry_holds(bool isElection)
+    {
+        using var cancellation = new CancellationTokenSource();
+        await QueueTwoAsync(isElection, cancellation.Token);
+        var cleanUp = new TaskCompletionSource<KvCommand>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _api.Store.BeforeCommand = command =>
+        {
+            if (cleanUp.TrySetResult(command))
+            {
+                throw new KvException(KvErrorCode.Timeout, KvOutcome.Unknown);
+            }
+        };
+        await cancellation.CancelAsync();
+        var late = await cleanUp.Task.WaitAsync(MaxWait);
+        await _api.Client.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 });
+        await JoinAsync(isElection, lease: 2).WaitAsync(MaxWait);
+
+        await _api.Store.ExecuteAsync(late, CancellationToken.None);
+
+        Assert.Single(_api.Store.View.Range(Commands.Range("queue/2")).Kvs);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task A_retry_joins_again_after_the_clean_up_of_the_first_call(bool isElection)
+    {
+        using var cancellation = new CancellationTokenSource();
+        await QueueTwoAsync(isElection, cancellation.Token);
+        var before = _api.Store.View;
+        var retry = JoinAsync(isElection, lease: 2);
+        await Poll.UntilAsync("the retry has joined", () => _api.Store.View.AppliedSlot > before.AppliedSlot);
+        await cancellation.CancelAsync();
+        await Poll.UntilAsync("the entry is deleted", () => _api.Store.View.Revision > before.Revision);
+
+        await _api.Client.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = 1 });
+
+        await retry.WaitAsync(MaxWait);
+        Assert.Single(_api.Store.View.Range(Commands.Range("queue/2")).Kvs);
     }
 
     /// <summary>
@@ -204,6 +245,23 @@ public sealed class LockElectionTests : IAsyncLifetime
             CampaignAsync(_api.Client, 0, "one")
         );
         Assert.Empty((await _api.Client.Lease.LeaseLeasesAsync(new LeaseLeasesRequest())).Leases);
+    }
+
+    /// <summary>Makes lease 1 the first in a queue, and lets a call with lease 2 wait behind it.</summary>
+    private async Task QueueTwoAsync(bool isElection, CancellationToken endsWait)
+    {
+        await GrantAsync(_api.Client, 1, 2);
+        await JoinAsync(isElection, lease: 1, CancellationToken.None);
+        _ = JoinAsync(isElection, lease: 2, endsWait);
+        await WaitForKeysAsync(_api.Client, "queue/", 2);
+    }
+
+    private Task JoinAsync(bool isElection, long lease, CancellationToken cancellation = default)
+    {
+        var options = new CallOptions(cancellationToken: cancellation);
+        return isElection
+            ? _api.Client.Election.CampaignAsync(new() { Name = Bytes("queue"), Lease = lease }, options).ResponseAsync
+            : _api.Client.Lock.LockAsync(new() { Name = Bytes("queue"), Lease = lease }, options).ResponseAsync;
     }
 
     private async Task RunAsync(bool useEtcd, Func<EtcdClient, Task> scenario)

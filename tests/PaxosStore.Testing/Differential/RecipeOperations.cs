@@ -1,3 +1,4 @@
+using Etcdserverpb;
 using Google.Protobuf;
 using V3Electionpb;
 using V3Lockpb;
@@ -29,11 +30,35 @@ internal sealed class RecipeOperations(Random random, GeneratorState state)
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
+    /// <summary>
+    /// Writes an entry again, if it exists. Unlike etcd, PaxosStore would do that for a repeated call (see
+    /// <c>docs/reference/etcd.md</c>), and all later revisions would differ.
+    /// </summary>
+    private static async Task TouchAsync(EtcdClient client, ByteString name, long lease)
+    {
+        var key = Bytes($"{name.ToStringUtf8()}/{lease:x}");
+        if ((await client.Kv.RangeAsync(new RangeRequest { Key = key })).Kvs is [{ Version: 1 } entry])
+        {
+            await client.Kv.PutAsync(
+                new PutRequest
+                {
+                    Key = key,
+                    Value = entry.Value,
+                    Lease = entry.Lease,
+                }
+            );
+        }
+    }
+
     private Operation Lock()
     {
         var name = random.Next(Names);
         var request = new LockRequest { Name = Bytes($"lock{name}"), Lease = Holder(name) };
-        return new Operation("Lock", request, async (c, _) => await c.Lock.LockAsync(request));
+        return new Operation("Lock", request, async (c, _) =>
+        {
+            await TouchAsync(c, request.Name, request.Lease);
+            return await c.Lock.LockAsync(request);
+        });
     }
 
     private Operation Unlock()
@@ -62,6 +87,7 @@ internal sealed class RecipeOperations(Random random, GeneratorState state)
         };
         return new Operation("Campaign", request, async (c, side) =>
         {
+            await TouchAsync(c, request.Name, request.Lease);
             var reply = await c.Election.CampaignAsync(request);
             if (side == Side.Reference)
             {
