@@ -11,13 +11,17 @@ public sealed class ScheduledBackups(BackupSettings settings, ILogger log) : IBa
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
 
     private readonly Published<BackupFacts> _facts = new(new BackupFacts());
-    private readonly CancellationTokenSource _stopping = new();
+    private CancellationTokenSource? _stopping;
     private Task _running = Task.CompletedTask;
     private int _disposed;
 
     /// <summary>Runs the schedule in the background, and the uploads if there is a bucket.</summary>
-    public void Start(PaxosMember member) =>
+    public void Start(PaxosMember member)
+    {
+        // After a failed start, a host may dispose the member first.
+        _stopping = CancellationTokenSource.CreateLinkedTokenSource(member.Local.Stopping);
         _running = new BackupScheduler(settings, member, _facts, log).RunAsync(_stopping.Token);
+    }
 
     /// <inheritdoc/>
     public void Request() => _facts.Update(facts => facts.WithBackupRequest());
@@ -49,7 +53,7 @@ public sealed class ScheduledBackups(BackupSettings settings, ILogger log) : IBa
     /// <summary>Ends the schedule, and cancels a backup or an upload that is in progress.</summary>
     public async ValueTask DisposeAsync()
     {
-        if (Interlocked.Exchange(ref _disposed, 1) != 0)
+        if (_stopping is null || Interlocked.Exchange(ref _disposed, 1) != 0)
         {
             return;
         }

@@ -76,7 +76,7 @@ public sealed class PaxosMember : IAsyncDisposable
             directory.Bytes + directory.Values.Bytes
         );
         _admin = new StoreAdmin(_context, _store, backups);
-        Local = new LocalState(_context, _store);
+        Local = new LocalState(_context, _store, _stopping.Token);
         _history = new HistoryThread(_context, directory, maxQueuedBytes: _state.Memory.MaxStateBytes / 4, log);
         _state.Clock = () => _context.Elapsed;
         _state.HistoryStore = _history.Worker;

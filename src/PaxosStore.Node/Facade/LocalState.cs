@@ -12,11 +12,15 @@ public sealed class LocalState
     private readonly MemberContext _context;
     private readonly PaxosKvStore _store;
 
-    internal LocalState(MemberContext context, PaxosKvStore store)
+    internal LocalState(MemberContext context, PaxosKvStore store, CancellationToken stopping)
     {
         _context = context;
         _store = store;
+        Stopping = stopping;
     }
+
+    /// <summary>Gets a token that is cancelled before the member closes the files of the state.</summary>
+    public CancellationToken Stopping { get; }
 
     /// <summary>Gets the name of the member.</summary>
     public string MemberName => _context.Settings.Name;

@@ -200,7 +200,7 @@ internal sealed class PaxosKvStore : IKvStore
             {
                 _storageSize = size = new StorageSize(_storageBytes(), now);
             }
-            catch (IOException)
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
             {
                 // Listing fails when the process is out of file descriptors, for example. The size is only
                 // informational, so return the last one instead of failing every caller that reads the status.
