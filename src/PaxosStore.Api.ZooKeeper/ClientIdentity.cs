@@ -23,7 +23,12 @@ internal sealed class ClientIdentity
 
     private readonly string? _superDigest;
 
-    public ClientIdentity(IPAddress address, X509Certificate2? certificate, string? superDigest)
+    public ClientIdentity(
+        IPAddress address,
+        X509Certificate2? certificate,
+        string? superDigest,
+        string? certifiedUser = null
+    )
     {
         _superDigest = superDigest;
         Add(new AclId("ip", address.ToString()));
@@ -33,7 +38,7 @@ internal sealed class ClientIdentity
         }
 
         Add(new AclId("x509", JavaSubject.Format(certificate.SubjectName)));
-        Credentials = Credentials with { CertifiedUser = Credentials.GetUser(certificate) };
+        Credentials = Credentials with { CertifiedUser = certifiedUser };
     }
 
     public ImmutableArray<AclId> Ids { get; private set; } = [];

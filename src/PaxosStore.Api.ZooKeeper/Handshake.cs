@@ -194,7 +194,8 @@ internal sealed class Handshake(
     {
         var address = GetAddress(connection);
         var tls = connection.Features.Get<ITlsConnectionFeature>();
-        var identity = new ClientIdentity(address.Address, tls?.ClientCertificate, options.SuperDigest);
+        var user = Credentials.GetUser(connection.Features, tls?.ClientCertificate);
+        var identity = new ClientIdentity(address.Address, tls?.ClientCertificate, options.SuperDigest, user);
         var client = new Client(
             address,
             tls is not null,

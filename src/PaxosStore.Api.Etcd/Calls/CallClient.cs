@@ -128,7 +128,9 @@ internal static class CallClient
     {
         var http = context.Http();
         var certificate = context is GatewayCall ? Credentials.GetCertificate(http) : http.Connection.ClientCertificate;
-        return certificate is null ? http.Features.Get<ConnectionUser>()?.Name : Credentials.GetUser(certificate);
+        return certificate is null
+            ? http.Features.Get<ConnectionUser>()?.Name
+            : Credentials.GetUser(http.Features, certificate);
     }
 
     /// <summary>

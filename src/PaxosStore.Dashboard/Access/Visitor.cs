@@ -24,7 +24,7 @@ internal sealed class Visitor : ClaimsIdentity
     public Visitor(Authenticator authenticator, HttpContext http, SignIn? signIn, ZooKeeperOptions? zooKeeper)
     {
         var certificate = Credentials.GetCertificate(http);
-        var certified = new Credentials(CertifiedUser: certificate is null ? null : Credentials.GetUser(certificate));
+        var certified = new Credentials(CertifiedUser: Credentials.GetUser(http.Features, certificate));
         _signIn = signIn;
         _disconnected = http.RequestAborted;
         _store = authenticator.For(

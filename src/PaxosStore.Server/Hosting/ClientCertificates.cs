@@ -24,6 +24,9 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     /// <inheritdoc/>
     protected override X509Certificate2 Certificate => _files!.Current.Context.TargetCertificate;
 
+    /// <inheritdoc/>
+    protected override bool SignsInByCertificate => _options.Settings.ClientCertAuth;
+
     /// <summary>Loads the certificate files if any client URL uses TLS.</summary>
     /// <exception cref="MemberStartupException">A file is missing or invalid.</exception>
     internal void Open()

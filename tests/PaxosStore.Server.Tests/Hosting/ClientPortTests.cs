@@ -11,6 +11,7 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Testing;
+using PaxosStore.Api.Common;
 using PaxosStore.Server.Hosting;
 using PaxosStore.Testing;
 
@@ -48,6 +49,22 @@ public sealed class ClientPortTests : IDisposable
 
         Assert.Equal("CN=alice", await reply.Content.ReadAsStringAsync());
         Assert.Equal(Version.Parse(version), reply.Version);
+    }
+
+    [Theory]
+    [InlineData("true", "root")]
+    [InlineData("false", "nobody")]
+    public async Task A_certificate_names_a_user_only_with_client_cert_auth(string flag, string user)
+    {
+        await using var host = await StartAsync(
+            Https(),
+            $"--client-cert-auth={flag}",
+            $"--trusted-ca-file={At("ca.crt")}"
+        );
+        using var root = Exportable(_authority.Issue("root", server: false));
+        using var client = Client(root);
+
+        Assert.Equal(user, await client.GetStringAsync(new Uri(new Uri(host.Url), "/user")));
     }
 
     [Fact]
@@ -295,6 +312,9 @@ public sealed class ClientPortTests : IDisposable
             });
         var app = builder.Build();
         HttpAccessControl.Use(app, options);
+        app.Map("/user", (IApplicationBuilder user) =>
+            user.Run(context => context.Response.WriteAsync(Credentials.Of(context).CertifiedUser ?? "nobody"))
+        );
         app.Run(context => context.Response.WriteAsync(context.Connection.ClientCertificate?.Subject ?? "nobody"));
         await app.StartAsync();
         return new Host(app, url, ownProtocolPort);

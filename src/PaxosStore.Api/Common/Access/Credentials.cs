@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
@@ -60,10 +61,12 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
 
     /// <summary>
     /// Returns the common name of the certificate's subject, or null unless there is exactly one. Subject alternative
-    /// names are ignored.
+    /// names are ignored. On a connection without <see cref="CertificateSignIn"/>, no certificate names a user.
     /// </summary>
-    internal static string? GetUser(X509Certificate2 certificate) =>
-        CommonNames.GetValue(certificate, static certificate => new(ReadCommonName(certificate))).Value;
+    internal static string? GetUser(IFeatureCollection connection, X509Certificate2? certificate) =>
+        certificate is null || connection.Get<CertificateSignIn>() is null
+            ? null
+            : CommonNames.GetValue(certificate, static certificate => new(ReadCommonName(certificate))).Value;
 
     /// <summary>Reads the <c>Authorization</c> header and the client certificate of a plain HTTP request.</summary>
     internal static Credentials Of(HttpContext http)
@@ -79,8 +82,7 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
         header.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? header[Bearer.Length..] : header;
 
     /// <summary>Returns the user whom the certificate of a plain HTTP request names, or null.</summary>
-    internal static string? GetCertifiedUser(HttpContext http) =>
-        GetCertificate(http) is { } certificate ? GetUser(certificate) : null;
+    internal static string? GetCertifiedUser(HttpContext http) => GetUser(http.Features, GetCertificate(http));
 
     /// <summary>
     /// Returns the certificate of a request's connection, unless somebody other than its owner has chosen the request:

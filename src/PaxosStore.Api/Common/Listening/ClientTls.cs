@@ -23,6 +23,9 @@ public abstract class ClientTls
     /// <summary>The server's current certificate.</summary>
     protected abstract X509Certificate2 Certificate { get; }
 
+    /// <summary>Whether a client's certificate names its user, beyond admitting its connection.</summary>
+    protected abstract bool SignsInByCertificate { get; }
+
     /// <summary>Returns when the certificate and the trusted CA expire, or nothing if no port uses TLS.</summary>
     public abstract IEnumerable<CertificateExpiry> DescribeCertificates();
 
@@ -61,6 +64,11 @@ public abstract class ClientTls
             connection =>
             {
                 connection.Items[HandshakeDone] = true;
+                if (SignsInByCertificate)
+                {
+                    connection.Features.Set(new CertificateSignIn());
+                }
+
                 connection.Features.Get<ConnectionAccount>()?.OnHandshakeDone();
                 var protocol = connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol
                     ?? default;

@@ -190,10 +190,11 @@ internal static class DeployCommand
             IsRotating = directory.Authority.Rotation.Phase != RotationPhase.None,
             IsRevoking = directory.Authority.ListPending().Length > 0,
         }.Plan();
-        var canSignIn = hosts[0].Options.ContainsKey("trusted-ca-file") || context.Cluster.Credentials is not null;
+        var byCertificate = GoSyntax.ParseBool(hosts[0].Options.GetValueOrDefault("client-cert-auth", "false"));
+        var canSignIn = byCertificate == true || context.Cluster.Credentials is not null;
         return canSignIn || !steps.Exists(step => step.Kind == StepKind.Secure)
             ? steps
-            : throw new UsageException("without client certificates, root needs a password: add --user root");
+            : throw new UsageException("without client-cert-auth, root needs a password: add --user root");
     }
 
     /// <summary>Only the operator removes or promotes a member, because a typo must not change the quorum.</summary>

@@ -96,6 +96,7 @@ public sealed class CertificateTests
     {
         using var certificate = Certificate("CN=cn");
         var http = new DefaultHttpContext { Connection = { ClientCertificate = certificate } };
+        http.Features.Set(new CertificateSignIn());
         http.Request.Headers.Host = "member:2379";
         http.Request.Headers.Origin = origin;
 
@@ -111,7 +112,11 @@ public sealed class CertificateTests
 
     private static async Task<ApiHost> OpenAsync(X509Certificate2? certificate)
     {
-        var api = await ApiHost.StartAsync(before: context => context.Connection.ClientCertificate = certificate);
+        var api = await ApiHost.StartAsync(before: context =>
+        {
+            context.Connection.ClientCertificate = certificate;
+            context.Features.Set(new CertificateSignIn());
+        });
         var auth = api.Client.Auth;
         await auth.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "p" });
         await auth.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
