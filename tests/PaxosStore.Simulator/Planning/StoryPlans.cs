@@ -16,6 +16,9 @@ internal enum Story
     /// </summary>
     InitialMemberGoesBack,
 
+    /// <summary>The disks of two voters go back, and the third returns with the writes that they lost.</summary>
+    MajorityGoesBack,
+
     /// <summary>A member joins whose settings would stop the writes or shorten the history if it voted.</summary>
     UnfitMemberJoins,
 }
@@ -35,10 +38,11 @@ internal static class StoryPlans
     public static Plan From(Plan usual) =>
         usual with
         {
-            Story = (Plan.Mix(usual.Seed, 92) % 5) switch
+            Story = (Plan.Mix(usual.Seed, 92) % 6) switch
             {
                 0 => Story.InitialMemberIsWiped,
                 1 => Story.UnfitMemberJoins,
+                2 => Story.MajorityGoesBack,
                 _ => Story.InitialMemberGoesBack,
             },
             Faults = [],

@@ -67,6 +67,9 @@ internal sealed class Machine(Site site, int index)
     /// <summary>Gets the time at which the machine last began to run.</summary>
     public long StartedAt { get; private set; }
 
+    /// <summary>Gets or sets whether the member has stopped as corrupt, and so waits for an operator.</summary>
+    public bool IsCorrupt { get; set; }
+
     public bool IsRunning => Member is not null || _joiner is not null;
 
     /// <summary>Runs an action later, unless the process has ended by then.</summary>

@@ -237,7 +237,8 @@ internal sealed class RunningMember
 
         if (effects.IsOutdated)
         {
-            StopPermanently(StopReason.Outdated);
+            // The supervisor waits as long, and the learner still answers checksums meanwhile.
+            _machine.After(Plan.ElectionTimeout, () => StopPermanently(StopReason.Outdated));
         }
     }
 
@@ -298,6 +299,7 @@ internal sealed class RunningMember
         StepFacade(effects.ServingChange);
         if (effects.CorruptSlot is { } slot)
         {
+            _machine.IsCorrupt = true;
             _machine.Stop($"stops: it differs at {slot}");
         }
     }

@@ -36,6 +36,9 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
             case Story.InitialMemberGoesBack:
                 InitialMemberGoesBack();
                 break;
+            case Story.MajorityGoesBack:
+                MajorityGoesBack();
+                break;
             default:
                 UnfitMemberJoins();
                 break;
@@ -92,6 +95,31 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
         ExpectOnly(others, [initialMember]);
     }
 
+    private void MajorityGoesBack()
+    {
+        var witness = Bootstrap();
+        var majority = Machines[1..3];
+        Grow(witness, majority);
+        var images = Array.ConvertAll(majority, machine => (machine, machine.Disk, machine.Writes));
+        _site.Run(4 * ElectionTimeout);
+        AwaitWrites([witness]);
+        var lost = witness.Member!.Applied;
+        witness.Stop();
+        foreach (var (machine, disk, writes) in images)
+        {
+            machine.ReplaceDisk(disk, writes);
+            Counters.OldImages++;
+        }
+
+        // Messages from before the images' return must not reach them.
+        _site.Run(ElectionTimeout);
+        Array.ForEach(majority, machine => machine.Start());
+        Await(() => majority.All(machine => machine.Member?.Applied > lost), "the images write nothing");
+        witness.Start();
+        Check(_site.Run(DetectionTime, () => witness.IsCorrupt), "lost writes unnoticed", witness.Name);
+        _site.Run(2 * ElectionTimeout);
+    }
+
     private void UnfitMemberJoins()
     {
         var first = Bootstrap();
@@ -101,8 +129,8 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
         var fit = joiner.Settings;
         joiner.Settings = Random.Below(3) switch
         {
-            0 => fit with { QuotaBytes = 64 },
-            1 => fit with { MemoryBytes = 64 },
+            0 => fit with { QuotaBytes = 3 << 20 },
+            1 => fit with { MemoryBytes = 3 << 20 },
             _ => fit with { Retention = new Retention(TimeSpan.FromSeconds(1)) },
         };
         Join(first, joiner);
