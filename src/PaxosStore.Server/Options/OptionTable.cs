@@ -5,7 +5,8 @@ internal static class OptionTable
 {
     private const string Experimental = "experimental-";
 
-    private static readonly Dictionary<string, ConfigOption> Names = All.Concat(EtcdFlags.All)
+    private static readonly Dictionary<string, ConfigOption> Names = All.Select(RequestLimit.AllowExcess)
+        .Concat(EtcdFlags.All)
         .ToDictionary(option => option.Name, StringComparer.Ordinal);
 
     /// <summary>Every option, in the order of the help.</summary>

@@ -64,6 +64,7 @@ internal sealed record ServerOptions
             EtcdLauncher.Complete(values);
         }
 
+        RequestLimit.Clamp(values, notices);
         var socketUrls = LocalUrls.Complete(values, notices);
         var hasPeerUrl = values.Has(OptionKeys.AdvertisePeerUrls) || values.Has(OptionKeys.InitialCluster);
         var hasListenPeerUrl = values.Has(OptionKeys.ListenPeerUrls);

@@ -96,7 +96,20 @@ public sealed class EtcdFlagTests
     {
         Assert.Null(TestOptions.From().Get<int?>("max-request-bytes"));
         Assert.Equal(32 << 20, TestOptions.From("--max-request-bytes=33554432").Apis.Etcd.MaxRequestBytes);
-        Assert.Contains("to 33554432", TestOptions.GetError("--max-request-bytes=33554433"), StringComparison.Ordinal);
+        Assert.Empty(TestOptions.From("--max-request-bytes=33554432").Notices);
+        Assert.Contains("to 33554432", TestOptions.GetError("--max-request-bytes=0"), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("33554433")]
+    [InlineData("104857600")]
+    [InlineData("10737418240")]
+    public void A_higher_request_limit_gives_a_warning_and_the_maximum(string bytes)
+    {
+        var options = TestOptions.From($"--max-request-bytes={bytes}");
+
+        Assert.Equal(32 << 20, options.Apis.Etcd.MaxRequestBytes);
+        Assert.Equal([$"--max-request-bytes: {bytes} exceeds the maximum; using 33554432"], options.Notices);
     }
 
     [Fact]
