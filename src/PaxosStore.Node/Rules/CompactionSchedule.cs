@@ -13,6 +13,9 @@ internal sealed class CompactionSchedule
     private static readonly TimeSpan MinInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxInterval = TimeSpan.FromHours(1) / SamplesPerRetention;
 
+    // As in etcd. Programs ship retentions of as few as ten revisions, and rely on the time between two compactions.
+    private static readonly TimeSpan RevisionInterval = TimeSpan.FromMinutes(5);
+
     private readonly Queue<(TimeSpan At, long Revision)> _samples = [];
     private Retention _retention;
     private TimeSpan _nextSampleAt;
@@ -21,7 +24,9 @@ internal sealed class CompactionSchedule
 
     /// <summary>Returns the time between two samples.</summary>
     public static TimeSpan Interval(Retention retention) =>
-        new(Math.Clamp(retention.Age.Ticks / SamplesPerRetention, MinInterval.Ticks, MaxInterval.Ticks));
+        IsRevisionMode(retention)
+            ? RevisionInterval
+            : new(Math.Clamp(retention.Age.Ticks / SamplesPerRetention, MinInterval.Ticks, MaxInterval.Ticks));
 
     /// <summary>Returns the revision to compact to, or 0 to keep everything.</summary>
     /// <param name="retention">The retention in effect.</param>
@@ -32,7 +37,8 @@ internal sealed class CompactionSchedule
         if (retention != _retention)
         {
             _retention = retention;
-            _nextSampleAt = now;
+            _nextSampleAt = IsRevisionMode(retention) ? now + RevisionInterval : now;
+            _newestSample = 0;
             _expired = 0;
         }
 
@@ -50,4 +56,6 @@ internal sealed class CompactionSchedule
 
         return retention.IsAutomatic ? Math.Clamp(_newestSample - retention.Revisions, 0, _expired) : 0;
     }
+
+    private static bool IsRevisionMode(Retention retention) => retention is { Age.Ticks: 0, Revisions: > 0 };
 }

@@ -28,12 +28,7 @@ public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
 
     public async Task InitializeAsync()
     {
-        string[] flags =
-        [
-            "--max-request-bytes=20000000",
-            "--auto-compaction-mode=revision",
-            "--auto-compaction-retention=5",
-        ];
+        string[] flags = ["--max-request-bytes=20000000", "--auto-compaction-retention=1s"];
         _cluster = await TestCluster.StartAsync(new ClusterPlan("slow-link", 3, flags) { Ports = CreatePorts });
         await Task.WhenAll(Enumerable.Range(0, 3).Select(member => PutAsync(member, "warm-up", Megabyte)));
         _leader = await _cluster.LeaderAsync(Timeout);

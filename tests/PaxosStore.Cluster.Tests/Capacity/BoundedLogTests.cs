@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using Etcdserverpb;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Load;
 using PaxosStore.Testing.Processes;
@@ -16,20 +15,12 @@ public class BoundedLogTests(ITestOutputHelper output)
     private const int Keys = 10_000;
     private const int ValueBytes = 256;
     private const long AllowedOverheadMegabytes = 64;
-    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(20);
 
     [SkippableFact]
     public async Task Data_directories_and_memory_stay_bounded_by_the_live_data()
     {
         var puts = Profile.Choose(ci: 60_000, full: 5_000_000);
-        await using var cluster = await TestCluster.StartAsync(
-            "bounded",
-            3,
-            "--auto-compaction-mode",
-            "revision",
-            "--auto-compaction-retention",
-            "1000"
-        );
+        await using var cluster = await TestCluster.StartAsync("bounded", 3, "--auto-compaction-retention", "1s");
         await cluster.RunAsync(async () =>
         {
             using var load = new BulkLoad(cluster, Keys, ValueBytes);
@@ -38,7 +29,6 @@ public class BoundedLogTests(ITestOutputHelper output)
             for (var quarter = 0; quarter < 4; quarter++)
             {
                 await load.PutAsync(puts / 4, clients: 400);
-                await CompactAsync(cluster);
                 monitor.Mark();
             }
 
@@ -61,20 +51,6 @@ public class BoundedLogTests(ITestOutputHelper output)
             await Restarts.MeasureAsync(cluster, TimeSpan.FromSeconds(Profile.Choose(ci: 30, full: 5)), output);
             await load.AssertNoLostWritesAsync();
         });
-    }
-
-    /// <summary>
-    /// Compacts explicitly if the target is etcd, whose automatic compaction runs only every few minutes.
-    /// </summary>
-    private static async Task CompactAsync(TestCluster cluster)
-    {
-        if (!cluster.Target.IsEtcd)
-        {
-            return;
-        }
-
-        var revision = await cluster.Clients[0].ReadRevisionAsync(Timeout);
-        await cluster.Clients[0].Kv.CompactAsync(new CompactionRequest { Revision = revision - 1_000 });
     }
 
     /// <summary>

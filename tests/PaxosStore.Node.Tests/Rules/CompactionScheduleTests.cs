@@ -55,8 +55,26 @@ public sealed class CompactionScheduleTests
     [InlineData(100, 100, 0)]
     [InlineData(100, 123, 23)]
     [InlineData(0, 123, 0)]
-    public void The_newest_revisions_are_retained(long kept, long revision, long target) =>
-        Assert.Equal(target, _schedule.Target(new Retention(Revisions: kept), TimeSpan.Zero, revision));
+    public void The_newest_revisions_are_retained(long kept, long revision, long target)
+    {
+        var retention = new Retention(Revisions: kept);
+        _schedule.Target(retention, TimeSpan.Zero, revision);
+
+        Assert.Equal(target, _schedule.Target(retention, TimeSpan.FromMinutes(5), revision));
+    }
+
+    [Fact]
+    public void Revision_mode_compacts_every_five_minutes_and_not_at_its_start()
+    {
+        _schedule.Target(Retention.Default, TimeSpan.Zero, 1000);
+
+        var changes = Enumerable
+            .Range(0, 700)
+            .Select(second => _schedule.Target(new(Revisions: 10), TimeSpan.FromSeconds(second), 1000 + second))
+            .Distinct();
+
+        Assert.Equal([0, 1290, 1590], changes.ToList());
+    }
 
     [Fact]
     public void A_revision_is_retained_while_either_limit_covers_it()
