@@ -33,7 +33,13 @@ internal static class WebSocketBridge
         using var metered = new MeteredBody(input.Reader, http, RequestAccount.Of(http));
         var output = new Pipe();
         var receiving = ReceiveAsync(socket, input.Writer, disconnected);
-        var sending = SendAsync(socket, output.Reader, disconnected.Token, http.RequestAborted);
+        var sending = SendAsync(
+            socket,
+            output.Reader,
+            RequestAccount.Of(http),
+            disconnected.Token,
+            http.RequestAborted
+        );
         try
         {
             await call(metered, output.Writer, authorization, disconnected.Token);
@@ -126,34 +132,19 @@ internal static class WebSocketBridge
     private static async Task SendAsync(
         WebSocket socket,
         PipeReader lines,
+        RequestAccount account,
         CancellationToken disconnected,
         CancellationToken aborted
     )
     {
-        var isInLine = false;
+        using var sender = new WebSocketSender(socket, account, aborted);
         try
         {
             while (true)
             {
                 var read = await lines.ReadAsync(disconnected);
                 disconnected.ThrowIfCancellationRequested();
-                var rest = read.Buffer;
-                while (rest.PositionOf((byte)'\n') is { } end)
-                {
-                    await SendAsync(socket, rest.Slice(0, end), endsLine: true, aborted);
-                    isInLine = false;
-                    rest = rest.Slice(rest.GetPosition(1, end));
-                }
-
-                // Send an incomplete line at once, as a fragment. Waiting for its end would buffer a reply of any size,
-                // whereas this way a slow client slows the writer down.
-                isInLine |= !rest.IsEmpty;
-                if (!rest.IsEmpty || (isInLine && read.IsCompleted))
-                {
-                    await SendAsync(socket, rest, endsLine: read.IsCompleted, aborted);
-                }
-
-                lines.AdvanceTo(rest.End);
+                lines.AdvanceTo(await sender.SendAsync(read.Buffer, read.IsCompleted), read.Buffer.End);
                 if (read.IsCompleted)
                 {
                     break;
@@ -168,27 +159,5 @@ internal static class WebSocketBridge
         }
 
         await lines.CompleteAsync();
-    }
-
-    private static async ValueTask SendAsync(
-        WebSocket socket,
-        ReadOnlySequence<byte> text,
-        bool endsLine,
-        CancellationToken cancellation
-    )
-    {
-        // An empty sequence may have no segment at all, and the message still needs its final frame.
-        var pending = ReadOnlyMemory<byte>.Empty;
-        foreach (var segment in text)
-        {
-            if (!pending.IsEmpty)
-            {
-                await socket.SendAsync(pending, WebSocketMessageType.Text, endOfMessage: false, cancellation);
-            }
-
-            pending = segment;
-        }
-
-        await socket.SendAsync(pending, WebSocketMessageType.Text, endsLine, cancellation);
     }
 }

@@ -180,6 +180,23 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_frame_that_waits_in_a_WebSocket_is_charged_with_its_copies()
+    {
+        Memory.LimitBytes = 1024 * MiB;
+        await PutAsync(keys: 22, valueBytes: MiB / 4);
+        using var socket = new ClientWebSocket();
+        await socket.ConnectAsync(new Uri($"ws://{_others.Http.Authority}/v3/kv/range"), CancellationToken.None);
+        var request = Encoding.UTF8.GetBytes(JsonFormatter.Default.Format(AllKeys));
+        await socket.SendAsync(request, WebSocketMessageType.Text, endOfMessage: true, CancellationToken.None);
+
+        await socket.ReceiveAsync(new byte[1], CancellationToken.None);
+
+        Assert.InRange(Memory.HeldBytes, 30 * MiB, Memory.CapacityBytes);
+        socket.Abort();
+        await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
     public async Task The_patterns_of_a_filter_are_charged_before_they_are_compiled()
     {
         var clause = "Node matches \"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWX\"";

@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using System.Net.WebSockets;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -7,6 +8,36 @@ namespace PaxosStore.Api.Tests.Etcd.Http;
 
 public sealed class WebSocketBridgeTests
 {
+    private const int MaxFrameBytes = 8 << 20;
+
+    [Theory]
+    [InlineData(70_000)]
+    [InlineData(MaxFrameBytes)]
+    public async Task A_message_is_one_frame(int length)
+    {
+        await using var server = await StartAsync(
+            async (_, output, _, cancellation) =>
+            {
+                await output.WriteAsync(new byte[length], cancellation);
+                await output.WriteAsync("\n"u8.ToArray(), cancellation);
+            }
+        );
+        using var http = new HttpClient();
+        using var request = new HttpRequestMessage(HttpMethod.Get, server.Urls.Single());
+        request.Headers.Add("Connection", "Upgrade");
+        request.Headers.Add("Upgrade", "websocket");
+        request.Headers.Add("Sec-WebSocket-Version", "13");
+        request.Headers.Add("Sec-WebSocket-Key", "AAAAAAAAAAAAAAAAAAAAAA==");
+        using var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        var head = new byte[10];
+
+        await (await response.Content.ReadAsStreamAsync()).ReadExactlyAsync(head);
+
+        // The final frame of a text, with a length of 64 bits.
+        Assert.Equal([0x81, 127], head[..2]);
+        Assert.Equal(length, BinaryPrimitives.ReadInt64BigEndian(head.AsSpan(2)));
+    }
+
     [Fact]
     public async Task A_message_ends_although_all_its_bytes_were_sent_earlier()
     {
@@ -15,19 +46,24 @@ public sealed class WebSocketBridgeTests
         await using var server = await StartAsync(
             async (_, output, _, cancellation) =>
             {
-                await output.WriteAsync("1"u8.ToArray(), cancellation);
+                await output.WriteAsync(new byte[MaxFrameBytes + 1], cancellation);
                 await received.Task.WaitAsync(cancellation);
             }
         );
         using var socket = new ClientWebSocket();
         await socket.ConnectAsync(new UriBuilder(server.Urls.Single()) { Scheme = "ws" }.Uri, limit.Token);
-        var buffer = new byte[16];
+        var buffer = new byte[64 << 10];
 
-        var first = await socket.ReceiveAsync(buffer, limit.Token);
+        for (var count = 0; count <= MaxFrameBytes; )
+        {
+            var part = await socket.ReceiveAsync(buffer, limit.Token);
+            Assert.False(part.EndOfMessage);
+            count += part.Count;
+        }
+
         received.SetResult();
         var last = await socket.ReceiveAsync(buffer, limit.Token);
 
-        Assert.Equal((WebSocketMessageType.Text, 1, false), (first.MessageType, first.Count, first.EndOfMessage));
         Assert.Equal((WebSocketMessageType.Text, 0, true), (last.MessageType, last.Count, last.EndOfMessage));
     }
 
