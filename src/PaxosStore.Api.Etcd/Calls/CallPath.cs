@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Translation;
@@ -33,7 +34,8 @@ internal sealed class CallPath(
     Authenticator authenticator,
     IOptions<EtcdApiOptions> options,
     RefusalLog refusals,
-    ILogger<CallPath> logger
+    ILogger<CallPath> logger,
+    IHostApplicationLifetime? lifetime = null
 )
 {
     /// <summary>Serves a unary call.</summary>
@@ -84,6 +86,7 @@ internal sealed class CallPath(
         {
             var error = Translate(e, method, call);
             record.End(replyBytes: 0, error);
+            await call.FinishWriteAsync(lifetime?.ApplicationStopping ?? CancellationToken.None);
             throw error;
         }
 

@@ -95,11 +95,14 @@ internal sealed class GrpcMessages(GrpcMetrics metrics, IOptions<EtcdApiOptions>
     internal void OnSent(long bytes) => metrics.BytesSent.Add(bytes);
 
     /// <summary>Returns a writer that releases each reply when the client has taken it.</summary>
-    internal static IServerStreamWriter<T> Releasing<T>(IServerStreamWriter<T> writer) =>
-        new ReleasingWriter<T>(writer, Account);
+    internal static IServerStreamWriter<T> Releasing<T>(IServerStreamWriter<T> writer, ServerCallContext call) =>
+        new ReleasingWriter<T>(writer, call, Account);
 
-    private sealed class ReleasingWriter<T>(IServerStreamWriter<T> inner, RequestAccount account)
-        : IServerStreamWriter<T>
+    private sealed class ReleasingWriter<T>(
+        IServerStreamWriter<T> inner,
+        ServerCallContext call,
+        RequestAccount account
+    ) : IServerStreamWriter<T>
     {
         public WriteOptions? WriteOptions
         {
@@ -111,7 +114,8 @@ internal sealed class GrpcMessages(GrpcMetrics metrics, IOptions<EtcdApiOptions>
 
         public async Task WriteAsync(T message, CancellationToken cancellationToken)
         {
-            await inner.WriteAsync(message, cancellationToken);
+            cancellationToken.ThrowIfCancellationRequested();
+            await call.WaitForWriteAsync(inner.WriteAsync(message, call.CancellationToken), cancellationToken);
 
             // Release the reply's memory charge, unless the write was only buffered. The caller then releases it after
             // its flush.

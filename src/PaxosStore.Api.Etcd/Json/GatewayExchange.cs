@@ -196,9 +196,12 @@ internal sealed class GatewayExchange(
     internal void CloseAfterResponse() => http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
 
     /// <summary>Flushes the output. Waits if the client reads slowly, which applies backpressure.</summary>
-    internal async ValueTask FlushAsync(CancellationToken cancellation)
+    internal ValueTask FlushAsync(CancellationToken cancellation) =>
+        new(Call.WaitForWriteAsync(SendRepliesAsync(), cancellation));
+
+    private async Task SendRepliesAsync()
     {
-        if (!await _reply.SendAsync(output, cancellation))
+        if (!await _reply.SendAsync(output, Call.CancellationToken))
         {
             throw new OperationCanceledException("The client has stopped reading.");
         }

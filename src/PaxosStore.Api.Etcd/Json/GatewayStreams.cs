@@ -129,6 +129,7 @@ internal static class GatewayStreams
 
         public Task WriteAsync(TResponse message, CancellationToken cancellationToken)
         {
+            cancellationToken.ThrowIfCancellationRequested();
             exchange.Write(message, write);
             return WriteOptions?.Flags.HasFlag(WriteFlags.BufferHint) == true
                 ? Task.CompletedTask

@@ -98,7 +98,7 @@ internal sealed class EtcdMethods : ServiceBinderBase, IServiceMethodProvider<Et
         Gateway.Add(method.FullName, GatewayStreams.ForReplies(method, ServeAsync));
         _streams.Add(grpc =>
             grpc.AddServerStreamingMethod(Charged(method, _messages.Write), [], (_, request, replies, call) =>
-                ServeAsync(request, GrpcMessages.Releasing(replies), call)
+                ServeAsync(request, GrpcMessages.Releasing(replies, call), call)
             )
         );
 
@@ -138,8 +138,10 @@ internal sealed class EtcdMethods : ServiceBinderBase, IServiceMethodProvider<Et
         _streams.Add(grpc => grpc.AddDuplexStreamingMethod(Charged(method, write), [], (_, requests, replies, call) =>
             {
                 var body = call.GetHttpContext().Response.BodyWriter;
-                StreamFlush flush = async cancellation => await body.FlushAsync(cancellation);
-                return serve(requests, GrpcMessages.Releasing(replies), flush, call);
+                StreamFlush flush = cancellation => new(call.WaitForWriteAsync(FlushAsync(), cancellation));
+                return serve(requests, GrpcMessages.Releasing(replies, call), flush, call);
+
+                async Task FlushAsync() => await body.FlushAsync(call.CancellationToken);
             }));
     }
 

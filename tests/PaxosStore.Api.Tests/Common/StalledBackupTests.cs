@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Etcdserverpb;
+using Grpc.Core;
 using PaxosStore.Kv;
 using PaxosStore.Testing;
 
@@ -11,7 +12,7 @@ public sealed class StalledBackupTests
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     [Fact]
-    public async Task The_etcd_API_releases_a_cancelled_backup()
+    public async Task The_etcd_API_releases_a_cancelled_backup_and_tells_its_client()
     {
         await using var api = await ApiHost.StartAsync();
         using var cancellation = new CancellationTokenSource();
@@ -23,6 +24,10 @@ public sealed class StalledBackupTests
         await cancellation.CancelAsync();
 
         await backup.Released.Task.WaitAsync(Timeout);
+        var error = await Assert.ThrowsAsync<RpcException>(async () =>
+            await call.ResponseStream.ReadAllAsync().CountAsync()
+        );
+        Assert.Equal(StatusCode.Aborted, error.StatusCode);
     }
 
     [Fact]
