@@ -1,7 +1,7 @@
 namespace PaxosStore.Kv.Primitives;
 
 /// <summary>
-/// What a read has selected from a view. It only refers to large values, so selecting never waits for the disk. A
+/// Holds the selection of a read. It only refers to large values, so selecting never waits for the disk. A
 /// request asks which values it needs, awaits their bytes, and then computes the result once.
 /// </summary>
 /// <typeparam name="T">The result.</typeparam>

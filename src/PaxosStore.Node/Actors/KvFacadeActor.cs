@@ -22,8 +22,8 @@ namespace PaxosStore.Node.Actors;
 /// remembers the request numbers, so it applies each write only once.
 /// <para>
 /// All four actors work alike. They get a <see cref="Tick"/> in each heartbeat interval. <see cref="Routes"/> carries
-/// their messages, within the member or over Akka.Remote, and admits only those of this cluster. What they publish
-/// through a <see cref="FactWriter{T}"/> is for the member's status and its other parts, and never decides a quorum.
+/// their messages, within the member or over Akka.Remote, and admits only those of this cluster. They publish facts
+/// through a <see cref="FactWriter{T}"/> for the status and the other parts of the member. No fact decides a quorum.
 /// </para>
 /// </remarks>
 internal sealed class KvFacadeActor(

@@ -8,7 +8,7 @@ using PaxosStore.Node.Facts;
 namespace PaxosStore.Node.Runtime;
 
 /// <summary>
-/// What the services around the roles need of a running member: its settings, clock, routes and facts. It changes no
+/// Gives the services around the roles the settings, clock, routes and facts of a running member. It changes no
 /// fact. The role actors and their rules don't get it.
 /// </summary>
 internal sealed class MemberContext(
