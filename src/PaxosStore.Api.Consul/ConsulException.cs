@@ -32,8 +32,11 @@ internal sealed class ConsulException(int status, string message) : Exception(me
             KvErrorCode.PermissionDenied or KvErrorCode.UserEmpty or KvErrorCode.AuthOldRevision => Forbidden(Denied),
             KvErrorCode.AuthNotEnabled => new(StatusCodes.Status401Unauthorized, "ACL support disabled"),
             KvErrorCode.AuthFailed => Forbidden("ACL not found"),
-            KvErrorCode.NoLeader or KvErrorCode.NotReady or KvErrorCode.Timeout or KvErrorCode.LeaderChanged =>
-                ServerError("No cluster leader"),
+            KvErrorCode.NoLeader
+            or KvErrorCode.NotReady
+            or KvErrorCode.Timeout
+            or KvErrorCode.LeaderChanged
+            or KvErrorCode.OutOfService => ServerError("No cluster leader"),
             KvErrorCode.RequestTooLarge => TooLarge("Request is too large: split it"),
             KvErrorCode.TooCostly => TooLarge("Request reads or writes too many records: split it"),
             KvErrorCode.ReplyTooLarge => TooLarge(error.Message),

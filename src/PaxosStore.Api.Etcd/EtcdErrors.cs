@@ -152,7 +152,18 @@ internal static class EtcdErrors
     internal static RpcException LeaderChanged => CreateError(StatusCode.Unavailable, "leader changed");
     internal static RpcException RequestTimedOut => CreateError(StatusCode.Unavailable, "request timed out");
     internal static RpcException ServerStopped => CreateError(StatusCode.Unavailable, "server stopped");
+    internal static RpcException OutOfService =>
+        CreateError(StatusCode.Unavailable, "this member is out of service; ask another member");
     internal static RpcException CorruptCluster => CreateError(StatusCode.DataLoss, "corrupt cluster");
+
+    /// <summary>
+    /// Gets the refusal of a call that has not begun. etcd's Go client spreads its calls over all members, and repeats
+    /// a write elsewhere only after exactly this text. A call that may have had an effect must never get it.
+    /// </summary>
+    internal static RpcException NotStarted =>
+        new RpcException(new Status(StatusCode.Unavailable, "there is no connection available")).WithCode(
+            KvErrorCode.OutOfService
+        );
 
     // Cancellation by the client.
     internal static RpcException RequestCanceled => CreateError(StatusCode.Cancelled, "request canceled");
@@ -362,6 +373,7 @@ internal static class EtcdErrors
             KvErrorCode.NoLeader => NoLeader,
             KvErrorCode.Timeout => RequestTimedOut,
             KvErrorCode.LeaderChanged => LeaderChanged,
+            KvErrorCode.OutOfService => OutOfService,
             KvErrorCode.Stopped => ServerStopped,
             KvErrorCode.Corrupt => CorruptCluster,
             _ => new RpcException(new Status(StatusCode.Unknown, $"etcdserver: {code}")),

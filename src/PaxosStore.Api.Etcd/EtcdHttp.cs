@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd;
 
@@ -87,7 +88,7 @@ internal static class EtcdHttp
             return problem;
         }
 
-        if (!serializable && store.Status.LeaderId == 0)
+        if (!serializable && store.Status.LeaderId == 0 && store.Outage is Outage.None or Outage.Partitioned)
         {
             return "RAFT NO LEADER";
         }

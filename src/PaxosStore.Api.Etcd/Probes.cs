@@ -45,6 +45,11 @@ internal static class Probes
         CancellationToken disconnected
     )
     {
+        if (consistency == ReadConsistency.Linearizable && store.Outage.Describe() is { } outage)
+        {
+            return $"this member is {outage}";
+        }
+
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(disconnected);
         limit.CancelAfter(timeout);
         try

@@ -141,7 +141,7 @@ internal sealed class Handshake(
             throw new KvException(KvErrorCode.NoLeader);
         }
 
-        using var outage = streams.Begin(requiresLeader: true, CancellationToken.None);
+        using var outage = streams.Begin(StreamNeed.Leader, CancellationToken.None);
         await using var _ = outage.Token.Register(cancellation.Cancel);
 
         var lease = new SessionLease(store, options, time, GetAddress(connection).Address, cancellation);

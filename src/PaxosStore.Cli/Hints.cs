@@ -95,6 +95,7 @@ internal static class Hints
             KvErrorCode.InvalidAuthManagement =>
                 "the user root and its role must remain while authentication is enabled",
             KvErrorCode.RequestTooLarge => SmallerValue,
+            KvErrorCode.OutOfService => "the member is out of service; 'paxosctl doctor' shows why",
             KvErrorCode.NoLeader or KvErrorCode.NotReady =>
                 "a majority of the members must be running and connected; run 'paxosctl doctor'",
             _ => null,

@@ -1,5 +1,6 @@
 using PaxosStore.Diagnostics.Checks;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Diagnostics;
 
@@ -156,6 +157,7 @@ public sealed class Diagnosis
     /// </summary>
     public bool Serves(MemberCondition member) =>
         member is { MayVote: true, Lag: 0, Status: { State: not null, LeaderId: not 0, StuckSlot: null } }
+        && member.Status.Outage == Outage.None
         && Observations.Any(seen => ReferenceEquals(seen.Own, member.Status));
 
     /// <summary>Returns whether the other voters are known to form a quorum without a member.</summary>

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Reflection;
 using System.Text.Json;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Diagnostics;
 
@@ -64,6 +65,9 @@ public sealed record MemberStatus
 
     /// <summary>Gets the slot that the member has been applying for a minute or more, or null.</summary>
     public long? StuckSlot { get; init; }
+
+    /// <summary>Gets why the member sends its clients to other members, if it does.</summary>
+    public Outage Outage { get; init; }
 
     /// <summary>Gets whether the member's directory asks to disable authentication.</summary>
     public bool RequestsAuthOff { get; init; }

@@ -87,6 +87,9 @@ public readonly record struct StorageStatus
     /// <summary>Gets the number of damaged values that the member has repaired since its start.</summary>
     public long RepairedValues { get; init; }
 
+    /// <summary>Gets the number of damaged values that wait for their first attempt at a repair.</summary>
+    public int PendingRepairs { get; init; }
+
     /// <summary>Gets the number of damaged values that the state needs, and whose repair has failed so far.</summary>
     public int DamagedValues { get; init; }
 

@@ -22,6 +22,9 @@ public interface IKvStore
     /// </summary>
     bool HasState { get; }
 
+    /// <summary>Gets why the APIs must send this member's clients to other members, if they must.</summary>
+    Outage Outage { get; }
+
     /// <summary>Gets the latest locally applied state, which may be stale.</summary>
     /// <exception cref="KvException"><see cref="KvErrorCode.NotReady"/>.</exception>
     KvView View { get; }
@@ -85,7 +88,7 @@ public enum ReadConsistency
 /// </summary>
 /// <param name="ClusterId">The cluster ID, which never changes.</param>
 /// <param name="MemberId">Identity of this member.</param>
-/// <param name="LeaderId">The ID of the leader, or 0 if it is unknown.</param>
+/// <param name="LeaderId">The ID of the leader, or 0 if it is unknown or the member is out of service.</param>
 /// <param name="Term">
 /// The ballot round of the applied log, reported to etcd clients as <c>raft_term</c>. It never decreases on a member.
 /// </param>
@@ -132,10 +135,10 @@ public sealed record StoreStatus(
     public long? StuckSlot { get; init; }
 
     /// <summary>
-    /// Gets the time since this member last heard from a leader. It is zero on the leader, and counts from the member's
-    /// start if there has been no contact.
+    /// Gets how old this member's state may be: the time since it last heard from a leader, or since it heard of a
+    /// write that it has not applied yet. It counts from the member's start if there has been no contact.
     /// </summary>
-    public TimeSpan TimeSinceLeaderContact { get; init; }
+    public TimeSpan Staleness { get; init; }
 
     /// <summary>Whether the database of this member's journal refuses writes.</summary>
     public bool IsDatabaseDown { get; init; }

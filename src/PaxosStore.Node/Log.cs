@@ -40,6 +40,16 @@ internal static partial class Log
     [LoggerMessage(6, LogLevel.Warning, "no leader")]
     public static partial void NoLeader(this ILogger log);
 
+    [LoggerMessage(
+        230,
+        LogLevel.Warning,
+        "this member is {Outage}. It sends its clients to the other members, and returns by itself"
+    )]
+    public static partial void OutOfService(this ILogger log, string outage);
+
+    [LoggerMessage(231, LogLevel.Information, "this member accepts clients again")]
+    public static partial void InService(this ILogger log);
+
     [LoggerMessage(7, LogLevel.Warning, "the actor system did not stop within {Seconds} s")]
     public static partial void StopTimedOut(this ILogger log, double seconds);
 

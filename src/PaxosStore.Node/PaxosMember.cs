@@ -85,6 +85,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _values = new ValueWorker(_settings.DataDirectory, directory.Values, log, Fail);
         _repair = new RepairWorker(_context, directory.Values, _state, log, Fail)
         {
+            PendingRepairs = _writers.PendingRepairs,
             SnapshotNeeded = () => _context.Routes.Forward(new SnapshotNeeded(), Role.Learner),
         };
         _scrubber = new Scrubber(_context.Routes, start.Files, _state, log);

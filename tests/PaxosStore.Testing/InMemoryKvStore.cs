@@ -78,7 +78,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
         new(
             0xC1,
             Self,
-            LeaderId,
+            Outage == Outage.None ? LeaderId : 0,
             7,
             _slot,
             IsReading ? 0 : _slot,
@@ -91,14 +91,17 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
         {
             IsReplacement = IsReplacement,
             StuckSlot = StuckSlot,
-            TimeSinceLeaderContact = TimeSinceLeaderContact,
+            Staleness = Staleness,
         };
 
     /// <summary>Gets or sets the slot that the status reports as stuck.</summary>
     public long? StuckSlot { get; set; }
 
     /// <summary>The staleness that the status reports.</summary>
-    public TimeSpan TimeSinceLeaderContact { get; set; }
+    public TimeSpan Staleness { get; set; }
+
+    /// <inheritdoc/>
+    public Outage Outage { get; set; }
 
     /// <inheritdoc/>
     public bool HasState => !IsReading;

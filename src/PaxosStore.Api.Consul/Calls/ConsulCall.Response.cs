@@ -12,7 +12,7 @@ internal sealed partial class ConsulCall
     /// <summary>Gets the size of the reply's body, once it has been sent.</summary>
     internal long ReplyLength { get; private set; }
 
-    internal void SetHeader(string name, string value) => _http.Response.Headers[name] = value;
+    internal void SetHeader(string name, string value) => Http.Response.Headers[name] = value;
 
     /// <summary>Sends a model. A list is streamed item by item.</summary>
     internal Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK) =>
@@ -71,14 +71,14 @@ internal sealed partial class ConsulCall
     /// <summary>Starts a response of unknown length.</summary>
     internal Stream StartStream(string contentType)
     {
-        _http.Response.ContentType = contentType;
-        return _http.Response.Body;
+        Http.Response.ContentType = contentType;
+        return Http.Response.Body;
     }
 
     private ReplyStream OpenReply(string? contentType, int status)
     {
-        _http.Response.StatusCode = status;
-        _http.Response.ContentType = contentType;
-        return new ReplyStream(_http, _http.Response.BodyWriter, Account, Aborted);
+        Http.Response.StatusCode = status;
+        Http.Response.ContentType = contentType;
+        return new ReplyStream(Http, Http.Response.BodyWriter, Account, Aborted);
     }
 }

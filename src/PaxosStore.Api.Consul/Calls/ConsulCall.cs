@@ -17,7 +17,6 @@ internal sealed partial class ConsulCall
 {
     private const string DecodeError = "Request decode failed: ";
 
-    private readonly HttpContext _http;
     private readonly ConsulOptions _options;
     private readonly ILookup<string, string> _parameters;
     private byte[]? _body;
@@ -25,7 +24,7 @@ internal sealed partial class ConsulCall
     /// <exception cref="ConsulException">The target has an invalid percent escape.</exception>
     internal ConsulCall(HttpContext http, ConsulOptions options)
     {
-        _http = http;
+        Http = http;
         _options = options;
         Account = RequestAccount.Of(http);
         var target = http.Features.Get<IHttpRequestFeature>()!.RawTarget.Split('?', 2);
@@ -33,6 +32,8 @@ internal sealed partial class ConsulCall
         RawQuery = target.Length > 1 ? target[1] : "";
         _parameters = RequestTarget.ParseQuery(RawQuery);
     }
+
+    internal HttpContext Http { get; }
 
     /// <summary>The memory and the time of the request.</summary>
     internal RequestAccount Account { get; }
@@ -46,7 +47,7 @@ internal sealed partial class ConsulCall
     /// <summary>The store for this client, or null before its first use.</summary>
     internal CallerStore? Store { get; set; }
 
-    internal string Method => _http.Request.Method;
+    internal string Method => Http.Request.Method;
 
     /// <summary>The decoded path. Each character stands for one byte.</summary>
     internal string Path { get; }
@@ -68,14 +69,14 @@ internal sealed partial class ConsulCall
     /// <inheritdoc cref="ArgumentBytes"/>
     internal string Argument => Encoding.UTF8.GetString(ArgumentBytes);
 
-    internal IHeaderDictionary Headers => _http.Request.Headers;
+    internal IHeaderDictionary Headers => Http.Request.Headers;
 
-    internal IPAddress? RemoteAddress => _http.Connection.RemoteIpAddress;
+    internal IPAddress? RemoteAddress => Http.Connection.RemoteIpAddress;
 
-    internal CancellationToken Aborted => _http.RequestAborted;
+    internal CancellationToken Aborted => Http.RequestAborted;
 
     /// <summary>Closes the connection, which also ends a write to a client that does not read.</summary>
-    internal void Abort() => _http.Abort();
+    internal void Abort() => Http.Abort();
 
     /// <summary>The client's token, else the default token of its agent or this member, else an empty string.</summary>
     internal string Token =>
@@ -105,9 +106,9 @@ internal sealed partial class ConsulCall
             Api = ClientApi.Consul,
         };
 
-    internal bool IsFromBrowser => BrowserPolicy.IsFromBrowser(_http.Request);
+    internal bool IsFromBrowser => BrowserPolicy.IsFromBrowser(Http.Request);
 
-    internal bool IsFromProbe => _http.Request.Headers.ContainsKey(BrowserPolicy.ProbeHeader);
+    internal bool IsFromProbe => Http.Request.Headers.ContainsKey(BrowserPolicy.ProbeHeader);
 
     private string OwnToken =>
         Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer "));
@@ -166,11 +167,11 @@ internal sealed partial class ConsulCall
 
     private async ValueTask<byte[]> ReceiveBodyAsync(int maxBytes)
     {
-        CheckSize(_http.Request.ContentLength ?? 0);
+        CheckSize(Http.Request.ContentLength ?? 0);
         using var body = new MemoryStream();
         using var buffer = MemoryPool<byte>.Shared.Rent(16 * 1024);
         int read;
-        while ((read = await _http.Request.Body.ReadAsync(buffer.Memory, Aborted)) > 0)
+        while ((read = await Http.Request.Body.ReadAsync(buffer.Memory, Aborted)) > 0)
         {
             CheckSize(body.Length + read);
             Account.Memory.ChargeInput(3 * (body.Length + read));
@@ -215,7 +216,7 @@ internal sealed partial class ConsulCall
     /// </summary>
     private string? CertifiedUser() =>
         Headers.Authorization == "Certificate" && !Headers.ContainsKey(AgentSupport.AgentProtocol.NodeHeader)
-            ? Credentials.GetCertifiedUser(_http)
+            ? Credentials.GetCertifiedUser(Http)
             : null;
 
     private Login? BasicLogin() => Login.FromBasicHeader(Headers.Authorization.ToString());

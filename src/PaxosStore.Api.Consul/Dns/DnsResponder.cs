@@ -17,6 +17,7 @@ namespace PaxosStore.Api.Consul.Dns;
 internal sealed class DnsResponder(
     IKvStore store,
     StartupGate gate,
+    OutageMonitor outages,
     DnsRecursors recursors,
     QueryExecutor queries,
     ClientAccounts accounts,
@@ -48,6 +49,11 @@ internal sealed class DnsResponder(
         try
         {
             account.Memory.ChargeInput(QueryBytes);
+            if (outages.Refuses(acceptsStale: true))
+            {
+                throw new KvException(KvErrorCode.OutOfService);
+            }
+
             await gate.PassAsync(MaxHold, CancellationToken.None);
             await account.AdmitAsync("DNS", timeout.Token);
             return await AnswerAsync(query, protocol, client, account);

@@ -150,7 +150,7 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
             {
                 ["applied_index"] = $"{status.AppliedSlot}",
                 ["commit_index"] = $"{status.ChosenSlot}",
-                ["last_contact"] = GoSyntax.FormatDuration(status.TimeSinceLeaderContact),
+                ["last_contact"] = GoSyntax.FormatDuration(status.Staleness),
                 ["num_peers"] = $"{status.Members.Count(member => member.Id != status.MemberId)}",
                 ["state"] = isLeader ? "Leader" : "Follower",
                 ["term"] = $"{status.Term}",

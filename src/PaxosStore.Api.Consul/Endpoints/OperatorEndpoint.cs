@@ -166,7 +166,13 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options,
             await store.ReadAsync(call, ReadConsistency.Linearizable);
             return true;
         }
-        catch (KvException e) when (e.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged)
+        catch (KvException e)
+            when (e.Code
+                    is KvErrorCode.Timeout
+                        or KvErrorCode.NoLeader
+                        or KvErrorCode.LeaderChanged
+                        or KvErrorCode.OutOfService
+            )
         {
             return false;
         }

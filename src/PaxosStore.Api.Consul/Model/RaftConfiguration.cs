@@ -36,7 +36,7 @@ internal sealed class ServerHealth(MemberInfo member, StoreStatus status, bool a
     public string SerfStatus => member.IsUnreachable ? "failed" : "alive";
     public string Version { get; } = ConsulApi.Version;
     public bool Leader => member.Id == status.LeaderId;
-    public TimeSpan LastContact => member.Id == status.MemberId ? status.TimeSinceLeaderContact : TimeSpan.Zero;
+    public TimeSpan LastContact => member.Id == status.MemberId ? status.Staleness : TimeSpan.Zero;
     public ulong LastTerm => status.Term;
     public long LastIndex => status.AppliedSlot;
     public bool Healthy => acceptsWrites && member.IsHealthy;

@@ -31,6 +31,7 @@ internal sealed class ConsulStore(
     IKvStore store,
     Authenticator authenticator,
     StreamCancellation streams,
+    OutageMonitor outages,
     ConsulOptions options
 )
 {
@@ -47,6 +48,8 @@ internal sealed class ConsulStore(
 
     internal async ValueTask<KvResult> ExecuteAsync(ConsulCall call, KvCommand command)
     {
+        await outages.AdmitAsync(call.Http, acceptsStale: false);
+
         // A request that has read still holds its view while its write waits, which keeps compacted data in memory.
         // Report the wait, so that the connection is charged for that data.
         var connection = call.HasRead ? call.Account.Connection : null;
@@ -61,15 +64,19 @@ internal sealed class ConsulStore(
         }
     }
 
-    internal ValueTask<CallerView> ReadAsync(ConsulCall call, ReadConsistency consistency)
+    internal async ValueTask<CallerView> ReadAsync(ConsulCall call, ReadConsistency consistency)
     {
+        await outages.AdmitAsync(call.Http, acceptsStale: consistency == ReadConsistency.Serializable);
         call.HasRead = true;
-        return ForCaller(call).ReadAsync(consistency, call.Aborted);
+        return await ForCaller(call).ReadAsync(consistency, call.Aborted);
     }
 
-    /// <summary>Reads this member's copy of the catalog, which needs no quorum.</summary>
-    internal async ValueTask<ConsulCatalog> ReadLocalCatalogAsync(ConsulCall call) =>
-        OpenCatalog(await ReadAsync(call, ReadConsistency.Serializable));
+    /// <summary>Reads this member's copy of the catalog, also without a quorum or out of service.</summary>
+    internal async ValueTask<ConsulCatalog> ReadLocalCatalogAsync(ConsulCall call)
+    {
+        call.HasRead = true;
+        return OpenCatalog(await ForCaller(call).ReadAsync(ReadConsistency.Serializable, call.Aborted));
+    }
 
     /// <exception cref="KvException">The caller is unknown.</exception>
     internal ConsulCatalog OpenCatalog(CallerView state)
@@ -110,7 +117,10 @@ internal sealed class ConsulStore(
             await WaitForChangeAsync(call, watched, lastSeen, wait);
         }
 
-        var modeAfterWait = ExceedsMaxStale(call) ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
+        // A change that ends the wait is fresh. If an outage has ended it, the local state must not pass for the answer.
+        var needsLeader =
+            ExceedsMaxStale(call) || (store.Outage != Outage.None && consistency == ReadConsistency.Linearizable);
+        var modeAfterWait = needsLeader ? ReadConsistency.Linearizable : ReadConsistency.Serializable;
         var result = Run(query, await ReadAsync(call, index > 0 ? modeAfterWait : consistency), index);
         SetQueryHeaders(call, result.Index, consistency);
         await result.WriteAsync();
@@ -120,7 +130,10 @@ internal sealed class ConsulStore(
     internal async ValueTask<bool> WaitForChangeAsync(ConsulCall call, KeyRange[] watched, long after, TimeSpan wait)
     {
         call.HasBlocked = true;
-        using var end = streams.Begin(requiresLeader: false, call.Aborted);
+
+        // A stale query that a partitioned member has accepted would otherwise return at once, again and again.
+        var isStale = store.Outage == Outage.Partitioned && GetConsistency(call) == ReadConsistency.Serializable;
+        using var end = streams.Begin(isStale ? StreamNeed.Process : StreamNeed.Service, call.Aborted);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(end.Token);
         timeout.CancelAfter(wait);
         var changes = Array.ConvertAll(watched, keys => WatchAsync(new WatchSpec(keys, after + 1), timeout.Token));
@@ -217,9 +230,7 @@ internal sealed class ConsulStore(
     /// the query was blocked.
     /// </summary>
     internal static TimeSpan GetStaleness(StoreStatus status, ReadConsistency consistency) =>
-        consistency == ReadConsistency.Linearizable && status.LeaderId != 0
-            ? TimeSpan.Zero
-            : status.TimeSinceLeaderContact;
+        consistency == ReadConsistency.Linearizable && status.LeaderId != 0 ? TimeSpan.Zero : status.Staleness;
 
     internal ReadConsistency GetConsistency(ConsulCall call)
     {
@@ -248,7 +259,7 @@ internal sealed class ConsulStore(
     private bool ExceedsMaxStale(ConsulCall call)
     {
         var maxStale = GetMaxStale(call);
-        return maxStale > TimeSpan.Zero && store.Status.TimeSinceLeaderContact > maxStale;
+        return maxStale > TimeSpan.Zero && store.Status.Staleness > maxStale;
     }
 
     internal CallerStore ForCaller(ConsulCall call) =>

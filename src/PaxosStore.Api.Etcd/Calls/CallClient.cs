@@ -68,9 +68,13 @@ internal static class CallClient
     /// Creates the cancellation scope for the call. If the call throws an <see cref="OperationCanceledException"/>, the
     /// client receives the reason for the cancellation.
     /// </summary>
-    internal static StreamEnd Begin(this StreamCancellation streams, ServerCallContext context)
+    internal static StreamEnd Begin(
+        this StreamCancellation streams,
+        ServerCallContext context,
+        StreamNeed need = StreamNeed.Service
+    )
     {
-        var end = streams.Begin(context.RequiresLeader(), context.CancellationToken);
+        var end = streams.Begin(context.RequiresLeader() ? StreamNeed.Leader : need, context.CancellationToken);
         context.UserState[typeof(StreamEnd)] = end;
         return end;
     }

@@ -31,6 +31,7 @@ internal interface IUnaryExchange
 internal sealed class CallPath(
     IKvStore store,
     RecentStatus recent,
+    OutageMonitor outages,
     Authenticator authenticator,
     IOptions<EtcdApiOptions> options,
     RefusalLog refusals,
@@ -50,6 +51,7 @@ internal sealed class CallPath(
         using var output = exchange.OpenReply();
         try
         {
+            await RefuseDuringOutageAsync(method, request, call);
             await AuthenticateAsync(method, request, call);
             await call.Account.AdmitAsync(GetOperation(method, request), call.CancellationToken);
             var reply = await method.Handler(request, call);
@@ -79,6 +81,7 @@ internal sealed class CallPath(
         using var record = new CallRecord(method, call, request);
         try
         {
+            await RefuseDuringOutageAsync(method, request, call);
             await AuthenticateAsync(method, request, call);
             await handler();
         }
@@ -106,6 +109,39 @@ internal sealed class CallPath(
             _ => method.FullName,
         };
 
+    /// <summary>
+    /// Returns whether a call inspects or maintains this member itself, which operators need most in an outage.
+    /// </summary>
+    private static bool IsAboutThisMember(EtcdMethod method, IMessage? request) =>
+        method.Rule is AccessRule.Anyone or AccessRule.User or AccessRule.LocalRoot
+        && request is not (AuthenticateRequest or AuthStatusRequest or MemberListRequest { Linearizable: true });
+
+    private async ValueTask RefuseDuringOutageAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
+    {
+        // As in etcd, a partitioned member answers "no leader" to a call that requires one.
+        var outage = store.Outage;
+        if (
+            outage == Outage.None
+            || IsAboutThisMember(method, request)
+            || (outage == Outage.Partitioned && call.RequiresLeader())
+        )
+        {
+            return;
+        }
+
+        var acceptsStale =
+            request is RangeRequest { Serializable: true }
+            || (request is TxnRequest transaction && RequestChecks.AreAllSerializable(transaction));
+        try
+        {
+            await outages.AdmitAsync(call.Http(), acceptsStale);
+        }
+        catch (KvException) when (method.IsUnary && request is not (RangeRequest or AuthenticateRequest))
+        {
+            throw EtcdErrors.NotStarted;
+        }
+    }
+
     /// <summary>Checks that this member can serve the call, and that the caller passes the method's rule.</summary>
     private ValueTask AuthenticateAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
     {
@@ -132,7 +168,7 @@ internal sealed class CallPath(
             throw EtcdErrors.NoLeader;
         }
 
-        // As in etcd, the health service only tells that the process runs.
+        // As in etcd, the health service needs no credentials and no state.
         return request is Grpc.Health.V1.HealthCheckRequest
             ? default
             : authenticator.OpenStore(call, isLong: !method.IsUnary || method.IsLockOrElection).AdmitAsync(method.Rule);

@@ -27,7 +27,7 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
     {
         // A member that has lost its leader learns of no more changes. The end of the stream sends its client
         // elsewhere.
-        using var end = streams.Begin(requiresLeader: true, call.Aborted);
+        using var end = streams.Begin(StreamNeed.Leader, call.Aborted);
         try
         {
             var after = await FindStartAsync(call, end.Token);

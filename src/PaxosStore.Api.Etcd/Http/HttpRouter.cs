@@ -11,6 +11,7 @@ namespace PaxosStore.Api.Etcd.Http;
 /// </summary>
 internal sealed class HttpRouter(
     Authenticator authenticator,
+    OutageMonitor outages,
     KeyOperations keys,
     EventStreams streams,
     IMeterFactory meters,
@@ -33,6 +34,7 @@ internal sealed class HttpRouter(
         try
         {
             call.Validate();
+            await outages.AdmitAsync(http, acceptsStale: false);
             call.Account.Clock.Operation = call.OperationName;
             if (call.Operation != HttpOperation.Watch)
             {

@@ -36,6 +36,9 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
             "Whether this member waits to join the cluster, or for its promotion to be done.",
             status => status.LacksVote
         );
+        Flag("paxosstore_out_of_service", "Whether this member sends its clients to other members.", _ =>
+            store.Outage != Outage.None
+        );
         Flag("paxosstore_disk_full", "Whether a full disk stops writes, or those that add data.", status =>
             status is { DiskProblem: not null, IsDatabaseDown: false } or { RefusesData: true }
         );

@@ -1,15 +1,20 @@
 using Grpc.Core;
 using Grpc.Health.V1;
 using PaxosStore.Api.Etcd.Calls;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
+using ServingStatus = Grpc.Health.V1.HealthCheckResponse.Types.ServingStatus;
 
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>
-/// Implements the standard gRPC health service. As in etcd, a running process always reports SERVING. Use
+/// Implements the standard gRPC health service. It reports SERVING unless the member is out of service. Use
 /// <c>/health</c> for a stricter check.
 /// </summary>
-internal sealed class HealthService(StreamCancellation streams) : Health.HealthBase
+internal sealed class HealthService(IKvStore store, StreamCancellation streams) : Health.HealthBase
 {
+    private ServingStatus Current => store.Outage == Outage.None ? ServingStatus.Serving : ServingStatus.NotServing;
+
     /// <inheritdoc/>
     public override Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context)
     {
@@ -18,10 +23,10 @@ internal sealed class HealthService(StreamCancellation streams) : Health.HealthB
             throw new RpcException(new Status(StatusCode.NotFound, "unknown service"));
         }
 
-        return Task.FromResult(new HealthCheckResponse { Status = HealthCheckResponse.Types.ServingStatus.Serving });
+        return Task.FromResult(new HealthCheckResponse { Status = Current });
     }
 
-    /// <summary>Sends the status once, and again when the server stops.</summary>
+    /// <summary>Sends the status once, and again when the server stops or goes out of service.</summary>
     public override async Task Watch(
         HealthCheckRequest request,
         IServerStreamWriter<HealthCheckResponse> responseStream,
@@ -31,12 +36,7 @@ internal sealed class HealthService(StreamCancellation streams) : Health.HealthB
         using var end = streams.Begin(context);
         var isKnownService = request.Service.Length == 0;
         await responseStream.WriteAsync(
-            new HealthCheckResponse
-            {
-                Status = isKnownService
-                    ? HealthCheckResponse.Types.ServingStatus.Serving
-                    : HealthCheckResponse.Types.ServingStatus.ServiceUnknown,
-            }
+            new HealthCheckResponse { Status = isKnownService ? Current : ServingStatus.ServiceUnknown }
         );
         await Task.Delay(Timeout.InfiniteTimeSpan, end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (end.Reason() is null)
@@ -44,8 +44,6 @@ internal sealed class HealthService(StreamCancellation streams) : Health.HealthB
             return;
         }
 
-        await responseStream.WriteAsync(
-            new HealthCheckResponse { Status = HealthCheckResponse.Types.ServingStatus.NotServing }
-        );
+        await responseStream.WriteAsync(new HealthCheckResponse { Status = ServingStatus.NotServing });
     }
 }

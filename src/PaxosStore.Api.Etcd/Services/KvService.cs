@@ -121,7 +121,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         RequestChecks.Check(request, _limits.MaxTxnOps);
         var op = ToKv.ConvertOp(request);
         return op.IsReadOnly
-            ? EvaluateAsync(op, AreAllSerializable(request), context)
+            ? EvaluateAsync(op, RequestChecks.AreAllSerializable(request), context)
             : WriteAsync(request, op, context);
     }
 
@@ -163,21 +163,4 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
 
     private static ValueTask<KvView> ReadAsync(KvOp op, bool serializable, ServerCallContext context) =>
         context.Store().ReadKeysAsync(op, serializable, context.CancellationToken);
-
-    // Returns false if the transaction has only comparisons, because the client did not opt in to stale reads.
-    private static bool AreAllSerializable(TxnRequest request)
-    {
-        var any = false;
-        foreach (var op in request.Success.Concat(request.Failure))
-        {
-            if (op.RequestRange is not { Serializable: true })
-            {
-                return false;
-            }
-
-            any = true;
-        }
-
-        return any;
-    }
 }

@@ -56,6 +56,11 @@ internal sealed class MaintenanceService(
             reply.Errors.Add(EtcdErrors.StatusNoLeader);
         }
 
+        if (store.Outage.Describe() is { } outage)
+        {
+            reply.Errors.Add($"this member is {outage}");
+        }
+
         if (status.DiskProblem is { } problem)
         {
             reply.Errors.Add(problem);
@@ -148,7 +153,7 @@ internal sealed class MaintenanceService(
         ServerCallContext context
     )
     {
-        using var end = streams.Begin(context);
+        using var end = streams.Begin(context, StreamNeed.Process);
         await context.Store().Account.Clock.TakeSlowTurnAsync(end.Token);
         using var backup = admin.OpenBackup();
         context.Store().RecordBackup();

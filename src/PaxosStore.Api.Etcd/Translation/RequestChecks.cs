@@ -135,4 +135,21 @@ internal static class RequestChecks
                 throw EtcdErrors.KeyNotFound;
         }
     }
+
+    // Returns false if the transaction has only comparisons, because the client did not opt in to stale reads.
+    internal static bool AreAllSerializable(TxnRequest request)
+    {
+        var any = false;
+        foreach (var op in request.Success.Concat(request.Failure))
+        {
+            if (op.RequestRange is not { Serializable: true })
+            {
+                return false;
+            }
+
+            any = true;
+        }
+
+        return any;
+    }
 }

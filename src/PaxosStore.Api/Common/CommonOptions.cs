@@ -83,7 +83,7 @@ internal static class CommonServices
         services.TryAddSingleton<AuditLog>();
         services.TryAddSingleton<RequestMonitor>();
         services.TryAddSingleton<Authenticator>();
-        services.TryAddSingleton<LeaderMonitor>();
+        services.TryAddSingleton<OutageMonitor>();
         services.TryAddSingleton<StreamCancellation>();
         services.AddMetrics();
     }

@@ -1,4 +1,5 @@
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Platform.Options;
 using static PaxosStore.Diagnostics.Diagnosis;
 using static PaxosStore.Diagnostics.Finding;
@@ -95,6 +96,15 @@ internal static class AgreementChecks
                 "Read its log, and check its CPU and memory.",
                 member
             ),
+            { Status: { Outage: not Outage.None and var outage, LeaderId: not 0 } } => Problem(
+                $"member {member.Name} is {outage.Describe()}",
+                "It sends its clients to the other members, and returns by itself. Check its disk, its CPU and its "
+                    + "connection to the leader.",
+                member
+            ) with
+            {
+                MayPass = true,
+            },
             { Lag: > 0 and var lag } => Problem(
                 $"member {member.Name} is {Units.Count(lag, "log slot")} behind",
                 "A member that has just started catches up by itself. Otherwise check its CPU, its disk and its "

@@ -242,6 +242,9 @@ public enum KvErrorCode
     /// <summary>This member's copy of a value is damaged. Another member has it.</summary>
     ValueDamaged = 59,
 
+    /// <summary>The member has an <see cref="Outage"/>. Another member may serve the request.</summary>
+    OutOfService = 49,
+
     /// <summary>The member can't write a snapshot or delete its old files.</summary>
     DefragmentFailed = 124,
 }

@@ -110,6 +110,7 @@ public sealed class KvException : Exception
             KvErrorCode.NoLeader => "The cluster has no leader.",
             KvErrorCode.Timeout => "The request timed out.",
             KvErrorCode.LeaderChanged => "The leader changed.",
+            KvErrorCode.OutOfService => "The member is out of service.",
             KvErrorCode.Stopped => "The member is stopping.",
             KvErrorCode.Corrupt => "The CORRUPT alarm is active.",
             KvErrorCode.NotReady => "The member is still starting.",

@@ -19,7 +19,8 @@ namespace PaxosStore.Node.Actors;
 /// <see cref="AppliedBatch"/>. The facade finds its request number there, and completes the API's task.</item>
 /// </list>
 /// The facade sends open writes again if they got lost, or after a <see cref="LeaderChange"/>. The state machine
-/// remembers the request numbers, so it applies each write only once.
+/// remembers the request numbers, so it applies each write only once. If this member gets no work done while
+/// others do, the <see cref="OutageRules"/> send its clients to them.
 /// <para>
 /// All four actors work alike. They get a <see cref="Tick"/> in each heartbeat interval. <see cref="Routes"/> carries
 /// their messages, within the member or over Akka.Remote, and admits only those of this cluster. They publish facts
@@ -28,10 +29,12 @@ namespace PaxosStore.Node.Actors;
 /// </remarks>
 internal sealed class KvFacadeActor(
     FacadeRules rules,
+    OutageRules outages,
     RequestInbox inbox,
     Routes routes,
     MemberClock clock,
     FactWriter<ImmutableDictionary<MemberId, TimeSpan>> rejectedHandOvers,
+    FactWriter<ServiceFacts> service,
     Action<PeerMessage> postToDiskWorkers
 ) : UntypedActor
 {
@@ -52,8 +55,14 @@ internal sealed class KvFacadeActor(
             case PeerMessage m:
                 rules.Step(m.Message, now);
                 break;
-            case AppliedBatch or StateInstalled or ConfigurationDecided or LeaderChange or ServingChange or Tick:
+            case AppliedBatch or StateInstalled or ConfigurationDecided or LeaderChange or ServingChange:
                 rules.Step(message, now);
+                break;
+            case PeerDown(var peer):
+                outages.OnPeerDown(peer, now);
+                break;
+            case Tick:
+                OnTick(now);
                 break;
         }
 
@@ -63,4 +72,15 @@ internal sealed class KvFacadeActor(
     }
 
     protected override void PostStop() => rules.Stop();
+
+    private void OnTick(TimeSpan now)
+    {
+        rules.Step(Tick.Instance, now);
+        var hasOutageBegun = outages.Tick(now);
+        service.Publish(outages.Facts);
+        if (hasOutageBegun)
+        {
+            rules.OnOutage();
+        }
+    }
 }

@@ -70,9 +70,19 @@ internal sealed class MemberServices(MemberContext context, FactWriters writers,
             new RequestTracker(context.View, timeout, Settings.ElectionTimeout, MemberIdentity.CreateRandomId),
             new ChangeTracker(timeout, Settings.ElectionTimeout / 4, (long)(MemberIdentity.CreateRandomId() >> 2))
         );
+        var outages = new OutageRules(context.Facts, timeout, log);
         var post = PostToDiskWorkers;
         return Props.Create(() =>
-            new KvFacadeActor(rules, Store.Inbox, context.Routes, context.Clock, writers.RejectedHandOvers, post)
+            new KvFacadeActor(
+                rules,
+                outages,
+                Store.Inbox,
+                context.Routes,
+                context.Clock,
+                writers.RejectedHandOvers,
+                writers.Service,
+                post
+            )
         );
     }
 

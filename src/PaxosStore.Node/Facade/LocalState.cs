@@ -47,5 +47,5 @@ public sealed class LocalState
 
     /// <summary>Waits until <see cref="StoreStatus.LeaderId"/> differs from the one that the caller knows.</summary>
     public Task WaitForLeaderChangeAsync(ulong known, CancellationToken cancellation) =>
-        _context.Facts.Changes.WaitAsync(() => (_context.Facts.Leader?.Value ?? 0) != known, cancellation);
+        _context.Facts.Changes.WaitAsync(() => _context.Facts.LeaderForClients != known, cancellation);
 }

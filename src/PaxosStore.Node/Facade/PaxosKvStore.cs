@@ -47,6 +47,8 @@ internal sealed class PaxosKvStore : IKvStore
     /// </summary>
     public bool HasState => _context.Facts.HasCaughtUp;
 
+    public Outage Outage => _context.Facts.Outage;
+
     public KvView View => HasState ? _context.View : throw new KvException(KvErrorCode.NotReady);
 
     public MemoryAccount Memory => _state.Memory;
@@ -80,12 +82,11 @@ internal sealed class PaxosKvStore : IKvStore
             var applied = _context.Facts.Applied;
             var view = applied.View;
             var facts = _context.Facts;
-            var (leader, _, contactAt) = facts.Leadership;
             var configuration = _context.Newest;
             return new StoreStatus(
                 ClusterId: _context.ClusterId,
                 MemberId: _context.Self.Value,
-                LeaderId: leader?.Value ?? 0,
+                LeaderId: facts.LeaderForClients,
                 Term: view.Term,
                 ChosenSlot: applied.ChosenSlot,
                 AppliedSlot: view.AppliedSlot,
@@ -101,7 +102,7 @@ internal sealed class PaxosKvStore : IKvStore
                 IsDatabaseDown = facts.IsDatabaseDown,
                 RefusesData = facts.RefusesData,
                 StuckSlot = _context.Facts.FindStuckSlot(_context.Elapsed),
-                TimeSinceLeaderContact = leader == _context.Self ? TimeSpan.Zero : _context.Elapsed - contactAt,
+                Staleness = facts.GetStaleness(_context.Elapsed),
             };
         }
     }

@@ -34,6 +34,12 @@ internal sealed class FactWriters(MemberIdentity identity, Configuration members
     /// <summary>For <c>KvFacadeActor</c>.</summary>
     public FactWriter<ImmutableDictionary<MemberId, TimeSpan>> RejectedHandOvers { get; } = new([], changes);
 
+    /// <summary>For <c>KvFacadeActor</c>.</summary>
+    public FactWriter<ServiceFacts> Service { get; } = new(new(), changes);
+
+    /// <summary>For <c>RepairWorker</c>.</summary>
+    public FactWriter<int> PendingRepairs { get; } = new(0, changes);
+
     /// <summary>For <c>MemberSupervisor</c>.</summary>
     public FactWriter<LifeFacts> Life { get; } = new(new(), changes);
 

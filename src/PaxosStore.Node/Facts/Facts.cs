@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Rules;
 
 namespace PaxosStore.Node.Facts;
@@ -29,6 +30,11 @@ internal sealed record LifeFacts
 /// <param name="HasHadLeader">Whether the process has known a leader since its start.</param>
 /// <param name="ContactAt">When this member last led or heard from a leader.</param>
 internal sealed record LeaderFacts(MemberId? Leader = null, bool HasHadLeader = false, TimeSpan ContactAt = default);
+
+/// <summary>What the facade knows about the service that the member's clients get.</summary>
+/// <param name="Outage">Why the member sends its clients away, if it does.</param>
+/// <param name="BehindSince">When the member heard of the oldest slot that it has not applied, or null.</param>
+internal sealed record ServiceFacts(Outage Outage = Outage.None, TimeSpan? BehindSince = null);
 
 /// <summary>What the acceptor knows about its vote and its journal.</summary>
 internal sealed record AcceptorFacts

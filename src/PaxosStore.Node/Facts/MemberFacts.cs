@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Node.Facts;
 
@@ -40,6 +41,17 @@ internal sealed class MemberFacts(FactWriters facts) : IProposerInputs, IAccepto
     public MemberId? Leader => Leadership.Leader;
 
     public bool IsLeader => Leader == Self;
+
+    public Outage Outage => facts.Service.Value.Outage;
+
+    /// <summary>
+    /// Gets the leader that clients are told of, or 0. The libraries and probes of all three APIs take a member that
+    /// names a leader for one that serves.
+    /// </summary>
+    public ulong LeaderForClients => Outage == Outage.None ? Leader?.Value ?? 0 : 0;
+
+    /// <inheritdoc cref="StorageStatus.PendingRepairs"/>
+    public int PendingRepairs => facts.PendingRepairs.Value;
 
     /// <summary>Gets when this member last refused to hand over to each peer.</summary>
     public ImmutableDictionary<MemberId, TimeSpan> RejectedHandOvers => facts.RejectedHandOvers.Value;
@@ -90,6 +102,14 @@ internal sealed class MemberFacts(FactWriters facts) : IProposerInputs, IAccepto
         }
 
         return DiskLevel.Ample;
+    }
+
+    /// <inheritdoc cref="Kv.StoreStatus.Staleness"/>
+    public TimeSpan GetStaleness(TimeSpan now)
+    {
+        var contactAt = IsLeader ? now : Leadership.ContactAt;
+        var behindSince = facts.Service.Value.BehindSince ?? now;
+        return TimeSpan.FromTicks(Math.Max(0, now.Ticks - Math.Min(contactAt.Ticks, behindSince.Ticks)));
     }
 
     public PeerFacts GetPeer(MemberId id) => Peers.GetValueOrDefault(id, PeerFacts.None);

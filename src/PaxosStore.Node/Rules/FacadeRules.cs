@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Facts;
 using PaxosStore.Node.Rules.Requests;
 using PaxosStore.Node.Runtime;
@@ -85,10 +86,13 @@ internal sealed class FacadeRules(IFacadeInputs member, RequestTracker requests,
         return _messages;
     }
 
+    /// <summary>Fails the reads and writes that wait, while their clients have time to try another member.</summary>
+    public void OnOutage() => requests.FailAll(KvErrorCode.OutOfService);
+
     /// <summary>Fails all requests that wait.</summary>
     public void Stop()
     {
-        requests.Stop();
+        requests.FailAll(KvErrorCode.Stopped);
         changes.Stop();
     }
 

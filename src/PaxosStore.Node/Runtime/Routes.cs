@@ -140,6 +140,7 @@ internal sealed class Routes(MemberFacts facts, string ownUrl)
         foreach (var peer in FindPeersAt(address))
         {
             Send(new Outgoing(Self, Role.Proposer, new PeerDown(peer)));
+            Forward(new PeerDown(peer), Role.Facade);
         }
     }
 

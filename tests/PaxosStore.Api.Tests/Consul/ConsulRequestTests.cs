@@ -239,12 +239,37 @@ public class ConsulRequestTests : ConsulTestBase
     public async Task A_member_without_a_leader_reports_its_staleness_and_honors_max_stale()
     {
         Host.Store.LeaderId = 0;
-        Host.Store.TimeSinceLeaderContact = TimeSpan.FromSeconds(20);
+        Host.Store.Staleness = TimeSpan.FromSeconds(20);
         Host.Store.Fault = new KvException(KvErrorCode.NoLeader);
 
         Assert.Equal("20000", (await Client.OkAsync("GET catalog/services?stale")).Headers["X-Consul-LastContact"]);
         await Client.OkAsync("GET catalog/services?max_stale=21s");
         await Client.FailsAsync("GET catalog/services?max_stale=2s", 500, "No cluster leader");
+    }
+
+    [Theory]
+    [InlineData(Outage.Lagging)]
+    [InlineData(Outage.Partitioned)]
+    public async Task A_member_out_of_service_fails_a_blocking_query_and_names_no_leader(Outage outage)
+    {
+        var index = (await Client.OkAsync("GET catalog/services")).Headers["X-Consul-Index"];
+        Host.Store.BeforeRead = () => Host.Store.Outage = outage;
+
+        await Client.FailsAsync($"GET catalog/services?index={index}", 500, "No cluster leader");
+
+        await Client.FailsAsync("PUT kv/k v", 500, "No cluster leader");
+        Assert.Equal("", $"{(await Client.OkAsync("GET status/leader")).Json}");
+        await Client.OkAsync("GET agent/self");
+    }
+
+    [Fact]
+    public async Task Only_a_partitioned_member_serves_stale_reads_in_an_outage()
+    {
+        Host.Store.Outage = Outage.Partitioned;
+        Assert.Equal("false", (await Client.OkAsync("GET catalog/services?stale")).Headers["X-Consul-KnownLeader"]);
+
+        Host.Store.Outage = Outage.Lagging;
+        await Client.FailsAsync("GET catalog/services?stale", 500, "No cluster leader");
     }
 
     [Fact]

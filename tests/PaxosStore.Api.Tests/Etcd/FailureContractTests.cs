@@ -1,3 +1,4 @@
+using System.Net;
 using Etcdserverpb;
 using Grpc.Core;
 using PaxosStore.Kv.Keys;
@@ -13,6 +14,8 @@ namespace PaxosStore.Api.Tests.Etcd;
 /// <summary>Tests the errors that clients receive when the store cannot serve a request.</summary>
 public sealed class FailureContractTests : IAsyncLifetime
 {
+    private const string OutOfService = "etcdserver: this member is out of service; ask another member";
+
     private static readonly Metadata RequireLeader = new() { { "hasleader", "true" } };
 
     private ApiHost _api = null!;
@@ -29,6 +32,7 @@ public sealed class FailureContractTests : IAsyncLifetime
     [InlineData(KvErrorCode.ClientSessionExpired, StatusCode.Unavailable, "etcdserver: request timed out")]
     [InlineData(KvErrorCode.LeaderChanged, StatusCode.Unavailable, "etcdserver: leader changed")]
     [InlineData(KvErrorCode.Stopped, StatusCode.Unavailable, "etcdserver: server stopped")]
+    [InlineData(KvErrorCode.OutOfService, StatusCode.Unavailable, OutOfService)]
     [InlineData(KvErrorCode.Corrupt, StatusCode.DataLoss, "etcdserver: corrupt cluster")]
     [InlineData(KvErrorCode.NoSpace, StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded")]
     [InlineData(KvErrorCode.RequestTooLarge, StatusCode.InvalidArgument, "etcdserver: request is too large")]
@@ -95,6 +99,57 @@ public sealed class FailureContractTests : IAsyncLifetime
         await AssertRpcErrorAsync(StatusCode.Unavailable, text, () => watch.ResponseStream.MoveNext(default));
         var status = await _api.Client.Maintenance.StatusAsync(new StatusRequest());
         Assert.Equal([text], status.Errors);
+    }
+
+    [Theory]
+    [InlineData(Outage.Lagging, false, OutOfService)]
+    [InlineData(Outage.Lagging, true, OutOfService)]
+    [InlineData(Outage.Partitioned, false, OutOfService)]
+    [InlineData(Outage.Partitioned, true, "etcdserver: no leader")]
+    public async Task An_outage_ends_a_watch_and_refuses_the_next(Outage outage, bool requiresLeader, string text)
+    {
+        var headers = requiresLeader ? RequireLeader : [];
+        using var watch = _api.Client.Watch.Watch(headers);
+        await watch.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = Bytes("k") } });
+        Assert.True(await watch.ResponseStream.MoveNext(default));
+
+        _api.Store.Outage = outage;
+
+        await AssertRpcErrorAsync(StatusCode.Unavailable, text, () => watch.ResponseStream.MoveNext(default));
+        using var next = _api.Client.Watch.Watch(headers);
+        await AssertRpcErrorAsync(StatusCode.Unavailable, text, () => next.ResponseStream.MoveNext(default));
+    }
+
+    [Fact]
+    public async Task A_member_out_of_service_refuses_a_write_with_the_text_after_which_Go_repeats_it()
+    {
+        var revision = _api.Store.View.Revision;
+        _api.Store.Outage = Outage.Lagging;
+
+        var put = _api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") });
+
+        await AssertRpcErrorAsync(StatusCode.Unavailable, "there is no connection available", put);
+        Assert.Equal(revision, _api.Store.View.Revision);
+    }
+
+    [Fact]
+    public async Task All_probes_report_an_outage_and_none_asks_for_a_restart()
+    {
+        const string text = "this member is out of service: it is repairing many damaged values";
+        _api.Store.Outage = Outage.Repairing;
+        using var http = new HttpClient { BaseAddress = new Uri(_api.Endpoint) };
+
+        foreach (var path in (string[])["/health", "/readyz"])
+        {
+            using var reply = await http.GetAsync(path);
+            Assert.Equal(HttpStatusCode.ServiceUnavailable, reply.StatusCode);
+            Assert.Contains(text, await reply.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+        }
+
+        Assert.Contains(text, (await _api.Client.Maintenance.StatusAsync(new StatusRequest())).Errors);
+        Assert.Equal("NotServing", $"{(await _api.Client.Health.CheckAsync(new())).Status}");
+        await http.GetStringAsync("/livez");
+        await http.GetStringAsync("/health?serializable=true");
     }
 
     [Fact]

@@ -81,6 +81,9 @@ internal sealed record Defects
     /// <summary>A leader promotes a candidate whatever its settings.</summary>
     public bool PromotesAnybody { get; init; }
 
+    /// <summary>A member never goes out of service.</summary>
+    public bool KeepsClients { get; init; }
+
     /// <summary>A node drops the messages of members that it has not heard of.</summary>
     public bool IgnoresUnknownMembers { get; init; }
 

@@ -51,6 +51,7 @@ internal sealed partial record Mutant
                 "a candidate gets a vote although its settings would stop all writes",
                 new Defects { PromotesAnybody = true }
             ),
+            new("keeps-clients", 5, "a member that can't serve keeps its clients", new Defects { KeepsClients = true }),
         ];
 
     private sealed class DoneWhenChosen : SafetyRules

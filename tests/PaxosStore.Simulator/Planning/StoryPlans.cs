@@ -21,6 +21,9 @@ internal enum Story
 
     /// <summary>A member joins whose settings would stop the writes or shorten the history if it voted.</summary>
     UnfitMemberJoins,
+
+    /// <summary>One member or all of them get no work done for a while.</summary>
+    MembersFallIll,
 }
 
 /// <summary>Generates the runs that play a <see cref="Story"/>.</summary>
@@ -43,6 +46,7 @@ internal static class StoryPlans
                 0 => Story.InitialMemberIsWiped,
                 1 => Story.UnfitMemberJoins,
                 2 => Story.MajorityGoesBack,
+                _ when Plan.Mix(usual.Seed, 94) % 3 == 0 => Story.MembersFallIll,
                 _ => Story.InitialMemberGoesBack,
             },
             Faults = [],

@@ -70,6 +70,9 @@ internal sealed class Machine(Site site, int index)
     /// <summary>Gets or sets whether the member has stopped as corrupt, and so waits for an operator.</summary>
     public bool IsCorrupt { get; set; }
 
+    /// <summary>Gets or sets the extra time of each journal write, in microseconds.</summary>
+    public long DiskDelay { get; set; }
+
     public bool IsRunning => Member is not null || _joiner is not null;
 
     /// <summary>Runs an action later, unless the process has ended by then.</summary>

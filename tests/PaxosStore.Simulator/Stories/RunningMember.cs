@@ -1,9 +1,11 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
+using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Facts;
 using PaxosStore.Node.Lifecycle.Joining;
@@ -33,6 +35,7 @@ internal sealed class RunningMember
     private readonly LogApplier _applier;
     private readonly ChecksumRules _checksums;
     private readonly FacadeRules _facade;
+    private readonly OutageRules _outages;
     private readonly HousekeepingRules _housekeeping;
     private readonly List<(PendingWrite Write, long SentAt)> _writes = [];
     private readonly Dictionary<MemberId, string> _routes = [];
@@ -65,6 +68,10 @@ internal sealed class RunningMember
             new RequestTracker(state.View, 10 * timeout, timeout, site.CreateId),
             new ChangeTracker(10 * timeout, timeout, 0)
         );
+        _outages = new OutageRules(facts, 10 * timeout, log)
+        {
+            GracePeriod = TimeSpan.FromMicroseconds(2 * Machine.Second),
+        };
         _housekeeping = new HousekeepingRules(facts, new MemberAttributes(machine.Name, [], machine.Address));
         if (site.Defects.PromotesAnybody)
         {
@@ -85,6 +92,15 @@ internal sealed class RunningMember
     public bool IsReady => _housekeeping.GetNextCommand(_applier.View, _machine.Settings) is null;
 
     public Slot Applied => _roles.Learner.LastDeliveredSlot;
+
+    public bool SendsClientsAway => _outages.Facts.Outage != Outage.None;
+
+    /// <summary>Gets or sets whether the member applies nothing, as when its values can't reach the disk.</summary>
+    public bool IsStalled
+    {
+        get => _roles.IsApplyBehind;
+        set => _roles.IsApplyBehind = value;
+    }
 
     private MemberId Self => _identity.Owner.Self;
 
@@ -107,6 +123,10 @@ internal sealed class RunningMember
         Repeat(Plan.Heartbeat, TickRoles);
         Repeat(Plan.ElectionTimeout, KeepHouse);
         Repeat(WriteInterval, Write);
+        if (_site.Plan.Story == Story.MembersFallIll)
+        {
+            Repeat(Machine.Second, SendStatus);
+        }
     }
 
     /// <summary>Returns the hash of the log through a slot that this process has applied, or null.</summary>
@@ -128,6 +148,10 @@ internal sealed class RunningMember
                 }
 
                 Step(role, m.From, m.Message);
+                break;
+            case MemberStatus status:
+                var peer = new PeerFacts { Last = (status, Now.Elapsed), HeardAt = Now.Elapsed };
+                _writers.Peers.Publish(_writers.Peers.Value.SetItem(new MemberId(status.Id), peer));
                 break;
             case JoinRequest m:
                 Answer(from, m);
@@ -151,6 +175,27 @@ internal sealed class RunningMember
         _applier.Tick();
         CompareChecksums();
         StepFacade(Tick.Instance);
+        if (!_site.Defects.KeepsClients && _outages.Tick(Now.Elapsed))
+        {
+            _facade.OnOutage();
+        }
+    }
+
+    private void SendStatus()
+    {
+        var status = new MemberStatus
+        {
+            Id = Self.Value,
+            Name = _machine.Name,
+            Version = MemberStatus.ProgramVersion,
+            LeaderId = _proposer.Facts.Leader?.Value ?? 0,
+            AppliedSlot = Applied.Number,
+            Outage = _outages.Facts.Outage,
+        };
+        foreach (var peer in Newest.Members.Where(member => member.Id != Self))
+        {
+            _site.Send(_machine, peer.Address, status);
+        }
     }
 
     private void Write() => _writes.Add((Submit(Commands.Put(_machine.Name, $"{_site.Now}")), _site.Now));
@@ -228,7 +273,7 @@ internal sealed class RunningMember
         Send(effects.Messages);
         if (_acceptor.TakeJournalWork(Now.Elapsed).Records is { IsEmpty: false } records)
         {
-            _machine.After(20 + _site.Random.Below((int)_site.Plan.DiskMean), () =>
+            _machine.After(20 + _machine.DiskDelay + _site.Random.Below((int)_site.Plan.DiskMean), () =>
             {
                 _machine.Append(records);
                 Perform(_acceptor.OnWritten(_machine.Writes.Count));
@@ -268,6 +313,7 @@ internal sealed class RunningMember
             if (write.Completion.Task is { IsCompletedSuccessfully: true } task && task.Result is not RefusedResult)
             {
                 _site.Counters.Writes++;
+                _writers.HasCaughtUp.Publish(true);
                 _machine.LastWrite = new Acknowledgment(sentAt, ClusterId, chosen.Slot, chosen.Hash);
             }
         }

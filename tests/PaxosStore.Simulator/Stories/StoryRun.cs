@@ -39,6 +39,9 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
             case Story.MajorityGoesBack:
                 MajorityGoesBack();
                 break;
+            case Story.MembersFallIll:
+                MembersFallIll();
+                break;
             default:
                 UnfitMemberJoins();
                 break;
@@ -145,6 +148,48 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
         AwaitVote(first, joiner, voters + 1);
     }
 
+    private void MembersFallIll()
+    {
+        Grow(Bootstrap(), Machines[1..3]);
+        for (var round = 0; round < 3; round++)
+        {
+            Pause(3);
+            var one = Machines[Random.Below(Machines.Length)];
+            var ill = Random.Below(2) == 0 ? Machines : [one];
+            switch (Random.Below(3))
+            {
+                case 0:
+                    _site.Cut([one], Machines.Except([one]));
+                    ExpectOutage(one);
+                    break;
+                case 1:
+                    Array.ForEach(ill, machine => machine.DiskDelay = Machine.Second / 2);
+                    ExpectOutage(null);
+                    break;
+                case 2 when ill.Length == 1:
+                    one.Member!.IsStalled = true;
+                    ExpectOutage(one);
+                    break;
+                default:
+                    // One member may have stopped a slot before the others.
+                    Array.ForEach(ill, machine => machine.Member!.IsStalled = true);
+                    var isEmpty = _site.Run(MaxWait, () => ill.All(machine => machine.Member!.SendsClientsAway));
+                    Check(!isEmpty, "clients sent away without need", "no member is left");
+                    break;
+            }
+
+            _site.Heal();
+            foreach (var machine in Machines)
+            {
+                machine.DiskDelay = 0;
+                machine.Member!.IsStalled = false;
+            }
+
+            AwaitWrites(Machines);
+            Await(() => !Machines.Any(machine => machine.Member!.SendsClientsAway), "a member does not return");
+        }
+    }
+
     // The operator.
 
     /// <summary>Starts the first machine as a cluster of its own.</summary>
@@ -230,6 +275,24 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
         AwaitWrites(cluster);
         Watch(cluster, stale, since, 6 * ElectionTimeout);
         AwaitWrites(cluster);
+    }
+
+    /// <summary>
+    /// Checks that only the ill machine, if there is one, sends its clients away. It must do so in time for a lease of
+    /// ten seconds, and for as long as it is ill.
+    /// </summary>
+    private void ExpectOutage(Machine? ill)
+    {
+        var due = Now + (6 * Machine.Second);
+        for (var end = due + (4 * Machine.Second); Now < end; _site.Run(Plan.Heartbeat))
+        {
+            foreach (var machine in Machines)
+            {
+                var isOut = machine.Member!.SendsClientsAway;
+                Check(machine == ill || !isOut, "clients sent away without need", machine.Name);
+                Check(machine != ill || isOut || Now < due, "ill member keeps its clients", machine.Name);
+            }
+        }
     }
 
     private void Watch(Machine[] cluster, Machine[] stale, long since, long time)

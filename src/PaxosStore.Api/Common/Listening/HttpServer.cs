@@ -41,6 +41,8 @@ internal static class HttpServer
                     connection.RemoteEndPoint = DualStack.Unmap(connection.RemoteEndPoint);
                     connection.LocalEndPoint = DualStack.Unmap(connection.LocalEndPoint);
                     connection.Features.Set(services.GetRequiredService<StartupGate>());
+                    var now = services.GetRequiredService<TimeProvider>().GetTimestamp();
+                    connection.Features.Set(new ConnectionStart(now));
                     return next(connection);
                 }
             );

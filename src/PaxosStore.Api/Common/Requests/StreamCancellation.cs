@@ -4,31 +4,48 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Cancels long-lived streams when the server stops, or when a stream requires a leader and this member has none.
+/// Cancels long-lived streams when the server stops or goes out of service, or when a stream requires a leader and this
+/// member has none.
 /// </summary>
-internal sealed class StreamCancellation(LeaderMonitor leaders, IHostApplicationLifetime? lifetime = null)
+internal sealed class StreamCancellation(OutageMonitor outages, IHostApplicationLifetime? lifetime = null)
 {
     /// <summary>Creates the cancellation scope for a new stream.</summary>
-    /// <param name="requiresLeader">Whether the stream should fail when there is no leader.</param>
+    /// <param name="need">What the stream needs.</param>
     /// <param name="disconnected">Cancelled when the client disconnects.</param>
-    internal StreamEnd Begin(bool requiresLeader, CancellationToken disconnected) =>
+    internal StreamEnd Begin(StreamNeed need, CancellationToken disconnected) =>
         new(
             disconnected,
             lifetime?.ApplicationStopping ?? CancellationToken.None,
-            requiresLeader ? leaders.LeaderLost : CancellationToken.None
+            need >= StreamNeed.Service ? outages.OutOfService : CancellationToken.None,
+            need >= StreamNeed.Leader ? outages.LeaderLost : CancellationToken.None
         );
+}
+
+/// <summary>What a stream needs in order to go on. Each value includes those before it.</summary>
+internal enum StreamNeed
+{
+    /// <summary>The member runs. That is enough for a backup of its own state.</summary>
+    Process,
+
+    /// <summary>The member is not out of service.</summary>
+    Service,
+
+    /// <summary>The member has a leader.</summary>
+    Leader,
 }
 
 /// <summary>The cancellation scope of one stream.</summary>
 internal sealed class StreamEnd(
     CancellationToken disconnected,
     CancellationToken stopping,
+    CancellationToken outOfService,
     CancellationToken leaderLost
 ) : IDisposable
 {
     private readonly CancellationTokenSource _any = CancellationTokenSource.CreateLinkedTokenSource(
         disconnected,
         stopping,
+        outOfService,
         leaderLost
     );
 
@@ -48,6 +65,11 @@ internal sealed class StreamEnd(
         if (leaderLost.IsCancellationRequested)
         {
             return new KvException(KvErrorCode.NoLeader);
+        }
+
+        if (outOfService.IsCancellationRequested)
+        {
+            return new KvException(KvErrorCode.OutOfService);
         }
 
         return stopping.IsCancellationRequested ? new KvException(KvErrorCode.Stopped) : null;

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Facts;
 using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Runtime;
 
@@ -51,6 +52,9 @@ internal sealed partial class RepairWorker
 
     /// <summary>Runs when <see cref="ValueRepair.Obsolete"/> has grown.</summary>
     public Action? SnapshotNeeded { get; init; }
+
+    /// <inheritdoc cref="StorageStatus.PendingRepairs"/>
+    public required FactWriter<int> PendingRepairs { get; init; }
 
     /// <inheritdoc cref="StorageStatus.RepairedValues"/>
     public long Repairs => _files.Repairs;
@@ -132,7 +136,10 @@ internal sealed partial class RepairWorker
             while (!_stopping.IsCancellationRequested)
             {
                 Step(WaitForWork());
-                Report();
+                if (_repair.HasReviewedAll)
+                {
+                    Report();
+                }
             }
         }
         catch (Exception e)
@@ -185,6 +192,7 @@ internal sealed partial class RepairWorker
     private void Report()
     {
         var damaged = _files.Damaged.All.FindAll(value => !_files.IsFreed(value.Location));
+        PendingRepairs.Publish(damaged.Count(value => value.Failures == 0));
         var unrepaired = damaged.FindAll(value => value.IsUnrepaired);
         _shortfall = unrepaired is [var first, ..] ? new Shortfall(unrepaired.Count, first.Description) : null;
         if (_repair.Obsolete > _obsolete)

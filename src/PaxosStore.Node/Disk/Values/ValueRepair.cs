@@ -42,11 +42,17 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
     private const int MaxShownBytes = 256;
 
     private static readonly TimeSpan ReadRetryInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan ReviewInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(30);
 
     // The peers whose last request got no answer. They are asked last, so that a dead one delays only a few values.
     private readonly HashSet<MemberId> _silent = [];
+
+    // The running attempts whose turn it is to ask a peer, and those that wait for it.
+    private List<DamagedValue> _asking = [];
+    private Queue<DamagedValue> _backlog = new();
+    private TimeSpan? _reviewAt;
 
     /// <summary>Returns the readable writes of the member's journal. It may throw an I/O error.</summary>
     public Func<IEnumerable<JournalWrite>> ReadJournal { get; set; } = () => [];
@@ -56,6 +62,9 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
     /// after a failed attempt. The snapshot may still refer to such a value, and an erasure may wait for its file.
     /// </summary>
     public long Obsolete { get; private set; }
+
+    /// <summary>Gets whether the last step has looked at all damaged values.</summary>
+    public bool HasReviewedAll { get; private set; }
 
     /// <summary>Answers the requests of peers. A damaged value counts as missing, and is repaired too.</summary>
     /// <remarks>
@@ -91,12 +100,33 @@ internal sealed partial class ValueRepair(ValueFiles files, ILogger log)
     public List<Outgoing> Step(KvStateMachine state, IReadOnlyList<MemberId> peers, TimeSpan now)
     {
         _silent.IntersectWith(peers);
+
+        // A lost file damages thousands of values, and each reply causes a step. If each step looked at all of them,
+        // the time of the repair would grow with the square of their number.
+        _reviewAt ??= now + ReviewInterval;
+        _asking.RemoveAll(value => files.Damaged.Find(value.Location) != value || HasAskedAll(value));
+        while (_asking.Count < MaxPendingRequests && _backlog.TryDequeue(out var next))
+        {
+            _asking.Add(next);
+        }
+
+        HasReviewedAll = _backlog.Count == 0 || now >= _reviewAt;
+        if (!HasReviewedAll)
+        {
+            return AskPeers(_asking, peers, now);
+        }
+
+        _reviewAt = null;
         var due = files.Damaged.All.FindAll(value => IsDue(value, now));
         BeginAttempts([.. due.Where(value => IsStillDamaged(value, now))], state, now);
         var running = files.Damaged.All.FindAll(value => value.Asked is not null);
         var requests = AskPeers(running, peers, now);
-        UseOwnCopies(running.FindAll(value => value.Pending is null && peers.All(value.Asked!.Contains)), now);
+        _asking = running.FindAll(value => value.Pending is not null);
+        _backlog = new(running.Where(value => value.Pending is null && !HasAskedAll(value)));
+        UseOwnCopies(running.FindAll(HasAskedAll), now);
         return requests;
+
+        bool HasAskedAll(DamagedValue value) => value.Pending is null && peers.All(value.Asked!.Contains);
     }
 
     /// <summary>Returns whether a thread stops waiting for the repair of a value. Any thread may call it.</summary>

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Akka.Actor;
 using PaxosStore.Consensus;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Facts;
 using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Runtime;
@@ -66,12 +67,13 @@ internal sealed class StatusActor(
     /// Returns the facts whose change the peers must learn at once. The disk level is among them, because one more
     /// second of writes at full speed could use up the reserve of a nearly full disk.
     /// </summary>
-    private static (bool, bool, bool, MemberId?, DiskLevel, bool) GetUrgentPart(MemberFacts facts) =>
+    private static (bool, bool, bool, MemberId?, Outage, DiskLevel, bool) GetUrgentPart(MemberFacts facts) =>
         (
             facts.Life.HasStarted,
             facts.HasCaughtUp,
             facts.Acceptor.MayVote,
             facts.Leader,
+            facts.Outage,
             facts.Acceptor.DiskLevel,
             facts.RequestsAuthOff
         );

@@ -323,12 +323,12 @@ internal sealed class RequestTracker
         Flush(now);
     }
 
-    /// <summary>Fails all pending requests when the member stops.</summary>
-    public void Stop()
+    /// <summary>Fails all pending requests. They leave the queues as cancelled ones do.</summary>
+    public void FailAll(KvErrorCode code)
     {
         foreach (var write in _pendingWrites.Values.Concat(UnsentWrites).ToArray())
         {
-            write.Completion.TrySetException(new KvException(KvErrorCode.Stopped, GetOutcome(write.Attempts > 0)));
+            write.Completion.TrySetException(new KvException(code, GetOutcome(write.Attempts > 0)));
         }
 
         foreach (
@@ -337,7 +337,7 @@ internal sealed class RequestTracker
                 .Concat(_fenced.SelectMany(f => f.Reads))
         )
         {
-            read.Completion.TrySetException(new KvException(KvErrorCode.Stopped));
+            read.Completion.TrySetException(new KvException(code));
         }
     }
 

@@ -421,7 +421,7 @@ public sealed class RequestTrackerTests
         var read = _harness.Read();
         _harness.TakeSent();
         var unsent = _harness.Write("unsent");
-        _harness.Tracker.Stop();
+        _harness.Tracker.FailAll(KvErrorCode.Stopped);
         AssertFailed(sent.Completion.Task, KvErrorCode.Stopped, KvOutcome.Unknown);
         AssertFailed(unsent.Completion.Task, KvErrorCode.Stopped, KvOutcome.DidNotHappen);
         AssertFailed(read.Completion.Task, KvErrorCode.Stopped, KvOutcome.DidNotHappen);

@@ -1,0 +1,187 @@
+using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Facts;
+
+namespace PaxosStore.Node.Rules;
+
+/// <summary>
+/// Decides when a member is out of service: it gets no work done, and other members can. The APIs then send its clients
+/// away. The member keeps voting, and returns by itself.
+/// </summary>
+/// <remarks>
+/// Client libraries leave a member only when it fails them. Without this rule:
+/// <list type="number">
+/// <item>Another program fills the disk of a follower, which stops applying the log.</item>
+/// <item>The follower still hears its leader, and keeps its connections.</item>
+/// <item>Its watches get no events and its lease renewals get no answers, although the cluster is healthy.</item>
+/// </list>
+/// The rule compares the member with its peers, and never looks at a disk or a queue. So one long command, or slow or
+/// full disks everywhere, take no member out of service, and the member that has applied the most never lags.
+/// </remarks>
+/// <param name="member">The member's facts.</param>
+/// <param name="requestTimeout">The lag at which the member's requests fail even if it makes progress.</param>
+/// <param name="log">The log.</param>
+internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, ILogger log)
+{
+    // The number of waiting repairs from which reads of damaged values are slow.
+    private const int RepairBacklog = 1000;
+
+    private readonly LagMeter _behindLog = new();
+    private readonly LagMeter _behindBest = new();
+    private readonly LagMeter _behindHalf = new();
+    private readonly Dictionary<MemberId, TimeSpan> _downAt = [];
+    private readonly List<long> _peerSlots = [];
+    private TimeSpan _tickedAt;
+    private long _applied;
+
+    // The time for which the process has run. The following fields and the lag behind the peers use this clock.
+    private TimeSpan _runTime;
+    private TimeSpan _appliedAt;
+    private TimeSpan _connectedAt;
+    private TimeSpan _readableAt;
+
+    /// <summary>
+    /// Gets how long trouble must last. Clients renew a lease after a third of its time, so a lease of five seconds
+    /// outlasts this time and the second between two statuses. It does not grow with the election timeout, because
+    /// leases do not either.
+    /// </summary>
+    public TimeSpan GracePeriod { get; init; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>Gets the facts after the last tick.</summary>
+    public ServiceFacts Facts { get; private set; } = new();
+
+    /// <summary>Notes that the process of a peer has ended.</summary>
+    public void OnPeerDown(MemberId peer, TimeSpan now)
+    {
+        foreach (var former in _downAt.Keys.Except(member.Newest.MemberIds).ToList())
+        {
+            _downAt.Remove(former);
+        }
+
+        _downAt[peer] = now;
+    }
+
+    /// <summary>Judges the member again. Returns true if it has just gone out of service.</summary>
+    public bool Tick(TimeSpan now)
+    {
+        // A paused process, or a whole paused host, has had no chance to work. It gets that chance after the pause.
+        _runTime += TimeSpan.FromTicks(Math.Min((now - _tickedAt).Ticks, GracePeriod.Ticks / 2));
+        _tickedAt = now;
+        var before = Facts.Outage;
+
+        // Requests wait for a starting member, and gRPC's balancers skip it.
+        if (!member.HasCaughtUp)
+        {
+            _connectedAt = _readableAt = _runTime;
+            return false;
+        }
+
+        Observe(now);
+        var outage = Decide();
+        if (outage != before || _behindLog.BehindSince != Facts.BehindSince)
+        {
+            Facts = new ServiceFacts(outage, _behindLog.BehindSince);
+        }
+
+        if (outage != before)
+        {
+            LogChange(outage);
+        }
+
+        return before == Outage.None && outage != Outage.None;
+    }
+
+    private void Observe(TimeSpan now)
+    {
+        var applied = member.Applied.View.AppliedSlot;
+        _appliedAt = applied > _applied ? _runTime : _appliedAt;
+        _applied = applied;
+
+        ListServingPeers();
+        var best = _peerSlots is [.., var highest] ? highest : 0;
+        _behindLog.Record(Math.Max(best, member.Applied.ChosenSlot), applied, now);
+        _behindBest.Record(best, applied, _runTime);
+        _behindHalf.Record(_peerSlots.Count > 0 ? _peerSlots[(_peerSlots.Count - 1) / 2] : 0, applied, _runTime);
+
+        _connectedAt = IsPartitioned() ? _connectedAt : _runTime;
+        _readableAt = member.PendingRepairs >= RepairBacklog && _peerSlots.Count > 0 ? _readableAt : _runTime;
+    }
+
+    private Outage Decide()
+    {
+        if (_runTime - _connectedAt >= GracePeriod)
+        {
+            return Outage.Partitioned;
+        }
+
+        if (_runTime - _readableAt >= GracePeriod)
+        {
+            return Outage.Repairing;
+        }
+
+        // One fast peer is no reason to call a member stuck: after a long command, all clients would move to the member
+        // that has finished first. A member that is slow but advances keeps its clients until their requests would time
+        // out. It returns only when it is close to its peers, or clients would come and go with every slot.
+        var isStuck = _runTime - _appliedAt >= GracePeriod && _runTime - _behindHalf.BehindSince >= GracePeriod;
+        var maxLag = Facts.Outage == Outage.None ? requestTimeout : GracePeriod / 2;
+        var isPeerAhead = _peerSlots is [.., var best] && best > _applied;
+        return isPeerAhead && (isStuck || _runTime - _behindBest.BehindSince >= maxLag) ? Outage.Lagging : Outage.None;
+    }
+
+    /// <summary>Lists the applied slots of the other voters that could take this member's clients, in order.</summary>
+    private void ListServingPeers()
+    {
+        _peerSlots.Clear();
+        foreach (var voter in member.Newest.Voters)
+        {
+            if (
+                FindLivePeer(voter) is { IsUnreachable: false, Last.Status: var status }
+                && status is { LeaderId: not 0, Outage: Outage.None, Storage.PendingRepairs: < RepairBacklog }
+            )
+            {
+                _peerSlots.Add(status.AppliedSlot);
+            }
+        }
+
+        _peerSlots.Sort();
+    }
+
+    /// <summary>
+    /// Returns whether the member lacks a leader while a quorum of the others may have one. A voter that is silent may
+    /// be on the other side of a partition. One that has stopped, or that reports no leader either, serves nobody.
+    /// </summary>
+    private bool IsPartitioned()
+    {
+        if (member.Leader is { } leader && !member.GetPeer(leader).IsUnreachable)
+        {
+            return false;
+        }
+
+        var mayServe = member.Newest.Voters.Count(voter =>
+            FindLivePeer(voter) is { IsUnreachable: true } or { Last.Status.LeaderId: not 0 }
+        );
+        return mayServe >= member.Newest.QuorumSize;
+    }
+
+    /// <summary>Returns null for this member, and for a peer whose process is known to have ended.</summary>
+    private PeerFacts? FindLivePeer(MemberId id)
+    {
+        // The last message of a peer can be handled after the news of its end.
+        var peer = member.GetPeer(id);
+        var isDown = _downAt.TryGetValue(id, out var downAt) && !(peer.HeardAt > downAt + (GracePeriod / 2));
+        return id == member.Self || isDown ? null : peer;
+    }
+
+    private void LogChange(Outage outage)
+    {
+        if (outage.Describe() is { } description)
+        {
+            log.OutOfService(description);
+        }
+        else
+        {
+            log.InService();
+        }
+    }
+}
