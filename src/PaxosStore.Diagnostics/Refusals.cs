@@ -15,7 +15,7 @@ public enum RefusalCause
     /// <summary>The quota, the memory for keys or the disks were full.</summary>
     Space = 3,
 
-    /// <summary>A client took so long to read its reply that the member needed the memory or the files back.</summary>
+    /// <summary>A client took so long over its reply or its handshake that the member needed the resources.</summary>
     Stalled = 4,
 }
 

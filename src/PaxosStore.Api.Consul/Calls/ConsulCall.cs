@@ -155,6 +155,7 @@ internal sealed partial class ConsulCall
         // The handler may hold the view with which it authorized the caller, and a slow upload makes that view keep
         // compacted data in memory. Report the wait, so that the connection is charged for that data.
         Account.Connection.OnWaiting(true);
+        Account.Connection.OnWaitingForClient(true);
         try
         {
             return _body ??= await ReceiveBodyAsync(maxBytes);
@@ -162,6 +163,7 @@ internal sealed partial class ConsulCall
         finally
         {
             Account.Connection.OnWaiting(false);
+            Account.Connection.OnWaitingForClient(false);
         }
     }
 

@@ -73,6 +73,7 @@ internal sealed class WebSocketSender(WebSocket socket, RequestAccount account, 
         // The writer may have finished its reply, and a client that does not read must still count as stalled.
         var waiting = _chargedBytes > 0 ? account.Connection : null;
         waiting?.OnWaiting(true);
+        waiting?.OnWaitingForClient(true);
         try
         {
             await SendSegmentsAsync(text, endsLine);
@@ -80,6 +81,7 @@ internal sealed class WebSocketSender(WebSocket socket, RequestAccount account, 
         finally
         {
             waiting?.OnWaiting(false);
+            waiting?.OnWaitingForClient(false);
         }
 
         _isFragmented = !endsLine;

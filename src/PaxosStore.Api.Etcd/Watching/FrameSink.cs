@@ -30,6 +30,7 @@ internal sealed class FrameSink(
         var size = WatchFrameWriter.GetSize(frame);
         writer.WriteOptions = Buffered;
         await writer.WriteAsync(frame, cancellation);
+        caller.Account.Memory.PauseSending();
         _bufferedBytes += size;
         if (_bufferedBytes >= flushBytes)
         {
@@ -46,6 +47,7 @@ internal sealed class FrameSink(
 
         CallRecorder.RecordEvents(caller, _bufferedBytes);
         _bufferedBytes = 0;
+        caller.Account.Memory.BeginSending();
         await flush(cancellation);
         caller.Account.Memory.EndReply();
     }

@@ -90,14 +90,10 @@ internal sealed class AdminCommands(IKvStore store, Reports reports, ZooKeeperOp
         await reply.SendAsync(http.Response.BodyWriter, http.RequestAborted);
     }
 
-    /// <summary>The commands that reveal paths list all watches or all ephemeral znodes, so they are reads.</summary>
+    /// <summary>Each word is an operation of its own, so that a probe never waits behind long reports.</summary>
     private async Task<Report> RunAsync(Command command, RequestAccount account, CancellationToken cancellation)
     {
-        if (!command.IsPrivate)
-        {
-            return Run(command, account);
-        }
-
+        account.Clock.Operation = command.Word;
         using var read = await account.AdmitReadAsync(cancellation);
         return Run(command, account);
     }

@@ -68,11 +68,15 @@ internal static class CommonServices
         services.AddHostedService(provider => provider.GetRequiredService<RestoreMonitor>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, RequestFilter>());
 
-        // Limit the bytes that a socket buffers before anybody reads them. The memory account assumes this limit for
-        // each connection.
         services.Configure<SocketTransportOptions>(sockets =>
-            sockets.MaxReadBufferSize = ConnectionAccount.ReadAheadBytes
-        );
+        {
+            // Limit the bytes that a socket buffers before anybody reads them. The memory account assumes this limit
+            // for each connection.
+            sockets.MaxReadBufferSize = ConnectionAccount.ReadAheadBytes;
+
+            // Take the system's limit. Beyond the default of 512, the kernel drops clients that connect together.
+            sockets.Backlog = int.MaxValue;
+        });
         services.TryAddSingleton<CallerCertificates>();
         services.TryAddSingleton<UserActivity>();
         services.TryAddSingleton<ApiReporter>();

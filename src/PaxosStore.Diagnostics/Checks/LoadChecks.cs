@@ -29,7 +29,7 @@ internal static class LoadChecks
         {
             RefusalCause.Memory => ("it lacked memory", "Make them ask for less at once, or raise the memory limit."),
             RefusalCause.Connections => ("it had too many connections", "The log also says which limit to raise."),
-            RefusalCause.Stalled => ("they did not read their replies in time", "Check them and their network."),
+            RefusalCause.Stalled => ("they did not send or read in time", "Check them and their network."),
             _ => ("a queue or a table was full", "Run 'paxosctl top' to see who sends the most."),
         };
 }

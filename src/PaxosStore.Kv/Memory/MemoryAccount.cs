@@ -179,7 +179,7 @@ public sealed class MemoryAccount
     }
 
     /// <summary>
-    /// Returns the holders in the order of cancellation: large ones that make no progress, then those without a user if
+    /// Returns the holders in the order of cancellation: those whose client has stalled, then those without a user if
     /// they exceed their part, then those of the owner and the address that hold the most, so that no caller can evict
     /// another. The requester counts double, because a refusal wastes less work than a cancellation.
     /// </summary>
@@ -197,10 +197,15 @@ public sealed class MemoryAccount
             .AggregateBy(entry => (entry.Owner, entry.Address), 0L, (sum, entry) => sum + entry.Bytes)
             .ToDictionary();
         var takesFromAnonymous = Fairness.ExceedsAnonymousPart(bytesByOwner.GetValueOrDefault(""), CapacityBytes);
+
+        // A cluster may have client certificates but no users. Peers without a certificate must not evict its clients.
+        var connectingBytes = sizes.Where(entry => entry.Holder.IsConnecting).Sum(entry => entry.Bytes);
+        var takesFromConnecting = Fairness.ExceedsAnonymousPart(connectingBytes, CapacityBytes);
         return
         [
             .. sizes
-                .OrderByDescending(entry => entry.Bytes > SmallHolderBytes && entry.Holder.IsStalled)
+                .OrderByDescending(entry => entry.Holder.IsStalled)
+                .ThenByDescending(entry => takesFromConnecting && entry.Holder.IsConnecting)
                 .ThenByDescending(entry => takesFromAnonymous && entry.Owner.Length == 0)
                 .ThenByDescending(entry => bytesByOwner[entry.Owner])
                 .ThenByDescending(entry => bytesByAddress[(entry.Owner, entry.Address)])

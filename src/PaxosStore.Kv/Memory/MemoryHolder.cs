@@ -22,6 +22,9 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
     /// <summary>The user that the memory counts for. All holders without a user share the empty name.</summary>
     public string Owner { get; protected set; } = "";
 
+    /// <summary>Whether the holder is a connection that has not completed its TLS handshake.</summary>
+    public bool IsConnecting { get; set; }
+
     /// <summary>The size of the discarded history that this holder may keep in memory.</summary>
     public long RetainedBytes => Math.Min(DiscardedBytes, _retainedStateBytes);
 
@@ -36,7 +39,7 @@ public abstract class MemoryHolder(MemoryAccount account) : IDisposable
     /// </summary>
     protected internal virtual string Address => "";
 
-    /// <summary>Whether the holder waits for a client that does not read.</summary>
+    /// <summary>Whether the holder waits for a client that does not send or read.</summary>
     protected internal virtual bool IsStalled => false;
 
     /// <summary>

@@ -164,6 +164,36 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         await WaitUntilReleasedAsync();
     }
 
+    [Theory]
+    [InlineData("etcd")]
+    [InlineData("Consul")]
+    [InlineData("ZooKeeper")]
+    public async Task A_read_waits_for_the_memory_of_an_earlier_reply(string api)
+    {
+        await PutAsync(keys: 3, valueBytes: MiB / 2);
+        using var znodes = await ZkClient.ConnectAsync(_others.Port);
+        await znodes.DoAsync(ZkRequest.Create("/large"), ZkRequest.SetData("/large", new string('x', 1_000_000)));
+        (IServiceProvider Services, string Operation, Func<Task> Run) read = api switch
+        {
+            "etcd" => (_others.Services, "/etcdserverpb.KV/Range", () => _etcd.Kv.RangeAsync(AllKeys).ResponseAsync),
+            "Consul" => (_consul.Services, "Consul list", () => Consul.OkAsync("GET kv/?recurse")),
+            _ => (_others.Services, "GetData", () => znodes.DoAsync(ZkRequest.GetData("/large"))),
+        };
+        var accounts = read.Services.GetRequiredService<ClientAccounts>();
+        using var connection = new ConnectionAccount(accounts, new IPEndPoint(IPAddress.Loopback, 1), () => { });
+        using var earlier = new RequestAccount(connection);
+        earlier.Clock.Operation = read.Operation;
+        earlier.Memory.ChargeReply(20 * MiB);
+
+        var reading = read.Run();
+        await Poll.UntilAsync("the read waits", () => accounts.Replies.WaitingCount == 1);
+        await _etcd.Kv.RangeAsync(new RangeRequest { Key = Bytes("other") });
+        earlier.Memory.EndReply();
+
+        await reading;
+        Assert.Empty(accounts.Log.GetRecent());
+    }
+
     [Fact]
     public async Task A_reply_that_waits_in_a_WebSocket_stays_charged()
     {
@@ -246,7 +276,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         var guesses = Task.WhenAll(
             Enumerable
                 .Range(0, 400)
-                .Select(_ => passwords.VerifyAsync("guess", hash, attacker.Account, leaves.Token).AsTask())
+                .Select(i => passwords.VerifyAsync($"guess {i}", hash, attacker.Account, leaves.Token).AsTask())
         );
         using var connection = OpenConnection();
 

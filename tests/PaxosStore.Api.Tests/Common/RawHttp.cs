@@ -23,6 +23,8 @@ internal sealed class RawHttp : IDisposable
     public async Task SendAsync(string text, Encoding? encoding = null) =>
         await _socket.GetStream().WriteAsync((encoding ?? Encoding.UTF8).GetBytes(text));
 
+    public void EndSending() => _socket.Client.Shutdown(SocketShutdown.Send);
+
     /// <summary>Returns the status code, and the header lines.</summary>
     public async Task<(string Status, List<string> Headers)> ReadHeadAsync()
     {

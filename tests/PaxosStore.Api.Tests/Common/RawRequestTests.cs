@@ -52,6 +52,28 @@ public sealed class RawRequestTests : AgentTestBase
         ("a long filter", $"GET /v1/catalog/nodes?filter=Node+!%3D+{new string('n', 11_000)}" + Http11),
     ];
 
+    [Theory]
+    [InlineData("GET /version HTTP/1.0\r\n\r\n")]
+    [InlineData("POST /v3/kv/put" + Http11 + "Content-Length: 14\r\n\r\n{\"key\":\"aw==\"}")]
+    [InlineData("POST /v3/kv/put" + Http11 + "Transfer-Encoding: chunked\r\n\r\ne\r\n{\"key\":\"aw==\"}\r\n0\r\n\r\n")]
+    public async Task A_client_that_closes_its_sending_side_gets_its_answer(string request)
+    {
+        await using var api = await ApiHost.StartAsync();
+
+        // The first request compiles the code, which can take longer than the member waits after the close.
+        foreach (var closes in new[] { false, true })
+        {
+            using var client = new RawHttp(api.Port);
+            await client.SendAsync(request);
+            if (closes)
+            {
+                client.EndSending();
+            }
+
+            Assert.Equal("200", (await client.ReadHeadAsync()).Status);
+        }
+    }
+
     [Fact]
     public async Task A_member_serves_them_on_the_etcd_API()
     {

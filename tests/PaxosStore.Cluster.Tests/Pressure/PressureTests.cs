@@ -229,7 +229,7 @@ public sealed partial class PressureTests(ITestOutputHelper output)
     }
 
     /// <summary>Leaves out the mapped program files, which a container's limit would only page out.</summary>
-    private static long GetPeakMegabytes(TestCluster cluster) =>
+    internal static long GetPeakMegabytes(TestCluster cluster) =>
         cluster.Members.Max(member =>
         {
             Assert.True(member.IsRunning, $"{member.Name} has exited");

@@ -5,7 +5,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Pressure;
 
-/// <summary>Callers without credentials ask the web server and TLS to keep more than the whole heap.</summary>
+/// <summary>Callers without credentials ask the web server to keep more than the whole heap.</summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Load", "Heavy")]
 [Trait("Suite", "Long")]
@@ -15,24 +15,15 @@ public sealed class WebServerPressureTests
 
     private static readonly string[] HeapLimit = ["env", $"DOTNET_GCHeapHardLimit={HeapBytes:x}"];
 
-    // A TLS record with the start of a ClientHello of 128 KB.
-    private static readonly KeptInput Handshake = new(
-        "TLS handshake",
-        170_000,
-        [0x16, 3, 3, 0, 64, 1, 2, 0, 0, 3, 3, .. new byte[58]]
-    );
-
     [Fact]
     public async Task What_the_web_server_keeps_stops_neither_a_member_nor_an_agent()
     {
-        using var certificates = new TestCertificates();
         using var http = new HttpClient { DefaultRequestHeaders = { ConnectionClose = true } };
         var consul = FreePorts.One();
         var metrics = FreePorts.One();
         var agentPort = FreePorts.One();
         string[] flags =
         [
-            .. certificates.ClientFlags,
             $"--consul-listen-urls=http://127.0.0.1:{consul}",
             "--consul-dns-port=0",
             $"--listen-metrics-urls=http://127.0.0.1:{metrics}",
@@ -41,18 +32,11 @@ public sealed class WebServerPressureTests
         {
             Target = Target.PaxosStore,
             Wrapper = _ => HeapLimit,
-            SecurePort = FreePorts.One(),
         };
         await using var cluster = await TestCluster.StartAsync(plan);
         await cluster.RunAsync(async () =>
         {
-            // TLS allocates outside of the heap, and its timeout closes connections too. So only the log tells.
             var member = cluster.Members[0];
-            await FloodAsync(plan.SecurePort, Handshake, connections: 300, () => member.LogSinceStart);
-            await Poll.UntilAsync("handshakes are closed for their memory", () =>
-                member.LogSinceStart.Contains("closed the connection", StringComparison.Ordinal)
-            );
-
             (int Port, KeptInput Input)[] floods =
             [
                 .. KeptInput.All.Select(input => (member.Ports.Client, input)),

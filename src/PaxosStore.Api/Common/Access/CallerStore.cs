@@ -221,8 +221,11 @@ internal sealed class CallerStore(
         var seen = await IdentifyAsync(await store.ReadAsync(consistency, cancellation), isFresh, cancellation);
 
         // Wait for the caller's turn after the linearizable read, not before it. One confirmation by the leader
-        // releases many reads at once, and fair scheduling needs their users, which are known only now.
-        var turn = account.Clock.TakeTurnAsync(cancellation);
+        // releases many reads at once, and fair scheduling needs their users, which are known only now. A stream waits
+        // for memory later, before each of its reads.
+        var turn = account.IsHandler
+            ? account.WaitToReadAsync(cancellation)
+            : account.Clock.TakeTurnAsync(cancellation);
         var waits = !turn.IsCompleted;
         await turn;
         if (waits)

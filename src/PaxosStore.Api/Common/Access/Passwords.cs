@@ -7,7 +7,7 @@ namespace PaxosStore.Api.Common;
 
 /// <summary>
 /// Hashes and verifies passwords. bcrypt is deliberately slow, so callers take turns in the fair queue. An
-/// HMAC of each recently verified password is cached to speed up repeated sign-ins.
+/// HMAC of each recently checked password is cached to speed up repeated sign-ins.
 /// </summary>
 internal sealed class Passwords(IOptions<CommonOptions> options)
 {
@@ -16,9 +16,10 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
 
     // The key is random per process, so the cached digests are useless outside it.
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
-    private readonly Lock _gate = new();
-    private readonly Dictionary<string, byte[]> _cache = new(StringComparer.Ordinal);
-    private readonly Queue<string> _order = new();
+
+    // The caches are separate, so that guesses cannot evict valid passwords.
+    private readonly DigestCache _valid = new();
+    private readonly DigestCache _wrong = new();
 
     /// <summary>Hashes a password for storage.</summary>
     /// <exception cref="KvException">
@@ -33,6 +34,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
 
         return RunAsync(
             () => BCrypt.Net.BCrypt.HashPassword(password, options.Value.BcryptCost),
+            hash: "",
             account,
             cancellation
         );
@@ -52,29 +54,32 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
             return false;
         }
 
-        var digest = HMACSHA256.HashData(_key, bytes);
-        return IsCached(hash, digest) || await RunAsync(Verify, account, cancellation);
+        byte[] attempt = [.. Encoding.UTF8.GetBytes(hash), 0, .. bytes];
+        var digest = Convert.ToHexString(HMACSHA256.HashData(_key, attempt));
+        return _valid.Contains(digest) || await RunAsync(Verify, hash, account, cancellation);
 
-        // Check the cache again after the wait. When a member restarts, many clients queue up with the same password,
-        // and only the first needs to run bcrypt.
+        // Many clients queue up with the same password: a valid one after a restart, or an outdated one after a change.
+        // Only the first needs to run bcrypt. Each new guess still does.
         bool Verify()
         {
-            var isValid = IsCached(hash, digest) || BCrypt.Net.BCrypt.Verify(password, hash);
-            if (isValid)
-            {
-                AddToCache(hash, digest);
-            }
-
+            var isValid =
+                _valid.Contains(digest) || (!_wrong.Contains(digest) && BCrypt.Net.BCrypt.Verify(password, hash));
+            (isValid ? _valid : _wrong).Add(digest);
             return isValid;
         }
     }
 
-    private static async Task<T> RunAsync<T>(Func<T> work, RequestAccount account, CancellationToken cancellation)
+    private static async Task<T> RunAsync<T>(
+        Func<T> work,
+        string hash,
+        RequestAccount account,
+        CancellationToken cancellation
+    )
     {
         // The fair queue counts all password checks as one caller, within which the clients take turns. bcrypt cannot
         // be paused, so if each client counted separately, password guesses from four addresses could occupy all of the
-        // queue's threads.
-        var flow = new Flow("(passwords)", account.Connection.Caller);
+        // queue's threads. The stored hash tells apart the users behind one address, and a client cannot invent one.
+        var flow = new Flow("(passwords)", $"{account.Connection.Caller} {hash}");
         await account.Clock.TakeSlowTurnAsync(cancellation, flow).ConfigureAwait(false);
         var result = work();
 
@@ -83,28 +88,34 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
         return result;
     }
 
-    private bool IsCached(string hash, byte[] digest)
+    /// <summary>The latest digests. A client does not know their key, so the time of a lookup tells it nothing.</summary>
+    private sealed class DigestCache
     {
-        lock (_gate)
-        {
-            return _cache.TryGetValue(hash, out var expected)
-                && CryptographicOperations.FixedTimeEquals(expected, digest);
-        }
-    }
+        private readonly Lock _gate = new();
+        private readonly HashSet<string> _digests = [];
+        private readonly Queue<string> _order = new();
 
-    private void AddToCache(string hash, byte[] digest)
-    {
-        lock (_gate)
+        public bool Contains(string digest)
         {
-            if (!_cache.TryAdd(hash, digest))
+            lock (_gate)
             {
-                return;
+                return _digests.Contains(digest);
             }
+        }
 
-            _order.Enqueue(hash);
-            if (_order.Count > MaxCacheEntries)
+        public void Add(string digest)
+        {
+            lock (_gate)
             {
-                _cache.Remove(_order.Dequeue());
+                if (_digests.Add(digest))
+                {
+                    _order.Enqueue(digest);
+                }
+
+                if (_order.Count > MaxCacheEntries)
+                {
+                    _digests.Remove(_order.Dequeue());
+                }
             }
         }
     }

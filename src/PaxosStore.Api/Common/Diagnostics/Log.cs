@@ -147,6 +147,14 @@ internal static partial class Log
     internal static partial void ReplyNotRead(this ILogger logger, EndPoint? client, double seconds);
 
     [LoggerMessage(
+        EventId = 2079,
+        Level = LogLevel.Warning,
+        Message = "broke off the TLS handshake of {Client}, which did not go on while other clients waited; check "
+            + "that client and its network"
+    )]
+    internal static partial void HandshakeStalled(this ILogger logger, EndPoint? client);
+
+    [LoggerMessage(
         EventId = 2071,
         Level = LogLevel.Warning,
         Message = "broke off a reply to {Client}, because its values were compacted and deleted meanwhile; make the "

@@ -88,6 +88,7 @@ internal sealed class RefusalLog : ILogger
             nameof(Common.Log.TableFull) => RefusalCause.Capacity,
             nameof(Common.Log.StoreFull) => RefusalCause.Space,
             nameof(Common.Log.ReplyNotRead) => RefusalCause.Stalled,
+            nameof(Common.Log.HandshakeStalled) => RefusalCause.Stalled,
             nameof(Common.Log.ValueFreed) => RefusalCause.Stalled,
             _ => null,
         };

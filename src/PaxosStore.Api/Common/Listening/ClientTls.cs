@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.Extensions.DependencyInjection;
@@ -12,7 +13,10 @@ namespace PaxosStore.Api.Common;
 /// <summary>Adds TLS to a Kestrel port, for HTTP or any other protocol.</summary>
 public abstract class ClientTls
 {
-    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan HelloTimeout = TimeSpan.FromSeconds(10);
+
+    // This includes the member's own delays. The HandshakeQueue ends a stalled handshake sooner if others wait.
+    private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(30);
 
     // Key in a connection's items that marks a completed handshake.
     private static readonly object HandshakeDone = new();
@@ -40,12 +44,7 @@ public abstract class ClientTls
     public void Use(ListenOptions port)
     {
         ArgumentNullException.ThrowIfNull(port);
-        port.Use(next =>
-            connection =>
-                connection.Features.Get<ConnectionAccount>()?.ChargeTls() == false
-                    ? Task.CompletedTask
-                    : GuardHandshakeAsync(next, connection)
-        );
+        port.Use(next => connection => AdmitAsync(next, connection));
         port.UseHttps(https =>
         {
             https.HandshakeTimeout = HandshakeTimeout;
@@ -69,7 +68,7 @@ public abstract class ClientTls
                     connection.Features.Set(new CertificateSignIn());
                 }
 
-                connection.Features.Get<ConnectionAccount>()?.OnHandshakeDone();
+                connection.Features.Get<HandshakeTransport>()?.End();
                 var protocol = connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol
                     ?? default;
                 var isHttp2 = protocol.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span);
@@ -97,6 +96,27 @@ public abstract class ClientTls
 
     /// <summary>Reports a ClientHello that could not be parsed.</summary>
     protected abstract void OnMalformedClientHello(EndPoint? from, Exception reason);
+
+    /// <summary>Serves a connection once its handshake has a place. The handshake's timeout begins only then.</summary>
+    private async Task AdmitAsync(ConnectionDelegate next, ConnectionContext connection)
+    {
+        var transport = connection.Transport;
+        var handshake = new HandshakeTransport(transport, connection.Features.GetRequiredFeature<ConnectionAccount>());
+        connection.Features.Set(handshake);
+        connection.Transport = handshake;
+        try
+        {
+            if (await handshake.BeginAsync(HelloTimeout, connection.ConnectionClosed))
+            {
+                await GuardHandshakeAsync(next, connection);
+            }
+        }
+        finally
+        {
+            handshake.End();
+            connection.Transport = transport;
+        }
+    }
 
     /// <summary>
     /// Catches the exceptions that .NET throws for some malformed ClientHello messages (dotnet/runtime#126352,

@@ -32,7 +32,10 @@ internal sealed class ConnectionLimit(RefusalLog log, IServiceProvider services)
     // would start the member too early.
     private IKvStore Store => field ??= services.GetRequiredService<IKvStore>();
 
-    /// <summary>Returns a listener whose connections have a <see cref="ConnectionTable.Place"/>.</summary>
+    /// <summary>
+    /// Returns a listener whose connections have a <see cref="ConnectionTable.Place"/>. Dispose the place when the
+    /// server is done with the connection, because a socket that the client has closed still takes a file.
+    /// </summary>
     public IConnectionListener Apply(IConnectionListener listener) => new LimitedListener(listener, this);
 
     private bool TryAdmit(ConnectionContext connection)
@@ -45,7 +48,6 @@ internal sealed class ConnectionLimit(RefusalLog log, IServiceProvider services)
         }
 
         connection.Features.Set(place);
-        connection.ConnectionClosed.Register(place.Dispose);
         return true;
 
         void Evict()

@@ -36,14 +36,15 @@ internal static class HttpServer
         {
             var services = port.ApplicationServices;
             port.Use(next =>
-                connection =>
+                async connection =>
                 {
+                    using var place = connection.Features.Get<ConnectionTable.Place>();
                     connection.RemoteEndPoint = DualStack.Unmap(connection.RemoteEndPoint);
                     connection.LocalEndPoint = DualStack.Unmap(connection.LocalEndPoint);
                     connection.Features.Set(services.GetRequiredService<StartupGate>());
                     var now = services.GetRequiredService<TimeProvider>().GetTimestamp();
                     connection.Features.Set(new ConnectionStart(now));
-                    return next(connection);
+                    await next(connection);
                 }
             );
             port.Use(next => connection => services.GetRequiredService<RestoreMonitor>().ServeAsync(connection, next));

@@ -103,6 +103,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
             return;
         }
 
+        connection.Features.Get<ConnectionTable.Place>()?.Dispose();
         connection.Abort();
         await connection.DisposeAsync();
     }
@@ -178,6 +179,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
             await router.DisposeAsync();
             while (_connections.Reader.TryRead(out var pending))
             {
+                pending.Features.Get<ConnectionTable.Place>()?.Dispose();
                 pending.Abort();
                 await pending.DisposeAsync();
             }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics;
 using System.IO.Pipelines;
 using System.Net.Security;
 using System.Runtime.CompilerServices;
@@ -34,7 +35,7 @@ public static class RequestRepairExtensions
         connection.Transport = repaired;
         try
         {
-            await next(connection);
+            await HalfClose.ServeAsync(connection, repaired, next);
         }
         finally
         {
@@ -65,6 +66,9 @@ internal sealed class RepairedTransport(IDuplexPipe inner, MemoryPool<byte>? poo
     public PipeReader Input => this;
 
     public PipeWriter Output => inner.Output;
+
+    /// <summary>Gets the <see cref="Stopwatch"/> timestamp of the latest input, or null before the first.</summary>
+    public long? ReceivedAt { get; private set; }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
@@ -130,6 +134,12 @@ internal sealed class RepairedTransport(IDuplexPipe inner, MemoryPool<byte>? poo
 
     private void Take(ReadResult received)
     {
+        var hasInput = !received.Buffer.IsEmpty;
+        if (hasInput)
+        {
+            ReceivedAt = Stopwatch.GetTimestamp();
+        }
+
         var bodyBytes = _repair.BodyBytes;
         foreach (var segment in received.Buffer)
         {
@@ -148,7 +158,8 @@ internal sealed class RepairedTransport(IDuplexPipe inner, MemoryPool<byte>? poo
             _buffer.Reader.CancelPendingRead();
         }
 
-        if (received.IsCompleted)
+        // Report the end in a read of its own. The web server takes a body that comes with the end for a truncated one.
+        if (received.IsCompleted && !hasInput)
         {
             _buffer.Writer.Complete();
             return;

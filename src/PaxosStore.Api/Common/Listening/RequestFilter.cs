@@ -66,6 +66,7 @@ internal sealed class RequestFilter : IStartupFilter
         // gRPC leaves its reply in the web server's buffer, which must stay charged until the client has read it.
         if (request.Memory.IsSending && !http.IsPastDeadline())
         {
+            request.Memory.BeginSending();
             await http.Response.BodyWriter.FlushAsync(CancellationToken.None);
         }
     }

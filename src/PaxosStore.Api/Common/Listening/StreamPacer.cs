@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
@@ -149,21 +148,9 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
 
         // Check now whether the client has left. The transport would report that only after all buffered input, so the
         // member would first serve thousands of requests whose replies nobody reads.
-        if (!account.IsOpen || HasClientLeft())
+        if (!account.IsOpen || connection.IsBroken())
         {
             throw new ConnectionAbortedException("The client left before its streams had their turn.");
-        }
-    }
-
-    private bool HasClientLeft()
-    {
-        try
-        {
-            return connection.Features.Get<IConnectionSocketFeature>()?.Socket.Poll(0, SelectMode.SelectError) == true;
-        }
-        catch (ObjectDisposedException)
-        {
-            return true;
         }
     }
 

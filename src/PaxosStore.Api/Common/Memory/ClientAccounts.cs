@@ -19,6 +19,10 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
 
     public FairQueue SlowTurns { get; } = new(Environment.ProcessorCount);
 
+    public ReplyQueue Replies { get; } = new(store.Memory, time);
+
+    public HandshakeQueue Handshakes { get; } = new(store.Memory, HandshakeQueue.WaitForTickAsync);
+
     public DiskThreads DiskThreads { get; } = new();
 
     /// <inheritdoc cref="IKvStore.RequestTimeout"/>

@@ -28,10 +28,6 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     // The memory that TLS adds to an idle connection.
     private const int TlsBytes = 24 << 10;
 
-    // OpenSSL allocates a message of the handshake when its length is announced, which takes up to 171 KB, outside
-    // of the heap. Its keys and record buffers come on top.
-    private const int HandshakeBytes = 232 << 10;
-
     // Input up to this size is not charged while no request is reading. Only a request releases such a charge, so pings
     // and flow-control frames would otherwise add up until an idle connection is closed for its memory.
     private const int MaxControlBytes = 256;
@@ -54,11 +50,11 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     private long _maxHeaderLength = 2 << 10;
     private int _busyReaders;
     private int _waitingRequests;
+    private int _waitsForClient;
     private long _waitingSince;
     private long _usedAt;
     private long _resetWindowStart;
     private int _rapidResets;
-    private bool _isInHandshake;
 
     /// <param name="abort">Closes the connection. It must not block.</param>
     public ConnectionAccount(ClientAccounts accounts, EndPoint? remote, Action abort)
@@ -98,12 +94,12 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
 
     public RefusalLog Refusals => Member.Log;
 
+    /// <summary>Gets whether the client neither sends nor reads, although the member waits for that.</summary>
+    public bool IsClientStalled => _waitsForClient > 0 && Member.Time.GetElapsedTime(_waitingSince) > StallTime;
+
     protected override string Address => RemoteAddress;
 
-    protected override bool IsStalled =>
-        _isInHandshake
-            ? IdleTime > StallTime
-            : _waitingRequests > 0 && Member.Time.GetElapsedTime(_waitingSince) > StallTime;
+    protected override bool IsStalled => IsClientStalled;
 
     protected override TimeSpan IdleTime => Member.Time.GetElapsedTime(_usedAt);
 
@@ -113,15 +109,9 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     /// <summary>Charges a TLS session before its handshake. Returns false if the connection has been closed.</summary>
     public bool ChargeTls()
     {
-        _isInHandshake = true;
-        return ChargeOrClose(TlsBytes + HandshakeBytes);
-    }
-
-    /// <summary>Releases the part of <see cref="ChargeTls"/> that only the handshake needs.</summary>
-    public void OnHandshakeDone()
-    {
-        _isInHandshake = false;
-        Release(HandshakeBytes);
+        // The wait for the handshake was no idle time.
+        _usedAt = Member.Time.GetTimestamp();
+        return ChargeOrClose(TlsBytes);
     }
 
     /// <summary>Charges HTTP/2 after a handshake. Returns false if the connection has been closed.</summary>
@@ -239,9 +229,25 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
             _waitingRequests += isWaiting ? 1 : -1;
             if (isProgress)
             {
-                _waitingSince = Member.Time.GetTimestamp();
                 RetainState(_waitingRequests > 0);
             }
+        }
+    }
+
+    /// <summary>
+    /// Reports that the member starts or stops waiting for the client to send or to read. Only this time can make the
+    /// connection count as stalled. A wait for a turn, the disk or the log is not the client's fault.
+    /// </summary>
+    public void OnWaitingForClient(bool isWaiting)
+    {
+        lock (_gate)
+        {
+            if (!isWaiting || _waitsForClient == 0)
+            {
+                _waitingSince = Member.Time.GetTimestamp();
+            }
+
+            _waitsForClient += isWaiting ? 1 : -1;
         }
     }
 

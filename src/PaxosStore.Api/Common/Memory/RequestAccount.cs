@@ -82,9 +82,36 @@ internal sealed class RequestAccount : IReadBudget, IDisposable
             Clock.BeginMessage();
         }
 
-        await Clock.TakeTurnAsync(disconnected);
+        await WaitToReadAsync(disconnected);
         _isReading = true;
         return new ReadScope(this);
+    }
+
+    /// <summary>Completes when it is the request's turn, and the member has memory for another reply.</summary>
+    /// <exception cref="OperationCanceledException">The client has left.</exception>
+    public async ValueTask WaitToReadAsync(CancellationToken disconnected)
+    {
+        // The turn comes first. Otherwise a whole crowd would find free memory before any of its reads had run.
+        await Clock.TakeTurnAsync(disconnected);
+
+        // A request that holds memory goes on, because two such requests could wait for each other.
+        var replies = Connection.Member.Replies;
+        if (_memory.HasBegunReply || replies.Enqueue(Clock.Flow, Connection) is not { } waiting)
+        {
+            return;
+        }
+
+        Connection.OnWaiting(true);
+        try
+        {
+            await waiting.Admitted!.Task.WaitAsync(disconnected);
+            await Clock.TakeTurnAsync(disconnected);
+        }
+        finally
+        {
+            Connection.OnWaiting(false);
+            replies.Remove(waiting);
+        }
     }
 
     /// <summary>Returns the view with this budget, unless the request is a stream that meters its own reads.</summary>

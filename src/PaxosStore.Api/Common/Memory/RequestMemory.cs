@@ -30,13 +30,19 @@ internal struct RequestMemory(RequestAccount account)
     private Part _input;
     private Part _read;
     private Part _reply;
+    private long _keptBytes;
     private long _reservedBytes;
+    private ReplyQueue.Reply? _reported;
+    private bool _waitsForClient;
 
     /// <summary>Gets or sets what names the request for <see cref="Metering"/>.</summary>
     public object Subject { get; set; } = typeof(RequestAccount);
 
     /// <summary>Gets whether a charged reply waits for the client.</summary>
     public bool IsSending { get; private set; }
+
+    /// <summary>Gets whether a read or a reply holds memory, for which other requests may be waiting.</summary>
+    public readonly bool HasBegunReply => _reported is not null;
 
     private readonly ConnectionAccount Connection => account.Connection;
 
@@ -110,7 +116,11 @@ internal struct RequestMemory(RequestAccount account)
     }
 
     /// <summary>Leaves what was read so far charged until the request ends, whatever it reads next.</summary>
-    public void KeepRead() => _read = default;
+    public void KeepRead()
+    {
+        _keptBytes += _read.ChargedBytes;
+        _read = default;
+    }
 
     /// <summary>Releases the result of a read, after the reply has copied it.</summary>
     public void EndRead()
@@ -118,6 +128,7 @@ internal struct RequestMemory(RequestAccount account)
         _measurement?.Charge(MessageBytes);
         _reservedBytes = 0;
         TryResize(ref _read, 0);
+        Report();
     }
 
     /// <summary>Charges more bytes of a reply.</summary>
@@ -153,12 +164,22 @@ internal struct RequestMemory(RequestAccount account)
             IsSending = true;
             Connection.OnWaiting(true);
         }
+
+        SetWaitsForClient(IsSending);
+    }
+
+    /// <summary>Reports that the rest of the reply waits for the member, until <see cref="BeginSending"/>.</summary>
+    public void PauseSending()
+    {
+        SetWaitsForClient(false);
+        Report();
     }
 
     /// <summary>Releases the reply, after the client has taken it.</summary>
     public void EndReply()
     {
         TryResize(ref _reply, 0);
+        PauseSending();
         if (IsSending)
         {
             IsSending = false;
@@ -188,9 +209,39 @@ internal struct RequestMemory(RequestAccount account)
             throw account.Outcome.Refuse(KvErrorCode.ReplyTooLarge);
         }
 
+        var before = part.ChargedBytes;
         if (!TryResize(ref part, part.Bytes + bytes))
         {
             throw account.Outcome.Refuse(KvErrorCode.Overloaded);
+        }
+
+        if (part.ChargedBytes != before)
+        {
+            Report();
+        }
+    }
+
+    private void SetWaitsForClient(bool waits)
+    {
+        if (_waitsForClient != waits)
+        {
+            _waitsForClient = waits;
+            Connection.OnWaitingForClient(waits);
+        }
+    }
+
+    /// <summary>Tells the <see cref="ReplyQueue"/> how much the read and the reply hold.</summary>
+    private void Report()
+    {
+        var bytes = _keptBytes + _read.ChargedBytes + _reply.ChargedBytes;
+        if (bytes > 0 && !account.Clock.HasEnded)
+        {
+            Connection.Member.Replies.Update(_reported ??= new(account.Clock.Flow, Connection), bytes);
+        }
+        else if (_reported is { } ended)
+        {
+            _reported = null;
+            Connection.Member.Replies.Remove(ended);
         }
     }
 

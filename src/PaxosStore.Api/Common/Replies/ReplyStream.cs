@@ -119,6 +119,7 @@ internal sealed class ReplyStream(
         _pin ??= new ReplyPin(account.Connection, Values.Select(value => value.Large).OfType<LargeValue>());
         await LoadAsync();
         await SendAsync();
+        account.Memory.PauseSending();
         await account.Clock.TakeTurnAsync(cancellation);
     }
 

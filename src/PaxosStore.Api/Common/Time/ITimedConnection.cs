@@ -7,8 +7,8 @@ internal interface ITimedConnection
     string Caller { get; }
 
     /// <summary>
-    /// Reports that a request starts or stops waiting: for its client, its write or its turn. It may keep a view
-    /// meanwhile.
+    /// Reports that a request starts or stops waiting: for its client, its write, its turn or memory. It may keep a
+    /// view meanwhile.
     /// </summary>
     void OnWaiting(bool isWaiting);
 }

@@ -31,7 +31,7 @@ internal sealed class RequestClock(ITimedConnection connection, TimeLedger ledge
 
     public bool HasEnded { get; private set; }
 
-    private Flow Flow => new(User ?? connection.Caller, Operation);
+    public Flow Flow => new(User ?? connection.Caller, Operation);
 
     /// <summary>Gives the next message of a stream its own allowance.</summary>
     public void BeginMessage() => ReplaceAllowance(TimeLedger.Allowance);

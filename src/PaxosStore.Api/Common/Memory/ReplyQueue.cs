@@ -1,0 +1,204 @@
+using PaxosStore.Kv.Memory;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// Makes a read wait until earlier replies have freed their memory. Without it:
+/// <list type="number">
+/// <item>500 clients list the same keys at once, and their buffers fill the memory account.</item>
+/// <item>Each further list evicts a half-sent one, with the watches and renewals on its connection.</item>
+/// <item>The evicted clients reconnect and list again.</item>
+/// </list>
+/// The size of a reply is unknown before its read, so the queue goes by the unfinished replies of the same operation.
+/// It evicts nobody. A reply that nobody reads counts as free memory, which the account takes when it needs it.
+/// </summary>
+/// <remarks>It is thread-safe. Each waiting request is charged to the memory account, which bounds the queue.</remarks>
+internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
+{
+    // A client can leave one stream unread while its connection stays busy. Nobody waits longer for such a reply.
+    private static readonly TimeSpan MaxStandstill = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
+
+    private readonly Lock _gate = new();
+    private readonly HashSet<Reply> _replies = [];
+    private readonly Dictionary<Flow, Usage> _byFlow = [];
+    private readonly Dictionary<string, Usage> _byOperation = [];
+    private readonly WaitingLines<Flow, Reply> _waiting = new();
+    private long _activeBytes;
+    private long _stalledBytes;
+    private long _reservedBytes;
+    private bool _isChecking;
+
+    public int WaitingCount => _waiting.Count;
+
+    // An operation below this never waits. Pings and small gets thus pass a crowd of lists, and a member that is full
+    // of idle connections still answers.
+    private long MinOperationBytes => memory.CapacityBytes / 32;
+
+    // A sixteenth stays for new connections, and for the reads that have begun but are not charged yet.
+    private long FreeBytes => (memory.CapacityBytes / 16 * 15) - memory.HeldBytes - _reservedBytes + _stalledBytes;
+
+    /// <summary>
+    /// Returns null if a read may begin now. Otherwise await <see cref="Reply.Admitted"/>, and call
+    /// <see cref="Remove"/> when the read begins or its client has left.
+    /// </summary>
+    public Reply? Enqueue(Flow flow, ConnectionAccount connection)
+    {
+        if (Volatile.Read(ref _activeBytes) < MinOperationBytes)
+        {
+            return null;
+        }
+
+        lock (_gate)
+        {
+            if (Admits(flow))
+            {
+                return null;
+            }
+
+            var reply = new Reply(flow, connection)
+            {
+                Admitted = new(TaskCreationOptions.RunContinuationsAsynchronously),
+            };
+            reply.Place = _waiting.Add(flow, reply);
+            if (!_isChecking)
+            {
+                _isChecking = true;
+                ThreadPool.UnsafeQueueUserWorkItem(static queue => _ = queue.CheckAsync(), this, preferLocal: false);
+            }
+
+            return reply;
+        }
+    }
+
+    /// <summary>Reports that a reply makes progress, and how much memory it holds now.</summary>
+    public void Update(Reply reply, long bytes)
+    {
+        lock (_gate)
+        {
+            Forget(reply);
+            Track(reply, bytes);
+        }
+    }
+
+    /// <summary>Ends a reply or a wait, and admits the reads that fit now.</summary>
+    public void Remove(Reply reply)
+    {
+        lock (_gate)
+        {
+            _waiting.Remove(reply.Flow, reply.Place);
+            Forget(reply);
+            AdmitWaiting();
+        }
+    }
+
+    private static void Add<TKey>(Dictionary<TKey, Usage> table, TKey key, long bytes, int replies)
+        where TKey : notnull
+    {
+        var before = table.GetValueOrDefault(key);
+        if (before.Replies + replies == 0)
+        {
+            table.Remove(key);
+        }
+        else
+        {
+            table[key] = new Usage(before.Bytes + bytes, before.Replies + replies);
+        }
+    }
+
+    private bool Admits(Flow flow) =>
+        _byOperation.GetValueOrDefault(flow.Operation).Bytes < MinOperationBytes
+        || Fairness.Admits(_byFlow.GetValueOrDefault(flow).Bytes, FreeBytes);
+
+    private void AdmitWaiting()
+    {
+        while (_waiting.Count > 0 && _waiting.Take(Admits) is { } next)
+        {
+            // The read is charged only when it gets a thread. Until then it counts as an average reply, or one free
+            // megabyte would admit the whole queue.
+            var usage = _byOperation.GetValueOrDefault(next.Flow.Operation);
+            Track(next, usage.Replies == 0 ? MinOperationBytes : usage.Bytes / usage.Replies);
+            next.Admitted!.SetResult();
+        }
+    }
+
+    private void Track(Reply reply, long bytes)
+    {
+        reply.Bytes = bytes;
+        reply.IsStalled = false;
+        reply.UpdatedAt = time.GetTimestamp();
+        _replies.Add(reply);
+        Count(reply, +1);
+    }
+
+    private void Forget(Reply reply)
+    {
+        if (_replies.Remove(reply))
+        {
+            Count(reply, -1);
+        }
+    }
+
+    private void Count(Reply reply, int sign)
+    {
+        var bytes = sign * reply.Bytes;
+        _reservedBytes += reply.Admitted is null ? 0 : bytes;
+        if (reply.IsStalled)
+        {
+            _stalledBytes += bytes;
+            return;
+        }
+
+        _activeBytes += bytes;
+        Add(_byFlow, reply.Flow, bytes, sign);
+        Add(_byOperation, reply.Flow.Operation, bytes, sign);
+    }
+
+    /// <summary>Finds stalled replies, and memory that others have freed, for as long as anybody waits.</summary>
+    private async Task CheckAsync()
+    {
+        do
+        {
+            await Task.Delay(CheckInterval);
+        } while (Check());
+    }
+
+    private bool Check()
+    {
+        lock (_gate)
+        {
+            foreach (var reply in _replies)
+            {
+                Count(reply, -1);
+                reply.IsStalled =
+                    reply.Connection.IsClientStalled || time.GetElapsedTime(reply.UpdatedAt) > MaxStandstill;
+                Count(reply, +1);
+            }
+
+            AdmitWaiting();
+            _isChecking = _waiting.Count > 0;
+            return _isChecking;
+        }
+    }
+
+    /// <summary>The memory of one read and its reply, or the wait for that memory. Only the queue changes it.</summary>
+    internal sealed class Reply(Flow flow, ConnectionAccount connection)
+    {
+        public Flow Flow => flow;
+
+        public ConnectionAccount Connection => connection;
+
+        /// <summary>Gets the end of the wait, or null for a reply that has begun.</summary>
+        public TaskCompletionSource? Admitted { get; init; }
+
+        public LinkedListNode<Reply>? Place { get; set; }
+
+        public long Bytes { get; set; }
+
+        public long UpdatedAt { get; set; }
+
+        public bool IsStalled { get; set; }
+    }
+
+    private readonly record struct Usage(long Bytes, int Replies);
+}
