@@ -177,7 +177,10 @@ public sealed class WaitingTests : IDisposable
 
     private RequestAccount Request(int host, string operation = "list")
     {
-        var request = new RequestAccount(new ConnectionAccount(_accounts, new IPEndPoint(host, 1), () => { }));
+        // In the test's own execution context, the allocation meter would count the whole test against the request.
+        var connection = new ConnectionAccount(_accounts, new IPEndPoint(host, 1), () => { });
+        RequestAccount request = null!;
+        ExecutionContext.Run(ExecutionContext.Capture()!, _ => request = new RequestAccount(connection), null);
         request.Clock.Operation = operation;
         _requests.Add(request);
         return request;

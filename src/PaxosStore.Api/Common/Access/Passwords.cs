@@ -88,7 +88,7 @@ internal sealed class Passwords(IOptions<CommonOptions> options)
         return result;
     }
 
-    /// <summary>The latest digests. A client does not know their key, so the time of a lookup tells it nothing.</summary>
+    /// <summary>The latest digests. Their key is secret, so the time of a lookup tells a client nothing.</summary>
     private sealed class DigestCache
     {
         private readonly Lock _gate = new();

@@ -40,6 +40,7 @@ internal sealed class HandshakeTransport(IDuplexPipe inner, ConnectionAccount ac
 
             _entry = new HandshakeQueue.Entry(account.RemoteAddress, () => _waitsForPeer, Evict);
             await account.Member.Handshakes.EnterAsync(_entry).WaitAsync(closed);
+            await TakeTurnAsync();
             return account.ChargeTls();
         }
         catch (Exception e) when (e is OperationCanceledException or IOException)
@@ -69,8 +70,7 @@ internal sealed class HandshakeTransport(IDuplexPipe inner, ConnectionAccount ac
         }
 
         var reading = inner.Input.ReadAsync(cancellationToken);
-        _waitsForPeer = !reading.IsCompleted;
-        return reading;
+        return _entry is null || reading.IsCompleted ? reading : WaitForPeerAsync(reading);
     }
 
     public override bool TryRead(out ReadResult result)
@@ -83,7 +83,6 @@ internal sealed class HandshakeTransport(IDuplexPipe inner, ConnectionAccount ac
 
     public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
     {
-        _waitsForPeer = false;
         if (_received.IsEmpty)
         {
             inner.Input.AdvanceTo(consumed, examined);
@@ -132,6 +131,26 @@ internal sealed class HandshakeTransport(IDuplexPipe inner, ConnectionAccount ac
                 return false;
             }
         }
+    }
+
+    private async ValueTask<ReadResult> WaitForPeerAsync(ValueTask<ReadResult> reading)
+    {
+        _waitsForPeer = true;
+        var read = await reading;
+        _waitsForPeer = false;
+        await TakeTurnAsync();
+        return read;
+    }
+
+    /// <summary>
+    /// Lets only a few handshakes into the thread pool's queue. Each computes for milliseconds, and every step of a
+    /// connected client's renewal would otherwise wait behind all of them.
+    /// </summary>
+    private async Task TakeTurnAsync()
+    {
+        await account.Member.HandshakeTurns.WaitAsync();
+        await Task.Yield();
+        account.Member.HandshakeTurns.Release();
     }
 
     private void Evict()

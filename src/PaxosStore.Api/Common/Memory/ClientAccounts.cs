@@ -31,6 +31,9 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
     /// <summary>Gets the turn of connections without a user that open many streams at once.</summary>
     public SemaphoreSlim AnonymousTurn { get; } = new(1);
 
+    /// <summary>Gets the turns of TLS handshakes that have input to process.</summary>
+    public SemaphoreSlim HandshakeTurns { get; } = new(Environment.ProcessorCount);
+
     /// <summary>Serves a connection with a <see cref="ConnectionAccount"/> among its features.</summary>
     public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next, bool isHttp2)
     {
@@ -59,5 +62,9 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
         }
     }
 
-    public void Dispose() => AnonymousTurn.Dispose();
+    public void Dispose()
+    {
+        AnonymousTurn.Dispose();
+        HandshakeTurns.Dispose();
+    }
 }
