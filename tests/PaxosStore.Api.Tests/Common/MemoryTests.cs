@@ -177,7 +177,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         {
             "etcd" => (_others.Services, "/etcdserverpb.KV/Range", () => _etcd.Kv.RangeAsync(AllKeys).ResponseAsync),
             "Consul" => (_consul.Services, "Consul list", () => Consul.OkAsync("GET kv/?recurse")),
-            _ => (_others.Services, "GetData", () => znodes.DoAsync(ZkRequest.GetData("/large"))),
+            _ => (_others.Services, "Read", () => znodes.DoAsync(ZkRequest.GetData("/large"))),
         };
         var accounts = read.Services.GetRequiredService<ClientAccounts>();
         using var connection = new ConnectionAccount(accounts, new IPEndPoint(IPAddress.Loopback, 1), () => { });

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
@@ -27,6 +28,12 @@ public sealed class HandshakePressureTests(ITestOutputHelper output)
     public async Task A_member_refuses_no_valid_client_after_a_restart_or_during_a_flood()
     {
         using var certificates = new TestCertificates();
+
+        // Without a shared context, this process would build the client's chain again for each connection.
+        var tls = certificates.Client;
+        var own = (X509Certificate2)tls.ClientCertificates![0];
+        tls.ClientCertificateContext = SslStreamCertificateContext.Create(own, null, offline: true);
+        tls.AllowTlsResume = false;
         var plan = new ClusterPlan("handshake-pressure", 1, certificates.ClientFlags)
         {
             Target = Target.PaxosStore,
@@ -58,8 +65,7 @@ public sealed class HandshakePressureTests(ITestOutputHelper output)
             crowd.ForEach(client => client.Dispose());
         }
 
-        MemberClient Open() =>
-            new("client", $"https://127.0.0.1:{plan.SecurePort}", certificates.Client, connectTimeout: Limit);
+        MemberClient Open() => new("client", $"https://127.0.0.1:{plan.SecurePort}", tls, connectTimeout: Limit);
 
         async Task AssertCrowdIsServedAsync(string when)
         {

@@ -13,9 +13,8 @@ namespace PaxosStore.Api.Common;
 /// <summary>Adds TLS to a Kestrel port, for HTTP or any other protocol.</summary>
 public abstract class ClientTls
 {
-    private static readonly TimeSpan HelloTimeout = TimeSpan.FromSeconds(10);
-
-    // This includes the member's own delays. The HandshakeQueue ends a stalled handshake sooner if others wait.
+    // The time for the peer's first record, and again for the rest. It can be long, because the HandshakeQueue ends a
+    // stalled handshake sooner if others wait.
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(30);
 
     // Key in a connection's items that marks a completed handshake.
@@ -106,7 +105,7 @@ public abstract class ClientTls
         connection.Transport = handshake;
         try
         {
-            if (await handshake.BeginAsync(HelloTimeout, connection.ConnectionClosed))
+            if (await handshake.BeginAsync(HandshakeTimeout, connection.ConnectionClosed))
             {
                 await GuardHandshakeAsync(next, connection);
             }
