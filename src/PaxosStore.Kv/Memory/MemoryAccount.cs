@@ -187,28 +187,38 @@ public sealed class MemoryAccount
     {
         var sizes = _holders
             .Select(holder =>
-                (Holder: holder, holder.Owner, holder.Address, Bytes: holder.Bytes + holder.RetainedBytes)
+                (
+                    Holder: holder,
+                    holder.Owner,
+                    holder.Address,
+                    holder.IsConnecting,
+                    Bytes: holder.Bytes + holder.RetainedBytes
+                )
             )
             .ToArray();
         var bytesByOwner = sizes
             .AggregateBy(entry => entry.Owner, 0L, (sum, entry) => sum + entry.Bytes)
             .ToDictionary();
         var bytesByAddress = sizes
-            .AggregateBy(entry => (entry.Owner, entry.Address), 0L, (sum, entry) => sum + entry.Bytes)
+            .AggregateBy(
+                entry => (entry.Owner, entry.Address, entry.IsConnecting),
+                0L,
+                (sum, entry) => sum + entry.Bytes
+            )
             .ToDictionary();
         var takesFromAnonymous = Fairness.ExceedsAnonymousPart(bytesByOwner.GetValueOrDefault(""), CapacityBytes);
 
         // A cluster may have client certificates but no users. Peers without a certificate must not evict its clients.
-        var connectingBytes = sizes.Where(entry => entry.Holder.IsConnecting).Sum(entry => entry.Bytes);
+        var connectingBytes = sizes.Where(entry => entry.IsConnecting).Sum(entry => entry.Bytes);
         var takesFromConnecting = Fairness.ExceedsAnonymousPart(connectingBytes, CapacityBytes);
         return
         [
             .. sizes
                 .OrderByDescending(entry => entry.Holder.IsStalled)
-                .ThenByDescending(entry => takesFromConnecting && entry.Holder.IsConnecting)
+                .ThenByDescending(entry => takesFromConnecting && entry.IsConnecting)
                 .ThenByDescending(entry => takesFromAnonymous && entry.Owner.Length == 0)
                 .ThenByDescending(entry => bytesByOwner[entry.Owner])
-                .ThenByDescending(entry => bytesByAddress[(entry.Owner, entry.Address)])
+                .ThenByDescending(entry => bytesByAddress[(entry.Owner, entry.Address, entry.IsConnecting)])
                 .ThenByDescending(entry =>
                     Math.Max(entry.Bytes * (entry.Holder == requester ? 2 : 1), SmallHolderBytes)
                 )
