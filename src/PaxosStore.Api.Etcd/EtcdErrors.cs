@@ -261,6 +261,9 @@ internal static class EtcdErrors
 
     internal static RpcException FromStore(KvErrorCode code) => Describe(code).WithCode(code);
 
+    internal static bool HasCode(this RpcException error, KvErrorCode code) =>
+        error.Trailers.GetValue(CodeTrailer) == code.ToString();
+
     private static RpcException WithCode(this RpcException error, KvErrorCode code) =>
         new(error.Status, new Metadata { { CodeTrailer, code.ToString() } });
 

@@ -70,6 +70,19 @@ public class RetryTests
     }
 
     [Fact]
+    public async Task A_write_that_is_unsafe_to_repeat_passes_over_a_member_that_is_out_of_service()
+    {
+        await using var lagging = await ApiHost.StartAsync();
+        await using var healthy = await ApiHost.StartAsync();
+        using var client = new PaxosStoreClient(lagging.Endpoint, healthy.Endpoint);
+        lagging.Store.Outage = Failures.Outage.Lagging;
+
+        await client.Auth.AddRoleAsync("role");
+
+        Assert.Contains("role", healthy.Store.View.Auth.Roles.Keys);
+    }
+
+    [Fact]
     public async Task A_write_that_reaches_no_member_did_not_happen()
     {
         using var client = new PaxosStoreClient(

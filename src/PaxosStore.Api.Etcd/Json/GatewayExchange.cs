@@ -96,6 +96,15 @@ internal sealed class GatewayExchange(
         return reply.WriteJsonAsync(output);
     }
 
+    /// <summary>Returns whether the client must get a closed connection in place of this error.</summary>
+    /// <remarks>
+    /// The gateway's clients move to another member only if the connection fails or hangs, as it does when an etcd
+    /// can't serve. Patroni takes a status 503 for trouble of the whole cluster. It would ask the same member again for
+    /// ten seconds, and then demote its primary.
+    /// </remarks>
+    internal bool MustHangUp(RpcException error) =>
+        error.HasCode(KvErrorCode.OutOfService) && !HasStarted && !http.Response.HasStarted;
+
     /// <summary>Sends an error response.</summary>
     internal Task RefuseAsync(Status status)
     {

@@ -69,7 +69,7 @@ internal static class GatewayStreams
             exchange.Begin();
             await exchange.FlushAsync(exchange.Call.CancellationToken);
         }
-        catch (RpcException e)
+        catch (RpcException e) when (!exchange.MustHangUp(e))
         {
             await exchange.FailAsync(e.Status);
         }

@@ -93,6 +93,10 @@ internal sealed class JsonGateway
         {
             await exchange.RefuseAsync(new Status(StatusCode.InvalidArgument, e.Message));
         }
+        catch (RpcException e) when (exchange.MustHangUp(e))
+        {
+            http.Abort();
+        }
         catch (RpcException e)
         {
             await exchange.RefuseAsync(e.Status);

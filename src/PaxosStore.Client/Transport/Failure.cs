@@ -67,6 +67,7 @@ internal sealed class Failure(RpcException cause, Uri address)
         IsDeduplicationStateLost
         || Text
             is "no leader"
+                or "there is no connection available"
                 or "not capable"
                 or "not leader"
                 or "too many requests"

@@ -132,6 +132,22 @@ public sealed class FailureContractTests : IAsyncLifetime
         Assert.Equal(revision, _api.Store.View.Revision);
     }
 
+    [Theory]
+    [InlineData("/v3/kv/put")]
+    [InlineData("/v3/kv/range")]
+    [InlineData("/v3/lease/keepalive")]
+    public async Task The_gateway_of_a_member_out_of_service_hangs_up_so_that_Patroni_moves(string path)
+    {
+        _api.Store.Outage = Outage.Lagging;
+        using var http = new HttpClient { BaseAddress = new Uri(_api.Endpoint) };
+        using var body = new StringContent("{}");
+
+        await Assert.ThrowsAsync<HttpRequestException>(() => http.PostAsync(path, body));
+
+        using var status = await http.PostAsync("/v3/maintenance/status", body);
+        Assert.Equal(HttpStatusCode.OK, status.StatusCode);
+    }
+
     [Fact]
     public async Task All_probes_report_an_outage_and_none_asks_for_a_restart()
     {
