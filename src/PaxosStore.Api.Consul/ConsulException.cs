@@ -41,6 +41,12 @@ internal sealed class ConsulException(int status, string message) : Exception(me
             KvErrorCode.TooCostly => TooLarge("Request reads or writes too many records: split it"),
             KvErrorCode.ReplyTooLarge => TooLarge(error.Message),
             KvErrorCode.NoSpace => ServerError("The store is full: delete data or raise --quota-backend-bytes"),
+            KvErrorCode.QuotaExceeded => ServerError(
+                "The prefix has reached its quota: delete keys or raise it with 'paxosctl quota set'"
+            ),
+            KvErrorCode.ShareExceeded => ServerError(
+                "The catalog has reached its share of the store: deregister services or run 'paxosctl doctor'"
+            ),
             KvErrorCode.NoMemory => ServerError("The store is full: delete keys or give the members more memory"),
             KvErrorCode.Overloaded => ServerError("The store is overloaded: try again"),
             KvErrorCode.Stopped => ServerError("The server is shutting down"),

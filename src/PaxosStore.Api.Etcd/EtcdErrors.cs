@@ -282,7 +282,22 @@ internal static class EtcdErrors
             KvErrorCode.RequestTooLarge => RequestTooLarge,
             KvErrorCode.ClientSessionExpired => RequestTimedOut,
             KvErrorCode.RequestForgotten => CreateError(StatusCode.Aborted, "request is no longer remembered"),
-            KvErrorCode.NoSpace => NoSpace,
+
+            // Clients recognize this error by its exact text, so it can't name the limit.
+            KvErrorCode.NoSpace or KvErrorCode.QuotaExceeded or KvErrorCode.ShareExceeded => NoSpace,
+            KvErrorCode.QuotaInvalid => CreateError(
+                StatusCode.InvalidArgument,
+                "a quota needs a prefix, or a znode's path such as /app, outside /zookeeper; prefix and name may have "
+                    + $"{PrefixQuota.MaxTextBytes} bytes each, and a store may have {PrefixQuota.MaxCount} quotas"
+            ),
+            KvErrorCode.QuotaOverlaps => CreateError(
+                StatusCode.FailedPrecondition,
+                "the prefix overlaps another one with a quota; see 'paxosctl quota list'"
+            ),
+            KvErrorCode.QuotaNotFound => CreateError(
+                StatusCode.FailedPrecondition,
+                "the prefix has no quota; see 'paxosctl quota list'"
+            ),
             KvErrorCode.NoMemory => CreateError(
                 StatusCode.ResourceExhausted,
                 "mvcc: database space exceeded: the memory holds no more keys; "

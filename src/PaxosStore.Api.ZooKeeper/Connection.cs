@@ -361,6 +361,13 @@ internal sealed class Connection(
                     await ReadAsync(xid, refused, result.Revision);
                     _recorder.Record(_calls[i], refused.Error);
                     break;
+                case Request.Write when result is RefusedResult { Code: KvErrorCode.QuotaExceeded }:
+                    // Old clients crash on ZooKeeper's code for a quota, so by default they get that of a full store.
+                    var error = options.EnforceQuota ? ZnodeError.QuotaExceeded : ZnodeError.ConnectionLoss;
+                    refusals.PrefixQuotaExceeded(client.Address);
+                    await ReadAsync(xid, new Request.Refused(error), result.Revision);
+                    _recorder.Record(_calls[i], error);
+                    break;
                 case Request.Write when result is RefusedResult { Code: KvErrorCode.TooCostly }:
                     await ReadAsync(xid, new Request.Refused(ZnodeError.BadArguments), result.Revision);
                     _recorder.Record(_calls[i], ZnodeError.BadArguments);
@@ -427,7 +434,13 @@ internal sealed class Connection(
             // the commands one at a time.
             return await ExecuteAsync(commands[..1]);
         }
-        catch (KvException e) when (e.Code is KvErrorCode.NoSpace or KvErrorCode.NoMemory or KvErrorCode.TooCostly)
+        catch (KvException e)
+            when (e.Code
+                    is KvErrorCode.NoSpace
+                        or KvErrorCode.NoMemory
+                        or KvErrorCode.QuotaExceeded
+                        or KvErrorCode.TooCostly
+            )
         {
             // Keep the connection open, so that the client can read, delete or split its request. Only a single
             // command fails this way; a sequence reports errors per command.

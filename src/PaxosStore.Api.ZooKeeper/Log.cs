@@ -84,4 +84,12 @@ internal static partial class Log
             + "--zookeeper-enforce-quota"
     )]
     internal static partial void ZnodeQuotaExceeded(this ILogger logger, EndPoint? address);
+
+    [LoggerMessage(
+        EventId = 2215,
+        Level = LogLevel.Warning,
+        Message = "ZooKeeper client {Address} cannot write, because its znodes have reached their quota; see "
+            + "'paxosctl quota list'"
+    )]
+    internal static partial void PrefixQuotaExceeded(this ILogger logger, EndPoint? address);
 }

@@ -78,6 +78,8 @@ internal static class CommandTable
             RestoreCancelCommand.Tag => RestoreCancelCommand.Read(ref reader),
             RevertCommand.Tag => RevertCommand.Read(ref reader),
             EraseHistoryCommand.Tag => new EraseHistoryCommand(),
+            QuotaSetCommand.Tag => QuotaSetCommand.Read(ref reader),
+            QuotaRemoveCommand.Tag => QuotaRemoveCommand.Read(ref reader),
             ComparedCommand.Tag => ComparedCommand.Read(ref reader),
             _ => throw ByteReader.Malformed("command is unknown"),
         };

@@ -68,7 +68,7 @@ public sealed class ComparisonPlan
 
             // Every member walks these ranges again to match the outcomes with the keys, and does so before the
             // command's own work limit applies. Without this check, that walk could stall the log.
-            if (visits > WorkBudget.MaxUnits)
+            if (visits > Costs.MaxCommandUnits)
             {
                 throw new KvException(KvErrorCode.TooCostly);
             }
@@ -77,7 +77,7 @@ public sealed class ComparisonPlan
             var versions = comparison.FindVersions(view.Reader);
             view.Reader.Budget?.Charge((long)versions.Count * StepBytes, 0);
             bytes += versions.Sum(version => (long)version.Value.Length);
-            if (bytes > Transaction.MaxComparedBytes)
+            if (bytes > Costs.MaxComparedBytes)
             {
                 throw new KvException(KvErrorCode.TooCostly);
             }

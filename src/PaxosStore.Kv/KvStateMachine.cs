@@ -13,12 +13,6 @@ namespace PaxosStore.Kv;
 /// </summary>
 public sealed class KvStateMachine
 {
-    /// <summary>
-    /// The maximum number of leases that expire per batch. Expiry also ends after one share of the batch's work. The
-    /// remaining leases expire in later batches.
-    /// </summary>
-    public const int MaxLeaseExpiriesPerBatch = 1_000;
-
     private static readonly Author Member = new(ChangeSource.Member);
 
     private readonly ViewPins _pins = new();
@@ -85,7 +79,10 @@ public sealed class KvStateMachine
     /// The work that one caller may cause in a batch. The simulator lowers it on all members, so that its small
     /// requests reach the limit.
     /// </summary>
-    internal long Share { get; set; } = BatchBudget.DefaultShare;
+    internal long Share { get; set; } = Costs.UnitsPerShare;
+
+    /// <summary>The usage by which commands are refused, for each of <see cref="KvView.Quotas"/>.</summary>
+    internal IReadOnlyList<Footprint> CountedUsage => Store.Prefixes.Used;
 
     private MvccStore Store => _state.Store;
 
@@ -140,7 +137,7 @@ public sealed class KvStateMachine
             // Freeing compacted versions allocates too. Allow for that here, because the writes that created those
             // versions have already paid for it.
             measurement.Charge(Math.Max(0, (heldBefore - Store.Held).MemoryBytes));
-            measurement.Charge(inputBytes + reloadedBytes + ((_state.Work - workBefore) * WorkBudget.BytesPerUnit));
+            measurement.Charge(inputBytes + reloadedBytes + ((_state.Work - workBefore) * Costs.BytesPerUnit));
             measurement.Check(envelopes.Select(envelope => envelope.Command.GetType().Name));
         }
 
@@ -350,8 +347,8 @@ public sealed class KvStateMachine
         // Compact before the batch writes anything. A compaction afterwards could discard the batch's own events before
         // any watcher has had a chance to read them.
         _state.Quota.CompactUnderPressure();
-        var maxWork = _state.Work + BatchBudget.DefaultShare;
-        for (var i = 0; i < MaxLeaseExpiriesPerBatch && _state.Work < maxWork; i++)
+        var maxWork = _state.Work + Costs.UnitsPerShare;
+        for (var i = 0; i < Costs.MaxLeaseExpiriesPerBatch && _state.Work < maxWork; i++)
         {
             if (Store.Leases.FindFirstExpired(_state.LogTime) is not { } expiredLeaseId)
             {
@@ -373,7 +370,7 @@ public sealed class KvStateMachine
         if (envelope.Command is OpenClientSessionCommand)
         {
             _state.BeginIncarnation(client);
-            _state.Budget.Record(ClientSessions.UnitsPerSession);
+            _state.Budget.Record(Costs.UnitsPerSession);
 
             // Opening a session is idempotent, so its result is not cached.
             session ??= _state.Sessions.Open(client, envelope.AcknowledgedBelow, _state.LogTime, Store.Edit);
@@ -409,7 +406,9 @@ public sealed class KvStateMachine
         _state.CommandInBatch = index;
         var author = Store.Author = AuthorOf(envelope.Command);
         var recorder = new TimelineRecorder(_state);
+        Store.Leases.Grantee = envelope.Command is { Caller: null, Origin: null } ? null : _state.BatchBudget.Caller;
         var result = _state.Run(envelope.Command);
+        Store.Leases.Grantee = null;
         recorder.Record(author);
         var resultBytes = result.Measure();
         _state.Budget.RecordBytes(resultBytes);

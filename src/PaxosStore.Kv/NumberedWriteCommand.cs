@@ -18,7 +18,6 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
     internal const byte Tag = 9;
 
     private const int MaxResultBytes = 64 << 10;
-    private const int EntryOverhead = 32;
 
     private WriteCommand Inner => new(Op) { Caller = Caller };
 
@@ -65,7 +64,7 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
         var isTooLarge = result is WriteResult written && Size(written.Op) > MaxResultBytes;
         client = client.ForgetThrough(Math.Clamp(AcknowledgedBelow, 1, Number) - 1);
         client = client.Remember(Number, isTooLarge ? null : result);
-        state.Budget.Record(RetryClients.UnitsPerChange);
+        state.Budget.Record(Costs.UnitsPerRetryChange);
         state.RetryClients.Set(client with { LastUsed = state.LogTime }, state.Quota.CacheBytes);
         return result;
     }
@@ -80,5 +79,5 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
             _ => 0,
         };
 
-    private static long Size(KeyValue pair) => (long)EntryOverhead + pair.Key.Length + pair.Stored.Length;
+    private static long Size(KeyValue pair) => (long)Costs.RetryEntryBytes + pair.Key.Length + pair.Stored.Length;
 }

@@ -188,6 +188,8 @@ public partial class ApplyCostTests
         typeof(RegisterClientCommand),
         typeof(QueryDeleteCommand),
         typeof(QueryPutCommand),
+        typeof(QuotaRemoveCommand),
+        typeof(QuotaSetCommand),
         typeof(ConsulMigrationCommand),
         typeof(RestoreBeginCommand),
         typeof(RestoreCancelCommand),

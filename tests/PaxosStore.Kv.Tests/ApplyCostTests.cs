@@ -161,7 +161,7 @@ public partial class ApplyCostTests
 
         Assert.Equal(KvErrorCode.TooCostly, _machine.View.Check(user, registration));
         Assert.Equal(KvErrorCode.TooCostly, ((RefusedResult)_machine.Run(registration)).Code);
-        Assert.InRange(_machine.View.Work - before, 1, 2 * WorkBudget.MaxUnits);
+        Assert.InRange(_machine.View.Work - before, 1, 2 * Costs.MaxCommandUnits);
     }
 
     [Fact]
@@ -191,10 +191,10 @@ public partial class ApplyCostTests
         {
             var before = _machine.View.Work;
             _machine.Tick(10);
-            Assert.InRange(_machine.View.Work - before, 1, 2 * BatchBudget.DefaultShare);
+            Assert.InRange(_machine.View.Work - before, 1, 2 * Costs.UnitsPerShare);
 
             // History that fills the quota is compacted at the start of the next batch.
-            var batchBytes = (_machine.View.Work - before) * Mvcc.MvccStore.WrittenBytesPerUnit;
+            var batchBytes = (_machine.View.Work - before) * Costs.WrittenBytesPerUnit;
             Assert.InRange(
                 _machine.View.Used.Bytes,
                 1,
@@ -297,7 +297,7 @@ public partial class ApplyCostTests
             var result = _machine.Run(delete with { Caller = Caller.Member });
 
             Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(result).Code);
-            Assert.InRange(_machine.View.Work - before, 1, 2 * WorkBudget.MaxUnits);
+            Assert.InRange(_machine.View.Work - before, 1, 2 * Costs.MaxCommandUnits);
             Assert.Same(auth, _machine.View.Auth);
         }
     }
@@ -322,7 +322,7 @@ public partial class ApplyCostTests
         var unrelated = new AclPolicyCommand(new AclPolicy("other", "other", "", "", []), IsNew: true);
 
         Assert.IsType<DoneResult>(_machine.Run(unrelated with { Caller = Caller.Member }));
-        Assert.InRange(_machine.View.Work - before, 1, WorkBudget.MaxUnits / 8);
+        Assert.InRange(_machine.View.Work - before, 1, Costs.MaxCommandUnits / 8);
     }
 
     /// <summary>The four records exceed the edit's cache, so a read for each entry would exceed the budget.</summary>
@@ -361,7 +361,7 @@ public partial class ApplyCostTests
         Assert.Equal(KvErrorCode.TooCostly, Assert.IsType<RefusedResult>(result).Code);
 
         // The command stops at the first check beyond the budget.
-        Assert.InRange(_machine.View.Work - before, 1, WorkBudget.MaxUnits + (WorkBudget.MaxUnits / 32));
+        Assert.InRange(_machine.View.Work - before, 1, Costs.MaxCommandUnits + (Costs.MaxCommandUnits / 32));
     }
 
     [Fact]

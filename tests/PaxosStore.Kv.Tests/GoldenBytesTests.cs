@@ -133,6 +133,8 @@ public class GoldenBytesTests
         ("390300000000000000", new RestoreCancelCommand(3)),
         ("3001", new SuspendCommand(Retires: true)),
         ("310300000000000000", new SwitchCommand(3)),
+        ("4100017001610604", new QuotaSetCommand(new(KeySpace.User, "p", "a", new Footprint(3, 2)))),
+        ("4201012F", new QuotaRemoveCommand(KeySpace.Znodes, "/")),
         ("3B", new EraseHistoryCommand()),
         ("2F0A0C", new ConsulMigrationCommand(5, MinSessionTtlMs: 6)),
         (
@@ -343,7 +345,7 @@ public class GoldenBytesTests
     [Fact]
     public void A_command_that_level_1_lacks_requires_a_later_level()
     {
-        const byte LastTagOfLevel1 = 64;
+        const byte LastTagOfLevel1 = 66;
 
         Assert.All(Commands.Select(row => row.Command), command =>
         {

@@ -38,7 +38,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
     private const int MaxBatchBytes = (16 * MiB) + (QuotaBytes / 8);
 
     // Garbage measures work. A batch has four shares, and the last command of each may use a whole work budget.
-    private const long MaxAllocatedBytes = 4 * WorkBudget.MaxUnits * 512;
+    private const long MaxAllocatedBytes = 4 * Costs.MaxCommandUnits * 512;
 
     // A lease's index and Consul's attributes add to each key.
     private const double HeapPerChargedByte = 1.5;
@@ -153,7 +153,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
     private static void Fill(GrowthStore store, CommandBuilder builder, GrowthPlan plan, int characters, long bytes)
     {
         var scales = Array.ConvertAll(plan.Fillers, filler => builder.Fit(filler, characters, RequestBytes));
-        var maxWork = store.View.Work + (4 * WorkBudget.MaxUnits);
+        var maxWork = store.View.Work + (4 * Costs.MaxCommandUnits);
         for (
             var round = 0;
             round == 0 || (round < 200 && store.View.Charged.Bytes < bytes && store.View.Work < maxWork);

@@ -1,6 +1,8 @@
 using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text.Json;
+using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
@@ -27,23 +29,29 @@ public class RecordedLogTests
         {
             var recorded = RecordLogs().ConvertAll(log => new History(log, Replay(log)));
             using var output = new BrotliStream(File.Create(file), CompressionLevel.Optimal);
-            JsonSerializer.Serialize(output, recorded);
+            JsonSerializer.Serialize(output, new Fixture(ListCosts(), recorded));
             Assert.Fail($"The latest level had no log. Commit {file}.");
         }
 
         using var input = new BrotliStream(File.OpenRead(file), CompressionMode.Decompress);
-        var histories = JsonSerializer.Deserialize<History[]>(input)!;
+        var (costs, histories) = JsonSerializer.Deserialize<Fixture>(input)!;
 
+        // Some limits take hundreds of megabytes to reach, so the logs alone would miss a change of those.
+        Assert.Empty(costs.Except(ListCosts()));
+        Assert.True(level < FeatureLevel.Latest || costs.Length == ListCosts().Length, "The fixture lacks a new cost.");
         Assert.NotEmpty(histories);
         Assert.Equal(histories.Select(history => history.Effect), histories.Select(history => Replay(history.Log)));
     }
+
+    private static string[] ListCosts() =>
+        [.. typeof(Costs).GetFields().Select(cost => $"{cost.Name} = {cost.GetRawConstantValue()}")];
 
     /// <summary>Draws logs until every command has succeeded, because a refusal pins nothing of its effect.</summary>
     private static List<List<LogBatch>> RecordLogs()
     {
         var accepted = new List<Type>();
         var missing = CommandGenerator.Subtypes(typeof(KvCommand)).Except(accepted);
-        List<List<LogBatch>> logs = [RecordRestores(accepted)];
+        List<List<LogBatch>> logs = [RecordRestores(accepted), RecordShares(), RecordExpiries(), RecordFullStore()];
         for (var seed = 0; seed < Histories || (missing.Any() && seed < 5 * Histories); seed++)
         {
             logs.Add([]);
@@ -53,6 +61,74 @@ public class RecordedLogTests
         Assert.Empty(missing);
         return logs;
     }
+
+    /// <summary>Five callers each ask for more than a share. The last one finds the whole batch used up.</summary>
+    private static List<LogBatch> RecordShares()
+    {
+        var log = new List<LogBatch>();
+        var store = new StateMachineHarness(log);
+        store.Put("key", new string('v', 200_000));
+        var rewrite = new WriteCommand(new PutOp(Bytes.Of("key"), default) { IgnoreValue = true });
+
+        var applied = store.RunBatch([.. Enumerable.Range(0, 150).Select(i => From(i / 30, rewrite))]);
+
+        Assert.Equal((true, false, true), (applied[29].IsDeferred, applied[30].IsDeferred, applied[120].IsDeferred));
+        return log;
+    }
+
+    /// <summary>More leases are due than one batch may end, first by their number and then by their work.</summary>
+    private static List<LogBatch> RecordExpiries()
+    {
+        var log = new List<LogBatch>();
+        var store = new StateMachineHarness(log);
+        store.RunAll([.. Enumerable.Repeat(new LeaseGrantCommand(0, 1), 1_010)]);
+        ExpireInTwoBatches();
+        for (var id = 1; id <= 45; id++)
+        {
+            store.Run(new LeaseGrantCommand(id, 1));
+            store.Put(id + new string('k', 100_000), "", lease: id);
+        }
+
+        ExpireInTwoBatches();
+        return log;
+
+        void ExpireInTwoBatches()
+        {
+            store.Tick(2);
+            Assert.NotEqual(0, store.View.LeaseCount);
+            store.Tick(0);
+            Assert.Equal(0, store.View.LeaseCount);
+        }
+    }
+
+    /// <summary>Reaches a prefix quota, both shares, the store's quota and both halves of its reserve.</summary>
+    private static List<LogBatch> RecordFullStore()
+    {
+        var log = new List<LogBatch>();
+        var store = new StateMachineHarness(log);
+        store.Configure(quotaBytes: 1_200_000, Retention.Default);
+        store.Run(new QuotaSetCommand(new(KeySpace.User, "a", "", Footprint.InMemory(50_000))));
+        Fill(KvErrorCode.QuotaExceeded, i => Put($"a{i}"));
+        Fill(KvErrorCode.ShareExceeded, i => From(1, new LeaseGrantCommand(2 + i, 60)));
+        Fill(KvErrorCode.ShareExceeded, _ => new FireEventCommand(new CatalogEvent("e", new byte[7_000], "", "", "")));
+        Fill(KvErrorCode.NoSpace, i => Put($"b{i}"));
+        Fill(KvErrorCode.NoSpace, i => Put($"c{i}", lease: 2));
+        store.Run(From(2, new LeaseGrantCommand(1, 60)));
+        Fill(KvErrorCode.NoSpace, i => Put($"d{i}", lease: 1));
+        Assert.All(Enumerable.Range(0, 40), _ => Assert.IsType<WriteResult>(store.Run(Put("b0"))));
+        return log;
+
+        void Fill(KvErrorCode error, Func<int, KvCommand> next) => Assert.Equal(error, store.RunUntilRefused(next));
+
+        static WriteCommand Put(string key, long lease = 0) =>
+            new(new PutOp(Bytes.Of(key), new byte[7_000]) { Lease = lease });
+    }
+
+    private static KvCommand From(int host, KvCommand command) =>
+        command with
+        {
+            Origin = new Author(ChangeSource.Etcd, address: $"10.0.0.{host}"),
+        };
 
     /// <summary>Migrates into a store, and then restores it. Random commands never form a valid image.</summary>
     private static List<LogBatch> RecordRestores(List<Type> accepted)
@@ -99,15 +175,18 @@ public class RecordedLogTests
         {
             foreach (var applied in machine.Apply(batch))
             {
-                applied.Result.Write(effect);
+                applied.Result.Write(effect.Flag(applied.IsDeferred));
             }
 
-            effect.Signed(state.Budget.Spent);
+            effect.Signed(state.Budget.Spent).Signed(state.Work);
+            effect.Signed(machine.View.Used.Bytes).Signed(machine.View.Used.MemoryBytes);
         }
 
         effect.Bytes(machine.View.ComputeDigest());
         return Convert.ToHexString(SHA256.HashData(effect.Written));
     }
+
+    private sealed record Fixture(string[] Costs, List<History> Histories);
 
     private sealed record History(List<LogBatch> Log, string Effect);
 }

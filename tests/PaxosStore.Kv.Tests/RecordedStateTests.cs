@@ -29,7 +29,7 @@ public class RecordedStateTests
     // For each level, the first 32 digits of the snapshot's digest and of the backup's.
     private static readonly Dictionary<int, string> Digests = new()
     {
-        [1] = "A27585B1D385A88801E7F32B25856EFE 3B1CCDACD44A3AD94475C34B59B55E75",
+        [1] = "7401213327C93814E4BE81FB618658ED D3FB9CA07EDDE0E73BD540FDB35E409F",
     };
 
     public static TheoryData<int> Levels => [.. Enumerable.Range(FeatureLevel.Initial, FeatureLevel.Latest)];
@@ -59,6 +59,7 @@ public class RecordedStateTests
         AssertSecured(backup.Auth);
         Assert.Equal("root", snapshot.Auth.Token("token", snapshot.LogTime)?.User);
         Assert.Equal(snapshot.Restore!.Offer.Length, snapshot.Restore.ReceivedBytes);
+        Assert.Equal("la /app", string.Join(' ', backup.Quotas.All.Select(quota => quota.Prefix)));
         Assert.Equal(level, backup.Cluster.Settings.FeatureLevel);
         Assert.Equal(snapshot.Cluster.Incarnation, backup.Cluster.MigratedFrom);
         Assert.Equal(snapshot.Cluster.ClockLead, backup.Cluster.ClockLead);
@@ -134,6 +135,8 @@ public class RecordedStateTests
         {
             Origin = new Author(ChangeSource.Etcd, address: "10.0.0.1"),
         };
+        yield return new QuotaSetCommand(new(KeySpace.User, "la", "app", new Footprint(9_000, 3_000)));
+        yield return new QuotaSetCommand(new(KeySpace.Znodes, "/app", "", Footprint.InMemory(5_000)));
         yield return new RegisterClientCommand(3);
         yield return new NumberedWriteCommand(3, 1, 1, new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("compacted"))));
 

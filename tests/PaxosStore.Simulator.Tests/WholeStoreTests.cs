@@ -39,6 +39,20 @@ public class WholeStoreTests
     }
 
     [Fact]
+    public void The_usage_of_every_prefix_always_equals_a_recount()
+    {
+        var batch = new Batch(FullSystem.QuotaRun.First, 20, 2, whole: true);
+        batch.Run();
+
+        Assert.Empty(batch.Failures.Select(failure => $"seed {failure.Seed}: {failure.Detail}"));
+        var totals = batch.Totals();
+        Assert.True(
+            totals is { Refused: > 100, Installed: > 50, Reverts: > 20, Restores: > 20 },
+            $"too tame a run:\n{totals}"
+        );
+    }
+
+    [Fact]
     public void Equal_seeds_give_equal_traces_in_another_process()
     {
         var seeds = Enumerable.Range(0, 10).Select(i => (i % 2 == 0 ? 700 : FilePlans.First) + (ulong)i).ToArray();

@@ -80,7 +80,12 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
             { Code: KvErrorCode.Compacted } => (Status410Gone, $"{error.Message} {ListAgain}"),
             { Code: KvErrorCode.FutureRevision } => (Status400BadRequest, $"{error.Message} {ListAgain}"),
             { Code: KvErrorCode.RequestTooLarge or KvErrorCode.TooCostly } => (Status413PayloadTooLarge, error.Message),
-            { Code: KvErrorCode.NoSpace or KvErrorCode.NoMemory } => (Status507InsufficientStorage, error.Message),
+            {
+                Code: KvErrorCode.NoSpace
+                    or KvErrorCode.NoMemory
+                    or KvErrorCode.QuotaExceeded
+                    or KvErrorCode.ShareExceeded
+            } => (Status507InsufficientStorage, error.Message),
             _ => (Status503ServiceUnavailable, $"{error.Message} Try again, at another member if there is one."),
         };
         return new HttpProblem(status, detail)

@@ -52,6 +52,9 @@ internal static class EtcdBuckets
     /// <summary>A PaxosStore-specific entry of <see cref="Auth"/> for API settings other than the default.</summary>
     public const string ApiSettings = "paxosstoreApis";
 
+    /// <summary>A PaxosStore-specific entry of <see cref="Meta"/> for the quotas of prefixes.</summary>
+    public const string Quotas = "paxosstoreQuotas";
+
     /// <summary>A PaxosStore-specific entry of <see cref="Auth"/> for the issuer of signed tokens.</summary>
     public const string Incarnation = "paxosstoreIncarnation";
 

@@ -26,6 +26,9 @@ public sealed class KvBackup : IStoreBackup
     /// <summary>The field number of a lease's <see cref="LeaseEnding"/>.</summary>
     internal const int Ending = 15;
 
+    /// <summary>The field number of <see cref="KeyLease.Owner"/>.</summary>
+    internal const int LeaseOwner = 14;
+
     /// <summary>The field numbers of a key's <see cref="KeyAttributes"/>.</summary>
     internal const int Flags = 14;
 
@@ -199,6 +202,11 @@ public sealed class KvBackup : IStoreBackup
             yield return new BoltEntry(Name(EtcdBuckets.ClockLead), EtcdBuckets.Number(view.Cluster.ClockLead));
         }
 
+        if (!view.Quotas.All.IsEmpty)
+        {
+            yield return new BoltEntry(Name(EtcdBuckets.Quotas), ByteCodec.Encode(view.Quotas.Write));
+        }
+
         if (view.CompactRevision < 0)
         {
             yield break;
@@ -251,6 +259,7 @@ public sealed class KvBackup : IStoreBackup
                 Protobuf.WriteVarintField(writer, 1, lease.Id);
                 Protobuf.WriteVarintField(writer, 2, lease.TtlSeconds);
                 Protobuf.WriteVarintField(writer, Ending, (long)lease.Ending);
+                Protobuf.WriteVarintField(writer, LeaseOwner, (long)lease.Owner);
             })
         );
 

@@ -128,22 +128,8 @@ public sealed class KvBackupReader
                 ClockLead = Number(EtcdBuckets.Meta, EtcdBuckets.ClockLead),
             },
         };
-        foreach (var (id, ttl, ending) in ReadLeases())
-        {
-            if (ending == LeaseEnding.Delete)
-            {
-                state.Store.Leases.Grant(id, ttl, state.LogTime);
-            }
-            else
-            {
-                state.Store.Leases.Set(
-                    id,
-                    ttl == 0 ? TimeSpan.MaxValue : KeyLeases.After(state.LogTime, ttl),
-                    state.LogTime,
-                    ending
-                );
-            }
-        }
+        state.Store.SetQuotas(ReadQuotas());
+        ReadLeases().ForEach(state.Store.Leases.Restore);
 
         var compacted = Math.Max(Revision(EtcdBuckets.ScheduledCompaction), Revision(EtcdBuckets.FinishedCompaction));
         var revision = ReadVersions(
@@ -180,14 +166,21 @@ public sealed class KvBackupReader
         ReadAuth();
         ReadIncarnation();
         ReadLeases();
+        ReadQuotas();
         ReadVersions((_, _) => { });
         Revision(EtcdBuckets.ScheduledCompaction);
         Revision(EtcdBuckets.FinishedCompaction);
     }
 
-    private List<(long Id, long Ttl, LeaseEnding Ending)> ReadLeases()
+    private PrefixQuotas ReadQuotas() =>
+        Find(EtcdBuckets.Meta, EtcdBuckets.Quotas) is { IsEmpty: false } quotas
+            ? ByteCodec.Decode(quotas, QuotaTable.Read)
+            : PrefixQuotas.None;
+
+    /// <summary>Reads the leases, as if they were granted at the log time 0.</summary>
+    private List<KeyLease> ReadLeases()
     {
-        var leases = new List<(long, long, LeaseEnding)>();
+        var leases = new List<KeyLease>();
         foreach (var (key, value) in _file.Entries(EtcdBuckets.Leases))
         {
             var id = ReadBigEndian(key.Span);
@@ -199,7 +192,10 @@ public sealed class KvBackupReader
                 );
             }
 
-            leases.Add((id, GetNumber(value, 2), ending));
+            var ttl = GetNumber(value, 2);
+            var deadline = ttl == 0 && ending != LeaseEnding.Delete ? TimeSpan.MaxValue : KeyLeases.After(default, ttl);
+            var owner = (ulong)GetNumber(value, KvBackup.LeaseOwner);
+            leases.Add(new KeyLease(id, ttl, deadline, ending, KeyLeases.NoKeys) { Owner = owner });
         }
 
         return leases;

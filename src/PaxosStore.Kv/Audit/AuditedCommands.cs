@@ -51,6 +51,8 @@ public static class AuditedCommands
             AclBindingRuleCommand rule => ("acl binding-rule write", rule.Rule.Id),
             AclBindingRuleDeleteCommand delete => ("acl binding-rule delete", delete.Id),
             ConsulRootCommand root => ("consul root", root.Root),
+            QuotaSetCommand { Quota: var quota } => ("quota set", $"{quota.Space} {quota.Prefix} {quota.Limit.Bytes}"),
+            QuotaRemoveCommand remove => ("quota remove", $"{remove.Space} {remove.Prefix}"),
             CompactCommand compact => ("compact", $"{compact.Revision}"),
             AlarmCommand alarm => (alarm.Raise ? "alarm raise" : "alarm disarm", alarm.Kind.ToString()),
             RestoreCommitCommand restore => ("restore", $"{restore.Id:x}"),

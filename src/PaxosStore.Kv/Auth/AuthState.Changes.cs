@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Auth;
 
@@ -7,20 +8,6 @@ namespace PaxosStore.Kv.Auth;
 // make every sign-in as expensive as a scan of all users, roles and tokens.
 public sealed partial record AuthState
 {
-    /// <summary>The memory of one token.</summary>
-    internal const int TokenBytes = 448;
-
-    internal const int MaxExpiriesPerBatch = 1_000;
-
-    /// <summary>The memory of a user's role, and the least that any record or list item takes.</summary>
-    internal const long GrantBytes = 64;
-
-    // The memory of each kind of record and of its index entries, besides names and keys.
-    private const long UserBytes = 176;
-    private const long SecretBytes = 56;
-    private const long RoleBytes = 320;
-    private const long PermissionBytes = 224;
-
     /// <summary>The quota cost of all users and roles.</summary>
     internal long Bytes { get; private init; }
 
@@ -61,17 +48,17 @@ public sealed partial record AuthState
     }
 
     internal static long SizeOf(AuthUser user) =>
-        UserBytes
+        Costs.UserBytes
         + (2L * (user.Name.Length + (user.PasswordHash?.Length ?? 0)))
-        + (user.SecretHash == 0 ? 0 : SecretBytes)
-        + user.Roles.Sum(static role => GrantBytes * (1 + (role.Length / GrantBytes)));
+        + (user.SecretHash == 0 ? 0 : Costs.SecretBytes)
+        + user.Roles.Sum(static role => Costs.GrantBytes * (1 + (role.Length / Costs.GrantBytes)));
 
     /// <summary>A role holds each key twice: in its permissions and in its index.</summary>
     internal static long SizeOf(AuthRole role) =>
-        RoleBytes
+        Costs.RoleBytes
         + (2L * role.Name.Length)
         + role.Permissions.Sum(static permission =>
-            PermissionBytes
+            Costs.PermissionBytes
             + (2L * (permission.Range.Start.Length + (permission.Range.End ?? permission.Range.Start).Length))
         );
 
@@ -156,14 +143,19 @@ public sealed partial record AuthState
 
     /// <summary>Removes expired tokens, a bounded number at a time.</summary>
     internal AuthState Expire(TimeSpan now) =>
-        Tokens.NextDeadline <= now ? Without(Tokens.FindExpired(now).Take(MaxExpiriesPerBatch)) : this;
+        Tokens.NextDeadline <= now ? Without(Tokens.FindExpired(now).Take(Costs.MaxTokenExpiriesPerBatch)) : this;
 
-    private static long UnitsOf(long bytes) => bytes / MvccStore.WrittenBytesPerUnit;
+    private static long UnitsOf(long bytes) => bytes / Costs.WrittenBytesPerUnit;
 
     private AuthState Without(IEnumerable<string> tokenIds) =>
         tokenIds.Aggregate(this, static (state, id) => state.WithoutToken(id));
 
-    private AuthState WithTokens(AuthTokens tokens) => this with { Tokens = tokens, Work = Work + UnitsOf(TokenBytes) };
+    private AuthState WithTokens(AuthTokens tokens) =>
+        this with
+        {
+            Tokens = tokens,
+            Work = Work + UnitsOf(Costs.TokenBytes),
+        };
 
     private AuthState WithEachUser(Func<AuthUser, AuthUser> change) =>
         Users.Values.Aggregate(this, (state, user) => state.With(change(user)));

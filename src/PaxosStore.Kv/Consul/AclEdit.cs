@@ -12,11 +12,6 @@ namespace PaxosStore.Kv.Consul;
 /// </summary>
 internal sealed class AclEdit
 {
-    private const long RuleBytes = 256;
-
-    // Bounds the cleanup in one command. A command adds at most one token, so expired tokens still cannot pile up.
-    private const int MaxExpiriesPerCommand = 100;
-
     private readonly CatalogEdit _edit;
     private AuthState _auth;
     private string _root;
@@ -253,7 +248,9 @@ internal sealed class AclEdit
     {
         var prefix = Expiry(NowUnixMs);
         var due = new KeyRange(Of(Expiries), KeyRange.After(prefix));
-        foreach (var entry in _edit.State.Store.Reader.LiveAt(due, MvccReader.LatestRevision, MaxExpiriesPerCommand))
+        foreach (
+            var entry in _edit.State.Store.Reader.LiveAt(due, MvccReader.LatestRevision, Costs.MaxAclExpiriesPerCommand)
+        )
         {
             Remove(_edit.Find(FromIndexKey(entry.Key, prefix, Tokens), AclToken.Read)!);
         }
@@ -312,8 +309,8 @@ internal sealed class AclEdit
         // many commands could become too large for any single command to update.
         var budget = _edit.State.Budget;
         var old = _auth.Roles.GetValueOrDefault(profile.Name);
-        budget.AllowChange(old?.Permissions.Sum(permission => RuleBytes + permission.Range.Start.Length) ?? 0);
-        budget.ChargeBytes(rules.Concat(defaults).Sum(rule => RuleBytes + rule.Name.Length));
+        budget.AllowChange(old?.Permissions.Sum(permission => Costs.AclRuleBytes + permission.Range.Start.Length) ?? 0);
+        budget.ChargeBytes(rules.Concat(defaults).Sum(rule => Costs.AclRuleBytes + rule.Name.Length));
         var role = new AuthRole(old?.Name ?? profile.Name, AclRule.Permissions(rules, defaults));
         budget.Stage(AuthState.SizeOf(role) - (old is null ? 0 : AuthState.SizeOf(old)));
         Change(_auth.With(role));

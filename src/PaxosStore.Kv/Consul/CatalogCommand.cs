@@ -250,8 +250,8 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
         }
 
         // This command is exempt from the quota, so ever-changing outputs could grow a full store without limit. Once
-        // the quota's reserve is used up, the check keeps its old output, and a renewal only restarts its TTL.
-        var output = quota.HasReserve ? Output : check.Output;
+        // the quota's reserve runs low, the check keeps its old output, and a renewal only restarts its TTL.
+        var output = quota.AllowsCheckOutput ? Output : check.Output;
         edit.Put(check with { Status = Status, Output = output });
         return new DoneResult();
     }

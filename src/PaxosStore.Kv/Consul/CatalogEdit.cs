@@ -16,12 +16,6 @@ internal sealed class CatalogEdit
     private const int MaxEvents = 256;
     private const long MaxLifetimeTicks = 1_000 * 365 * TimeSpan.TicksPerDay;
     private const long MaxLockDelayTicks = 60 * TimeSpan.TicksPerSecond;
-    private const int MinCachedBytes = 256;
-    private const int CacheBytes = 512 << 10;
-
-    // The work units for each string of a decoded record. Even an empty tag takes memory once it is decoded, so the
-    // stored bytes alone would underestimate a record with many short strings.
-    private const int UnitsPerText = 2;
 
     // The staged deadlines by lease ID. Null removes the lease.
     private readonly SortedDictionary<long, TimeSpan?> _leases = [];
@@ -82,7 +76,7 @@ internal sealed class CatalogEdit
     }
 
     /// <summary>Returns whether a result of so many records is allowed. A read has its own budget instead.</summary>
-    public bool AllowsResult(int records) => _state is null || records <= WorkBudget.MaxResultRecords;
+    public bool AllowsResult(int records) => _state is null || records <= Costs.MaxResultRecords;
 
     public CatalogNode? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
 
@@ -500,9 +494,9 @@ internal sealed class CatalogEdit
         }
 
         // The "TTL expired" text makes the record larger, and the quota cannot refuse an expiry. So once the quota's
-        // reserve is used up, the check keeps its old output.
+        // reserve runs low, the check keeps its old output.
         var output =
-            !State.Quota.HasReserve ? check.Output
+            !State.Quota.AllowsCheckOutput ? check.Output
             : check.Output.Length == 0 ? "TTL expired"
             : $"TTL expired (last output before timeout follows): {check.Output}";
         Put(check with { Status = CheckStatus.Critical, Output = output });
@@ -670,7 +664,7 @@ internal sealed class CatalogEdit
 
     private T Read<T>(byte[] key, KeyContent content, ByteReader.Item<T> read)
     {
-        var isLarge = content.Value.Length >= MinCachedBytes;
+        var isLarge = content.Value.Length >= Costs.MinCachedCatalogBytes;
         if (isLarge && _decoded.TryGetValue(key, out var known) && known.Bytes.Equals(content.Value.Read()))
         {
             return (T)known.Record!;
@@ -681,7 +675,7 @@ internal sealed class CatalogEdit
         var record = read(ref reader);
         if (isLarge)
         {
-            _budget.Charge((long)reader.TextCount * UnitsPerText);
+            _budget.Charge((long)reader.TextCount * Costs.UnitsPerText);
             Cache(key, content.Value.Read(), record);
         }
 
@@ -697,7 +691,7 @@ internal sealed class CatalogEdit
     {
         _largestCachedBytes = Math.Max(_largestCachedBytes, bytes.Length);
         _cachedBytes += bytes.Length;
-        if (_cachedBytes > CacheBytes + (2 * _largestCachedBytes))
+        if (_cachedBytes > Costs.CatalogCacheBytes + (2 * _largestCachedBytes))
         {
             _decoded.Clear();
             _cachedBytes = bytes.Length;

@@ -311,7 +311,7 @@ public sealed class CatalogView(KvView view)
 
     private ConsulEntry Entry(KeyVersion version)
     {
-        view.Reader.ChargeRecords(1, version.Size.MemoryBytes - KeyVersion.Overhead);
+        view.Reader.ChargeRecords(1, version.Size.MemoryBytes - Costs.VersionBytes);
         return ToEntry(version);
     }
 

@@ -40,10 +40,31 @@ public static class Inventory
                 .Take(count)
                 .Select(part => Narrow(keys, part))
                 .Select(part => (Show(keys[part.Start].Name.Span[..part.PrefixLength]), part.Bytes)),
-            ("Consul's catalog", view.Under([(byte)KeySpace.Catalog]).Sum(record => record.LiveSize.Bytes)),
-            ("ZooKeeper's znodes", view.Under([(byte)KeySpace.Znodes]).Sum(record => record.LiveSize.Bytes)),
+            ("Consul's catalog", view.CatalogBytes),
+            ("ZooKeeper's znodes", KeyTree.Measure(view.Root, KeyRange.Prefix(new[] { (byte)KeySpace.Znodes })).Bytes),
+            ("leases", (long)view.LeaseCount * Costs.LeaseBytes),
+            ("users and roles", view.Auth.Bytes),
         ];
         return [.. parts.Where(part => part.Bytes > 0).OrderByDescending(part => part.Bytes).Take(count)];
+    }
+
+    /// <summary>
+    /// Counts the leases of the caller that has the most in etcd's API, and the number at which it would be refused.
+    /// </summary>
+    public static (long Held, long Max) CountLeasesOfLargestHolder(KvView view)
+    {
+        ArgumentNullException.ThrowIfNull(view);
+        var counts = view.LeaseHoldings.Values.Select(holding => holding.ClientLeases).DefaultIfEmpty().ToList();
+        var held = counts.Max();
+        return (held, Math.Max(0, view.MaxClientLeases - counts.Sum() + held) / 2);
+    }
+
+    /// <summary>Returns the user who has the most leases in etcd's API, or null if that caller is no user.</summary>
+    public static string? FindLargestLeaseHolder(KvView view)
+    {
+        ArgumentNullException.ThrowIfNull(view);
+        var owner = view.LeaseHoldings.DefaultIfEmpty().MaxBy(holding => holding.Value.ClientLeases).Key;
+        return view.Auth.Users.Keys.FirstOrDefault(user => KeyLeases.OwnerOf(user) == owner);
     }
 
     private static IEnumerable<string> ListLeased(KvView view, Func<KeyVersion, bool> isWanted)

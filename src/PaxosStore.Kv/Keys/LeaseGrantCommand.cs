@@ -27,6 +27,11 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
             return new RefusedResult(KvErrorCode.LeaseExists);
         }
 
+        if (!state.Quota.AdmitsLease())
+        {
+            return new RefusedResult(KvErrorCode.ShareExceeded);
+        }
+
         var id = Id != 0 ? Id : state.GenerateLeaseId();
         state.Store.Leases.Grant(id, TtlSeconds, state.LogTime);
         return new LeaseGrantResult(id, TtlSeconds);

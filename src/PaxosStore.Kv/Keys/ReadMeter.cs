@@ -54,7 +54,7 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
             _resultRecords += read.Limit > 0 ? Math.Min(count, read.Limit) : count;
         }
 
-        return _resultRecords <= WorkBudget.MaxResultRecords;
+        return _resultRecords <= Costs.MaxResultRecords;
     }
 
     /// <summary>Counts the last read, which cannot reject its transaction, towards the batch.</summary>

@@ -10,12 +10,6 @@ namespace PaxosStore.Kv.Keys;
 /// </summary>
 internal sealed class Transaction
 {
-    /// <summary>
-    /// The total size of the large values that a transaction may compare or, if it writes, sort by. Without a limit, a
-    /// request of a few bytes could read the whole store once for each of its comparisons.
-    /// </summary>
-    public const long MaxComparedBytes = 32 << 20;
-
     private readonly MvccStore? _store;
     private readonly WorkBudget _budget;
     private readonly HistoryView _history;
@@ -73,7 +67,7 @@ internal sealed class Transaction
     public void ChargeCopy(KeyVersion stored)
     {
         IsTooCostly |= _budget.IsExhausted;
-        _budget.Charge(stored.Value.Length / MvccStore.WrittenBytesPerUnit);
+        _budget.Charge(stored.Value.Length / Costs.WrittenBytesPerUnit);
     }
 
     /// <inheritdoc cref="ReadMeter.RecordLast"/>
@@ -94,7 +88,7 @@ internal sealed class Transaction
             var bytes = Before.Find(scan).Sum(version => version.Size.LargeBytes);
             _budget.RecordBytes(bytes);
             _comparedBytes += bytes;
-            IsTooCostly |= _comparedBytes > MaxComparedBytes;
+            IsTooCostly |= _comparedBytes > Costs.MaxComparedBytes;
         }
 
         return !IsTooCostly;

@@ -11,7 +11,7 @@ namespace PaxosStore.Kv.Keys;
 /// </summary>
 /// <remarks>
 /// The client's member loads all candidates, even for a reply of one key. So those of a write count against
-/// <see cref="Transaction.MaxComparedBytes"/>. Otherwise a large sort would fail after its writes have been applied.
+/// <see cref="Costs.MaxComparedBytes"/>. Otherwise a large sort would fail after its writes have been applied.
 /// </remarks>
 public static class ValueSorts
 {

@@ -32,9 +32,9 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
     internal override KvResult Apply(KvState state)
     {
         // As in etcd, the alarm also refuses a put in the branch that would not run.
-        if (state.Quota.IsFull && Op.HasPut)
+        if (state.Quota.IsClosed && Op.HasPut)
         {
-            return new RefusedResult(state.Quota.Error);
+            return new RefusedResult(KvErrorCode.NoSpace);
         }
 
         var transaction = new Transaction(state.Store, state.Budget);

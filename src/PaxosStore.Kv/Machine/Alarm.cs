@@ -10,7 +10,8 @@ public enum AlarmKind
     None = 0,
 
     /// <summary>
-    /// The store is full and rejects new data. The alarm clears when space is freed, unless an operator raised it.
+    /// A write did not fit into the store. The alarm clears when space is freed. If an operator raised it, it stays,
+    /// and rejects all new data.
     /// </summary>
     NoSpace = 1,
 

@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
 
@@ -8,17 +9,8 @@ namespace PaxosStore.Kv.Machine;
 /// succeeds. The batch also ends at a fixed sum of written bytes, whoever wrote them. Renewals have smaller shares of
 /// their own, which no other command can spend.
 /// </summary>
-/// <remarks>
-/// These constants decide which commands run, so changing them requires a new <see cref="FeatureLevel"/>.
-/// </remarks>
 internal sealed class BatchBudget(KvState state)
 {
-    /// <summary>The work of visiting 262,144 records, or of writing 4 MiB.</summary>
-    public const long DefaultShare = 1 << 18;
-
-    /// <summary>A batch holds this many shares.</summary>
-    public const int Shares = 4;
-
     private readonly Pool _writes = new();
     private readonly Pool _renewals = new();
     private (ulong Session, string Name) _caller;
@@ -35,17 +27,17 @@ internal sealed class BatchBudget(KvState state)
 
     private Pool Current => _isRenewal ? _renewals : _writes;
 
-    private long WrittenUnits => state.Store.WrittenUnits + (state.Auth.Bytes / MvccStore.WrittenBytesPerUnit);
+    private long WrittenUnits => state.Store.WrittenUnits + (state.Auth.Bytes / Costs.WrittenBytesPerUnit);
 
     public void BeginBatch(long share)
     {
         _writes.Fill(share);
-        _renewals.Fill(Math.Max(1, share / Shares));
+        _renewals.Fill(Math.Max(1, share / Costs.SharesPerBatch));
 
         // One caller can write its share plus one more command, because a command that has started completes. The
         // batch's limit covers both, or a single large writer could end every batch before the others get a turn.
-        var commandUnits = state.Quota.WriteLimitBytes / MvccStore.WrittenBytesPerUnit;
-        _endsAtWrittenUnits = WrittenUnits + Math.Max(Shares * share, share + commandUnits);
+        var commandUnits = state.Quota.WriteLimitBytes / Costs.WrittenBytesPerUnit;
+        _endsAtWrittenUnits = WrittenUnits + Math.Max(Costs.SharesPerBatch * share, share + commandUnits);
     }
 
     /// <summary>Starts a command, or returns false if it must wait for a later batch.</summary>
@@ -71,7 +63,7 @@ internal sealed class BatchBudget(KvState state)
         {
             _spentBy.Clear();
             _share = share;
-            _left = Shares * share;
+            _left = Costs.SharesPerBatch * share;
         }
 
         public long GetLeft((ulong, string) caller) => Math.Min(_left, _share - _spentBy.GetValueOrDefault(caller));

@@ -200,9 +200,6 @@ internal sealed class ClientSessions
 {
     public const int MaxSessions = 100_000;
 
-    /// <summary>The work of opening or expiring a session.</summary>
-    public const int UnitsPerSession = 16;
-    public const int MaxExpiriesPerBatch = 1_000;
     public static readonly TimeSpan IdleTime = TimeSpan.FromHours(1);
 
     private readonly Dictionary<ulong, ClientSession> _byId = [];
@@ -265,9 +262,13 @@ internal sealed class ClientSessions
     /// </summary>
     public void Expire(TimeSpan now, WorkBudget budget)
     {
-        for (var i = 0; i < MaxExpiriesPerBatch && _byUse.Count > 0 && now - _byUse.Min.LastUsed >= IdleTime; i++)
+        for (
+            var i = 0;
+            i < Costs.MaxSessionExpiriesPerBatch && _byUse.Count > 0 && now - _byUse.Min.LastUsed >= IdleTime;
+            i++
+        )
         {
-            budget.Record(UnitsPerSession);
+            budget.Record(Costs.UnitsPerSession);
             Remove(_byUse.Min.Id);
         }
     }

@@ -134,7 +134,7 @@ public sealed record ClusterMetadata
     public bool LacksMemory => RequiredFree.MemoryBytes > 0;
 
     /// <summary>
-    /// The free space or memory that a full store needs before it accepts data again; zero if it is not full.
+    /// The free space or memory that a full store needs before its alarm ends; zero if it is not full.
     /// </summary>
     internal Footprint RequiredFree { get; init; }
 

@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
@@ -80,6 +81,9 @@ public abstract record KvCommand
     /// </summary>
     internal virtual IEnumerable<ValueComparison> FindValueComparisons(ApiSettings apis) => [];
 
+    /// <summary>Returns whether a key that the command has created is data that no lease will free.</summary>
+    internal virtual bool IsPermanent(KeyVersion created) => created.Lease == 0;
+
     /// <summary>Authorizes the caller. By default, the <c>root</c> role is required.</summary>
     internal virtual KvErrorCode Check(in Authorizer caller) => caller.CheckAdmin();
 
@@ -113,8 +117,6 @@ public abstract record KvCommand
 /// <summary>The result of a command.</summary>
 public abstract record KvResult : ILoadable<KvResult>
 {
-    private const int ItemBytes = 32;
-
     /// <summary>The store's revision right after the command (etcd's header).</summary>
     public long Revision { get; init; }
 
@@ -159,7 +161,7 @@ public abstract record KvResult : ILoadable<KvResult>
     {
         var counter = new ByteWriter(16, onlyCounts: true);
         Write(counter);
-        return counter.Count + (counter.Items * ItemBytes);
+        return counter.Count + (counter.Items * Costs.ResultItemBytes);
     }
 
     /// <summary>Returns the large values that the result refers to.</summary>

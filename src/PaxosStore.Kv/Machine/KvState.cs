@@ -12,9 +12,6 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>The value of <see cref="CommandInBatch"/> during lease expiry.</summary>
     public const int NoCommand = -1;
 
-    // The fixed work that every command is charged, for decoding it, finding its session and caching its result.
-    private const int UnitsPerCommand = 4;
-
     public MvccStore Store { get; private set; } = new();
 
     public ClientSessions Sessions { get; } = new();
@@ -84,7 +81,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     /// <summary>Validates a command, and applies it if it is allowed.</summary>
     public KvResult Run(KvCommand command)
     {
-        Budget.Record(UnitsPerCommand);
+        Budget.Record(Costs.UnitsPerCommand);
         var revision = Store.Revision;
         var error = command.Validate(this);
         var result = error == KvErrorCode.None ? Apply(command) : new RefusedResult(error);
@@ -235,8 +232,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
 
     private KvResult Apply(KvCommand command)
     {
-        var rule = command.QuotaRule;
-        if (rule == QuotaRule.Exempt)
+        if (command.QuotaRule == QuotaRule.Exempt)
         {
             Budget.Reset(maxWrittenBytes: long.MaxValue);
             return command.Apply(this);
@@ -244,7 +240,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
 
         try
         {
-            return ApplyWithinQuota(command, rule);
+            return ApplyWithinQuota(command);
         }
         finally
         {
@@ -254,7 +250,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     }
 
     /// <summary>Applies a command, measures what it has written, and rolls it back if that is too much.</summary>
-    private KvResult ApplyWithinQuota(KvCommand command, QuotaRule rule)
+    private KvResult ApplyWithinQuota(KvCommand command)
     {
         var limitBytes = Quota.WriteLimitBytes;
         var before = new Savepoint(Store.Save(limitBytes), Auth, Cluster, Members, Alarms, Quota.Charged);
@@ -272,7 +268,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
 
         var addedLeases = Math.Max(0, Store.Leases.Table.Count - before.Store.Leases.Table.Count);
         var writtenBytes =
-            Store.PutBytes + ((long)addedLeases * Quota.LeaseBytes) + Math.Max(0, Auth.Bytes - before.Auth.Bytes);
+            Store.PutBytes + ((long)addedLeases * Costs.LeaseBytes) + Math.Max(0, Auth.Bytes - before.Auth.Bytes);
         if (writtenBytes > limitBytes)
         {
             RollBack(before);
@@ -280,14 +276,20 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         }
 
         var growth = Quota.Charged - before.Charged;
-        if (writtenBytes == 0 || Quota.Admits(rule, growth))
+        var catalogGrowth = Store.CatalogBytes - before.Store.CatalogBytes;
+        var error = writtenBytes == 0 ? KvErrorCode.None : Quota.Check(command, growth, catalogGrowth);
+        if (error == KvErrorCode.None)
         {
             return result;
         }
 
         RollBack(before);
-        Quota.OnRefused(growth);
-        return new RefusedResult(Quota.Error);
+        if (error is KvErrorCode.NoSpace or KvErrorCode.NoMemory)
+        {
+            Quota.OnRefused(growth);
+        }
+
+        return new RefusedResult(error);
     }
 
     private void RollBack(in Savepoint saved)

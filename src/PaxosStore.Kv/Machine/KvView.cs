@@ -13,6 +13,7 @@ public sealed class KvView
 {
     private readonly ImmutableSortedDictionary<ulong, MemberAttributes> _members;
     private readonly ImmutableSortedSet<AlarmInfo> _alarms;
+    private readonly ImmutableDictionary<int, Footprint> _refused;
     private readonly UInt128 _sum;
     private MvccReader _reader;
 
@@ -28,7 +29,13 @@ public sealed class KvView
         Charged = state.Quota.Charged;
         MaxRestore = state.Quota.MaxRestore;
         Work = state.Work;
-        _sum = store.Sum + store.Leases.Sum + state.Auth.Sum;
+        _sum = store.Sum + store.Leases.Sum + state.Auth.Sum + store.Quotas.Hash;
+        Quotas = store.Quotas;
+        _refused = store.Prefixes.Refused;
+        LeaseHoldings = store.Leases.Holdings;
+        MaxClientLeases = state.Quota.MaxClientLeases;
+        CatalogBytes = store.CatalogBytes;
+        MaxCatalogBytes = state.Quota.MaxCatalogBytes;
         Auth = state.Auth;
         Leases = store.Leases.Table;
         Restore = state.Restore;
@@ -103,6 +110,15 @@ public sealed class KvView
     /// <summary>The number of leases, including the sessions and timers of the other APIs.</summary>
     public int LeaseCount => Leases.Count;
 
+    /// <summary>The most leases of etcd's API. A caller may hold as many as stay free.</summary>
+    public long MaxClientLeases { get; }
+
+    /// <summary>The size of Consul's catalog in bytes, with its sessions and ACLs.</summary>
+    public long CatalogBytes { get; }
+
+    /// <summary>The size in bytes at which the catalog refuses new records, except for sessions.</summary>
+    public long MaxCatalogBytes { get; }
+
     /// <summary>The users, roles and tokens.</summary>
     public AuthState Auth { get; }
 
@@ -168,6 +184,24 @@ public sealed class KvView
     internal ImmutableSortedDictionary<long, RetryClient> RetryClients { get; }
 
     internal ImmutableSortedDictionary<long, KeyLease> Leases { get; }
+
+    /// <inheritdoc cref="KeyLeases.Holdings"/>
+    internal ImmutableSortedDictionary<ulong, LeaseHolding> LeaseHoldings { get; }
+
+    internal PrefixQuotas Quotas { get; }
+
+    /// <summary>Returns all quotas with their usage, by key space and prefix. It scans no keys.</summary>
+    public IReadOnlyList<PrefixUsage> MeasureQuotas()
+    {
+        var used = Quotas.Measure(Root);
+        return [.. Quotas.All.Select(Describe)];
+
+        PrefixUsage Describe(PrefixQuota quota, int index)
+        {
+            var refused = _refused.GetValueOrDefault(index);
+            return new PrefixUsage(quota, used[index], !refused.Fits(quota.Limit - used[index] - refused));
+        }
+    }
 
     /// <summary>Returns the same state, whose scans are charged to <paramref name="budget"/>.</summary>
     public KvView WithBudget(IReadBudget budget)

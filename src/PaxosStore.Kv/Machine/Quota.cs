@@ -1,3 +1,5 @@
+using PaxosStore.Kv.Memory;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
@@ -5,12 +7,15 @@ namespace PaxosStore.Kv.Machine;
 /// <summary>How the quota treats the bytes that a command writes. A command that writes none always passes.</summary>
 internal enum QuotaRule
 {
-    /// <summary>The command's writes must stay within the limit of one command, and fit into the quota.</summary>
+    /// <summary>
+    /// The command's writes must stay within the limit of one command, and fit into the quota. Only a small write that
+    /// creates nothing permanent may use the reserve.
+    /// </summary>
     Limited,
 
     /// <summary>
-    /// Like <see cref="Limited"/>, but the command may exceed the quota by a small reserve. For example, a client must
-    /// be able to sign in to a full store in order to delete data.
+    /// Like <see cref="Limited"/>, but any write may use the reserve, and an operator's alarm does not refuse it. For
+    /// example, a client must be able to sign in to a full store in order to delete data.
     /// </summary>
     Reserve,
 
@@ -27,16 +32,6 @@ internal enum QuotaRule
 /// </summary>
 internal readonly struct Quota(KvState state)
 {
-    /// <summary>The memory of a lease.</summary>
-    public const int LeaseBytes = 256;
-
-    private const long MinReserveBytes = 1 << 20;
-    private const long MaxRequiredFreeBytes = 4 << 20;
-    private const long MinWriteLimitBytes = 4 << 20;
-    private const long MaxWriteLimitBytes = 256 << 20;
-    private const long MinCacheBytes = 4 << 20;
-    private const long MaxCacheBytes = 32 << 20;
-
     /// <summary>The size of live keys, leases, users, roles and readable history.</summary>
     public Footprint Used => Live + History;
 
@@ -47,13 +42,15 @@ internal readonly struct Quota(KvState state)
     /// The size of each table that evicts its oldest entries instead of refusing new ones: tokens, and the
     /// results that applications may ask for again.
     /// </summary>
-    public long CacheBytes => Math.Clamp(Limit.MemoryBytes / 8, MinCacheBytes, MaxCacheBytes);
+    public long CacheBytes =>
+        Math.Clamp(Limit.MemoryBytes / Costs.PartDivisor, Costs.MinCacheBytes, Costs.MaxCacheBytes);
 
     /// <summary>The space for ZooKeeper sessions. They need no credentials, so they must not fill the store.</summary>
-    public long MaxSessionBytes => Math.Max(Limit.MemoryBytes / 8, MinCacheBytes);
+    public long MaxSessionBytes => Math.Max(Limit.MemoryBytes / Costs.PartDivisor, Costs.MinCacheBytes);
 
     /// <summary>The bytes that one command may write. They all pass through memory.</summary>
-    public long WriteLimitBytes => Math.Clamp(Limit.MemoryBytes / 8, MinWriteLimitBytes, MaxWriteLimitBytes);
+    public long WriteLimitBytes =>
+        Math.Clamp(Limit.MemoryBytes / Costs.PartDivisor, Costs.MinWriteLimitBytes, Costs.MaxWriteLimitBytes);
 
     /// <summary>
     /// The largest state that a restore may bring: whatever a store with these limits, or this store, can hold. It does
@@ -64,51 +61,97 @@ internal readonly struct Quota(KvState state)
         Footprint.Max(
             Live,
             Limit.Select(static limit =>
-                limit + Math.Min(Math.Max(limit / 8, 2 * MinReserveBytes), long.MaxValue - limit)
+                limit + Math.Min(Math.Max(limit / Costs.PartDivisor, 2 * Costs.MinReserveBytes), long.MaxValue - limit)
             )
         );
 
-    /// <summary>Whether the store is within its limits plus a reserve of one sixteenth of each.</summary>
-    public bool HasReserve =>
-        (Charged - Limit).IsWithin(Limit.Select(static limit => Math.Max(limit / 16, MinReserveBytes)));
+    /// <summary>The most leases of etcd's API. They have no prefix, and any user may ask for them.</summary>
+    public long MaxClientLeases =>
+        Math.Max(Limit.MemoryBytes / Costs.LeaseShareDivisor / Costs.LeaseBytes, Costs.MinClientLeases);
+
+    /// <summary>The most that Consul's catalog may take without the reserve. It has no prefix either.</summary>
+    public long MaxCatalogBytes => Math.Max(Limit.MemoryBytes / Costs.CatalogShareDivisor, Costs.MinCatalogBytes);
+
+    /// <summary>Whether a check may store a new output, although the quota can't refuse its command.</summary>
+    public bool AllowsCheckOutput => Excess.IsWithin(CommonReserve) && CatalogExcess.IsWithin(CommonReserve);
 
     /// <summary>Whether a command may write a new version of a record that does not grow.</summary>
-    public bool AllowsRewrite => CompactsAutomatically || HasReserve;
+    public bool AllowsRewrite => CompactsAutomatically || Excess.IsWithin(Reserve);
 
-    /// <summary>Whether the NOSPACE alarm is active.</summary>
-    public bool IsFull => state.Cluster.IsFull || state.Alarms.IsActive(AlarmKind.NoSpace);
+    /// <summary>Whether an operator has raised the NOSPACE alarm. As in etcd, it refuses all new data.</summary>
+    public bool IsClosed => state.Alarms.IsActive(AlarmKind.NoSpace);
 
-    /// <summary>The error for a command that a full store refuses.</summary>
-    public KvErrorCode Error => state.Cluster.LacksMemory ? KvErrorCode.NoMemory : KvErrorCode.NoSpace;
+    /// <summary>The error for a command that has taken the store beyond a limit.</summary>
+    public KvErrorCode Error => Free.Bytes < 0 ? KvErrorCode.NoSpace : KvErrorCode.NoMemory;
 
     private Footprint Limit => state.Cluster.Settings.Limit;
 
     private bool CompactsAutomatically => state.Cluster.Settings.Retention.IsAutomatic;
 
     private Footprint Live =>
-        state.Store.Data + Footprint.InMemory(((long)state.Store.Leases.Table.Count * LeaseBytes) + state.Auth.Bytes);
+        state.Store.Data
+        + Footprint.InMemory(((long)state.Store.Leases.Table.Count * Costs.LeaseBytes) + state.Auth.Bytes);
 
     private Footprint History => state.Store.Superseded + Footprint.InMemory(state.Store.LastTombstoneBytes);
 
     private Footprint Free => Limit - Charged;
 
-    /// <summary>Returns whether the state may keep a command's writes, which changed its size so much.</summary>
-    public bool Admits(QuotaRule rule, Footprint growth) =>
-        rule == QuotaRule.Reserve
-            ? growth.IsWithin(default) || HasReserve
-            : !IsFull && (growth.Bytes <= 0 || Free.Bytes >= 0) && (growth.MemoryBytes <= 0 || Free.MemoryBytes >= 0);
+    private Footprint Excess => Charged - Limit;
 
-    /// <summary>Marks the store as full, after a command that needed so much was rolled back.</summary>
+    private Footprint CatalogExcess => Footprint.InMemory(state.Store.CatalogBytes - MaxCatalogBytes);
+
+    private Footprint Reserve =>
+        Limit.Select(static limit => Math.Max(limit / Costs.ReserveDivisor, Costs.MinReserveBytes));
+
+    /// <summary>The half of the reserve that a caller may use however much it holds.</summary>
+    private Footprint CommonReserve => Reserve.Select(static bytes => bytes / 2);
+
+    /// <summary>Returns whether the current caller may have another lease of etcd's API.</summary>
+    public bool AdmitsLease()
+    {
+        var leases = state.Store.Leases;
+        var held = leases.Holdings.GetValueOrDefault(KeyLeases.OwnerOf(leases.Grantee));
+        return Fairness.Admits(held.ClientLeases, MaxClientLeases - leases.ClientLeases);
+    }
+
+    /// <summary>Returns the reason to roll back a command that has just run, if there is one.</summary>
+    /// <param name="command">The command.</param>
+    /// <param name="growth">The change of <see cref="Charged"/>.</param>
+    /// <param name="catalogGrowth">The bytes by which Consul's catalog has grown.</param>
+    public KvErrorCode Check(KvCommand command, Footprint growth, long catalogGrowth)
+    {
+        if (IsClosed && command.QuotaRule == QuotaRule.Limited)
+        {
+            return KvErrorCode.NoSpace;
+        }
+
+        if (!state.Store.Prefixes.TryAdmit())
+        {
+            return KvErrorCode.QuotaExceeded;
+        }
+
+        if (catalogGrowth > 0 && !Admits(command, Footprint.InMemory(catalogGrowth), CatalogExcess))
+        {
+            return KvErrorCode.ShareExceeded;
+        }
+
+        return Admits(command, growth, Excess) ? KvErrorCode.None : Error;
+    }
+
+    /// <summary>
+    /// Raises the NOSPACE alarm, after a command that needed so much was rolled back. This alarm only tells the
+    /// operator. If it refused writes, one application's large value would end the elections of all others.
+    /// </summary>
     public void OnRefused(Footprint growth)
     {
-        if (IsFull)
+        if (state.Cluster.IsFull || IsClosed)
         {
             return;
         }
 
-        // The store stays full until the refused write would fit. Cap that amount: otherwise one refused write of 30
-        // MiB would block all small writes while 20 MiB are free.
-        var cap = Limit.Select(static limit => Math.Clamp(limit / 2, 1, MaxRequiredFreeBytes));
+        // The alarm stays until the refused write would fit. Cap that amount: otherwise one refused write of 30 MiB
+        // would fail the health checks while 20 MiB are free.
+        var cap = Limit.Select(static limit => Math.Clamp(limit / 2, 1, Costs.MaxRequiredFreeBytes));
         var required =
             growth.Bytes > Math.Max(0, Free.Bytes)
                 ? new Footprint(Math.Min(growth.Bytes, cap.Bytes), 0)
@@ -131,12 +174,46 @@ internal readonly struct Quota(KvState state)
     /// </summary>
     public void CompactUnderPressure()
     {
-        var max = Footprint.Max(Free, Limit.Select(static limit => limit / 8));
+        var max = Footprint.Max(Free, Limit.Select(static limit => limit / Costs.PartDivisor));
         if (CompactsAutomatically && !History.IsWithin(max))
         {
             // Compact to a little below the limit. Otherwise the next write would exceed it again, and every batch
             // would compact.
-            state.Store.CompactToSize(max - Limit.Select(static limit => limit / 64));
+            state.Store.CompactToSize(max - Limit.Select(static limit => limit / Costs.CompactionMarginDivisor));
         }
+    }
+
+    /// <summary>Returns whether a command may keep a growth, after which a limit is exceeded by so much.</summary>
+    private bool Admits(KvCommand command, Footprint growth, Footprint excess) =>
+        growth.Fits(default(Footprint) - excess) || growth.Fits(GetAllowance(command) - Footprint.Max(excess, default));
+
+    /// <summary>Returns how much of the reserve may be in use after a command that has just run.</summary>
+    /// <remarks>
+    /// Suppose that every small leased key could use the whole reserve:
+    /// <list type="number">
+    /// <item>Kubernetes fills the store, and goes on writing events, which are small leased keys.</item>
+    /// <item>The events use up the reserve.</item>
+    /// <item>Patroni's primary dies, the next event takes the space of its lock, and no replica can take over.</item>
+    /// </list>
+    /// So in the second half of the reserve, the owner of a lease must leave as much free as it holds.
+    /// </remarks>
+    private Footprint GetAllowance(KvCommand command)
+    {
+        var store = state.Store;
+        var heldBytes = store.Leases.GrownHoldingBytes;
+        var isLimited = command.QuotaRule == QuotaRule.Limited;
+        if (isLimited && (store.PutBytes > Costs.MaxReserveWriteBytes || store.FindCreated().Any(command.IsPermanent)))
+        {
+            return default;
+        }
+
+        if (heldBytes > 0 && !command.IsRenewal())
+        {
+            return Footprint.Max(CommonReserve, Reserve - Footprint.InMemory(heldBytes));
+        }
+
+        // A small overwrite may grow. Kubernetes elects through a key without a lease, and the name of the next leader
+        // may be a few bytes longer.
+        return isLimited ? CommonReserve : Reserve;
     }
 }

@@ -27,7 +27,7 @@ public sealed record RegisterClientCommand(long ClientId) : KvCommand
         }
 
         var client = new RetryClient(ClientId, Caller?.User ?? "", state.LogTime) { Caller = GetCallerName() };
-        state.Budget.Record(RetryClients.UnitsPerChange);
+        state.Budget.Record(Costs.UnitsPerRetryChange);
         state.RetryClients.Set(client, state.Quota.CacheBytes);
         return new DoneResult();
     }

@@ -12,9 +12,6 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
     /// <summary>The maximum size of one client's results. Above this limit, the oldest results are discarded.</summary>
     public const int MaxResultBytes = 1 << 20;
 
-    private const int ClientOverhead = 512;
-    private const int ResultOverhead = 192;
-
     /// <summary>The caller that the client's memory counts for; see <see cref="KvCommand.GetCallerName"/>.</summary>
     public string Caller { get; init; } = "";
 
@@ -29,7 +26,7 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
         ImmutableSortedDictionary<long, KvResult?>.Empty;
 
     /// <summary>The approximate memory of the client.</summary>
-    public long Bytes => ClientOverhead + (2L * (User.Length + Caller.Length)) + ResultBytes;
+    public long Bytes => Costs.RetryClientBytes + (2L * (User.Length + Caller.Length)) + ResultBytes;
 
     private long ResultBytes { get; init; }
 
@@ -81,7 +78,7 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
         var client = this with
         {
             Results = Results.Add(number, result),
-            ResultBytes = ResultBytes + ResultOverhead + Measure(result),
+            ResultBytes = ResultBytes + Costs.RetryResultBytes + Measure(result),
         };
         while (client.ResultBytes > MaxResultBytes)
         {
@@ -98,7 +95,7 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
         {
             ForgottenThrough = Math.Max(ForgottenThrough, number),
             Results = Results.RemoveRange(forgotten.Select(result => result.Key)),
-            ResultBytes = ResultBytes - forgotten.Sum(result => ResultOverhead + Measure(result.Value)),
+            ResultBytes = ResultBytes - forgotten.Sum(result => Costs.RetryResultBytes + Measure(result.Value)),
         };
     }
 

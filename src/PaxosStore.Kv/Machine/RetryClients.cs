@@ -9,10 +9,6 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 internal sealed class RetryClients
 {
-    /// <summary>The work of adding, replacing or removing a client.</summary>
-    public const int UnitsPerChange = 32;
-
-    private const int MaxExpiriesPerBatch = 1_000;
     private static readonly TimeSpan IdleTime = TimeSpan.FromHours(1);
 
     private readonly SortedSet<(TimeSpan LastUsed, long Id)> _byUse = [];
@@ -42,7 +38,7 @@ internal sealed class RetryClients
     {
         foreach (var client in ById.Values)
         {
-            budget.Record(UnitsPerChange + client.Results.Count);
+            budget.Record(Costs.UnitsPerRetryChange + client.Results.Count);
             var kept = client;
             foreach (var (number, _) in client.Results.Where(result => result.Value?.RecordCount > 0))
             {
@@ -56,9 +52,13 @@ internal sealed class RetryClients
     /// <summary>Removes a bounded number of idle clients.</summary>
     public void Expire(TimeSpan now, WorkBudget budget)
     {
-        for (var i = 0; i < MaxExpiriesPerBatch && _byUse.Count > 0 && now - _byUse.Min.LastUsed >= IdleTime; i++)
+        for (
+            var i = 0;
+            i < Costs.MaxRetryExpiriesPerBatch && _byUse.Count > 0 && now - _byUse.Min.LastUsed >= IdleTime;
+            i++
+        )
         {
-            budget.Record(UnitsPerChange);
+            budget.Record(Costs.UnitsPerRetryChange);
             Remove(_byUse.Min.Id);
         }
     }

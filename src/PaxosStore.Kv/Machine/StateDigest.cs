@@ -56,6 +56,11 @@ internal static class StateDigest
             Flush(writer, hash, FlushAt);
         }
 
+        if (!view.Quotas.All.IsEmpty)
+        {
+            view.Quotas.Write(writer);
+        }
+
         view.Restore?.WriteHead(writer);
         foreach (var piece in view.Restore?.Pieces ?? [])
         {
@@ -149,6 +154,11 @@ internal static class StateDigest
             writer.Signed(lease.TtlSeconds);
             writer.Signed(lease.Deadline.Ticks);
             writer.Byte((byte)lease.Ending);
+            if (lease.Owner != 0)
+            {
+                writer.Fixed64(lease.Owner);
+            }
+
             writer.Unsigned((uint)lease.Keys.Count);
             foreach (var key in lease.Keys)
             {

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
@@ -28,7 +29,19 @@ internal sealed record KeyLease(
     TimeSpan Deadline,
     LeaseEnding Ending,
     ImmutableSortedSet<byte[]> Keys
-);
+)
+{
+    /// <summary>A hash of the user or address that asked for the lease, or 0 if that is unknown.</summary>
+    public ulong Owner { get; init; }
+
+    /// <summary>The size of <see cref="Keys"/> with their values.</summary>
+    public long KeyBytes { get; init; }
+}
+
+/// <summary>The leases of one owner.</summary>
+/// <param name="ClientLeases">The number of those that it was granted through etcd's API.</param>
+/// <param name="Bytes">The size of all its leases and sessions, with their keys.</param>
+internal readonly record struct LeaseHolding(int ClientLeases, long Bytes);
 
 /// <summary>Stores leases in an immutable table that views share, and indexes them by deadline.</summary>
 internal sealed class KeyLeases
@@ -51,9 +64,30 @@ internal sealed class KeyLeases
     public TimeSpan? NextDeadline =>
         _deadlines.Count == 0 || _deadlines.Min.Deadline == TimeSpan.MaxValue ? null : _deadlines.Min.Deadline;
 
-    public Savepoint Save() => new(Table, _deadlines, Sum);
+    /// <summary>The leases of each owner. They follow from <see cref="Table"/>, so snapshots omit them.</summary>
+    public ImmutableSortedDictionary<ulong, LeaseHolding> Holdings { get; private set; } =
+        ImmutableSortedDictionary<ulong, LeaseHolding>.Empty;
 
-    public void RollBack(in Savepoint saved) => (Table, _deadlines, Sum) = saved;
+    /// <summary>The number of leases of etcd's API.</summary>
+    public int ClientLeases { get; private set; }
+
+    /// <summary>The user or address that owns the next new leases, or null.</summary>
+    public string? Grantee { get; set; }
+
+    /// <summary>The bytes of the largest holding that has grown since <see cref="Save"/>, or 0.</summary>
+    public long GrownHoldingBytes { get; private set; }
+
+    /// <summary>Returns the <see cref="KeyLease.Owner"/> for a name. A hash gives every lease the same size.</summary>
+    public static ulong OwnerOf(string? name) =>
+        name is null ? 0 : LargeValue.ComputeHash(Encoding.UTF8.GetBytes(name)) | 1;
+
+    public Savepoint Save()
+    {
+        GrownHoldingBytes = 0;
+        return new Savepoint(Table, _deadlines, Sum, Holdings, ClientLeases);
+    }
+
+    public void RollBack(in Savepoint saved) => (Table, _deadlines, Sum, Holdings, ClientLeases) = saved;
 
     public bool Contains(long id) => Table.ContainsKey(id);
 
@@ -61,7 +95,12 @@ internal sealed class KeyLeases
     public bool IsClientLease(long id) => Table.TryGetValue(id, out var lease) && lease.Ending == LeaseEnding.Delete;
 
     public void Grant(long id, long ttlSeconds, TimeSpan now) =>
-        Restore(new KeyLease(id, ttlSeconds, After(now, ttlSeconds), LeaseEnding.Delete, NoKeys));
+        Restore(
+            new KeyLease(id, ttlSeconds, After(now, ttlSeconds), LeaseEnding.Delete, NoKeys)
+            {
+                Owner = OwnerOf(Grantee),
+            }
+        );
 
     /// <summary>
     /// Creates an internal lease or changes its deadline. The stored TTL is used only to restart the lease after a
@@ -77,7 +116,7 @@ internal sealed class KeyLeases
         }
         else
         {
-            Restore(new KeyLease(id, ttl, deadline, ending, NoKeys));
+            Restore(new KeyLease(id, ttl, deadline, ending, NoKeys) { Owner = OwnerOf(Grantee) });
         }
     }
 
@@ -98,11 +137,11 @@ internal sealed class KeyLeases
         Table = Table.Add(lease.Id, lease);
         _deadlines = _deadlines.Add((lease.Deadline, lease.Id));
         Sum += StateHash.Of(lease);
+        Hold(lease, count: 1, Costs.LeaseBytes);
     }
 
     /// <summary>Sets the keys of a lease that was restored without them.</summary>
-    public void AttachAll(long id, ImmutableSortedSet<byte[]> keys) =>
-        Table = Table.SetItem(id, Table[id] with { Keys = keys });
+    public void AttachAll(long id, ImmutableSortedSet<byte[]> keys, long bytes) => SetKeys(Table[id], keys, bytes);
 
     /// <summary>
     /// Moves the deadline to a full TTL from <paramref name="now"/>. Returns the granted TTL, or 0 when there is no
@@ -131,6 +170,7 @@ internal sealed class KeyLeases
         Changes++;
         Table = Table.Remove(id);
         Sum -= StateHash.Of(lease);
+        Hold(lease, count: -1, -Costs.LeaseBytes - lease.KeyBytes);
         _deadlines = _deadlines.Remove((lease.Deadline, id));
         return lease;
     }
@@ -140,18 +180,38 @@ internal sealed class KeyLeases
     /// </summary>
     public long? FindFirstExpired(TimeSpan now) => NextDeadline <= now ? _deadlines.Min.Id : null;
 
-    public void Attach(long id, byte[] key)
+    /// <summary>Attaches a key, or notes that an attached key has grown by so many bytes.</summary>
+    public void Attach(long id, byte[] key, long bytes)
     {
         var lease = Table[id];
-        Table = Table.SetItem(id, lease with { Keys = lease.Keys.Add(key) });
+        SetKeys(lease, lease.Keys.Add(key), bytes);
     }
 
-    public void Detach(long id, byte[] key)
+    public void Detach(long id, byte[] key, long bytes)
     {
         // An expired or revoked lease is removed from the table before its keys are detached.
         if (Table.TryGetValue(id, out var lease))
         {
-            Table = Table.SetItem(id, lease with { Keys = lease.Keys.Remove(key) });
+            SetKeys(lease, lease.Keys.Remove(key), -bytes);
+        }
+    }
+
+    private void SetKeys(KeyLease lease, ImmutableSortedSet<byte[]> keys, long addedBytes)
+    {
+        Table = Table.SetItem(lease.Id, lease with { Keys = keys, KeyBytes = lease.KeyBytes + addedBytes });
+        Hold(lease, count: 0, addedBytes);
+    }
+
+    private void Hold(KeyLease lease, int count, long bytes)
+    {
+        var clientLeases = lease.Ending == LeaseEnding.Delete ? count : 0;
+        var before = Holdings.GetValueOrDefault(lease.Owner);
+        var after = new LeaseHolding(before.ClientLeases + clientLeases, before.Bytes + bytes);
+        Holdings = after == default ? Holdings.Remove(lease.Owner) : Holdings.SetItem(lease.Owner, after);
+        ClientLeases += clientLeases;
+        if (bytes > 0)
+        {
+            GrownHoldingBytes = Math.Max(GrownHoldingBytes, after.Bytes);
         }
     }
 
@@ -179,6 +239,8 @@ internal sealed class KeyLeases
     internal readonly record struct Savepoint(
         ImmutableSortedDictionary<long, KeyLease> Table,
         ImmutableSortedSet<(TimeSpan Deadline, long Id)> Deadlines,
-        UInt128 Sum
+        UInt128 Sum,
+        ImmutableSortedDictionary<ulong, LeaseHolding> Holdings,
+        int ClientLeases
     );
 }

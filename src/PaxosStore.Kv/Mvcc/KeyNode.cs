@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
 
@@ -13,6 +14,9 @@ internal abstract class KeyEntry(byte[] key)
 
     /// <summary>The number of live keys.</summary>
     public abstract long Live { get; }
+
+    /// <summary>The size of the live keys.</summary>
+    public abstract Footprint LiveSize { get; }
 
     /// <summary>The highest mod revision.</summary>
     public abstract long MaxModRevision { get; }
@@ -42,6 +46,7 @@ internal sealed class KeyNode : KeyEntry
     private int _prefixLength;
     private int _count;
     private long _live;
+    private Footprint _liveSize;
     private long _maxModRevision;
 
     public KeyNode(ReadOnlySpan<KeyEntry> entries, long edit)
@@ -60,6 +65,7 @@ internal sealed class KeyNode : KeyEntry
         _prefixLength = other._prefixLength;
         _count = other._count;
         _live = other._live;
+        _liveSize = other._liveSize;
         _maxModRevision = other._maxModRevision;
     }
 
@@ -67,6 +73,8 @@ internal sealed class KeyNode : KeyEntry
     public ReadOnlySpan<KeyEntry> Entries => Slots[.._count];
 
     public override long Live => _live;
+
+    public override Footprint LiveSize => _liveSize;
 
     public override long MaxModRevision => _maxModRevision;
 
@@ -107,13 +115,13 @@ internal sealed class KeyNode : KeyEntry
 
     /// <summary>Adds a version below this node, which the current edit must own.</summary>
     /// <returns>The upper half of this node if it had to split, or null.</returns>
-    public KeyNode? Put(KeyVersion version)
+    public KeyNode? Put(KeyVersion version, out Footprint growth)
     {
         var index = IndexOf(version.Key);
         if (Slots[0] is KeyNode)
         {
             index = Math.Max(index, 0);
-            var upperHalf = OwnChild(index).Put(version);
+            var upperHalf = OwnChild(index).Put(version, out growth);
             UpdateHint(index);
             if (upperHalf is not null)
             {
@@ -125,14 +133,17 @@ internal sealed class KeyNode : KeyEntry
             version.Key = Slots[index].Key;
             version.Previous = (KeyVersion)Slots[index];
             Slots[index] = version;
+            growth = version.LiveSize - version.Previous.LiveSize;
         }
         else
         {
             Insert(index + 1, version);
+            growth = version.LiveSize;
         }
 
         Key = Slots[0].Key;
         _live += version.Live - (version.Previous?.Live ?? 0);
+        _liveSize += growth;
         _maxModRevision = Math.Max(_maxModRevision, version.ModRevision);
         return _count == Capacity ? Split() : null;
     }
@@ -159,6 +170,7 @@ internal sealed class KeyNode : KeyEntry
 
         Key = Slots[0].Key;
         _live -= head.Live;
+        _liveSize -= head.LiveSize;
         if (head.ModRevision == _maxModRevision)
         {
             Summarize();
@@ -254,10 +266,12 @@ internal sealed class KeyNode : KeyEntry
     private void Summarize()
     {
         _live = 0;
+        _liveSize = default;
         _maxModRevision = 0;
         foreach (var entry in Entries)
         {
             _live += entry.Live;
+            _liveSize += entry.LiveSize;
             _maxModRevision = Math.Max(_maxModRevision, entry.MaxModRevision);
         }
     }

@@ -49,7 +49,7 @@ internal static class KeyTree
         }
 
         root = root.OwnedBy(edit);
-        return root.Put(version) is { } upperHalf ? new KeyNode([root, upperHalf], edit) : root;
+        return root.Put(version, out _) is { } upperHalf ? new KeyNode([root, upperHalf], edit) : root;
     }
 
     /// <summary>Undoes the <see cref="Put"/> of <paramref name="head"/>, the newest version of its key.</summary>
@@ -97,6 +97,14 @@ internal static class KeyTree
         var counter = new Counter(revision, budget);
         Traverse(root, range, ref counter);
         return counter.Count;
+    }
+
+    /// <summary>Returns the size of the live keys of <paramref name="range"/>. O(log n).</summary>
+    public static Footprint Measure(KeyNode? root, in KeyRange range)
+    {
+        var adder = new SizeAdder();
+        Traverse(root, range, ref adder);
+        return adder.Size;
     }
 
     /// <summary>
@@ -226,6 +234,21 @@ internal static class KeyTree
         {
             budget?.Charge(0, IReadBudget.VisitBytes);
             Count += head.LiveAt(revision) is null ? 0 : 1;
+            return true;
+        }
+    }
+
+    private struct SizeAdder : IEntryVisitor
+    {
+        public Footprint Size { get; private set; }
+
+        public bool TryTake(KeyNode node) => Take(node);
+
+        public bool Visit(KeyVersion head) => Take(head);
+
+        private bool Take(KeyEntry entry)
+        {
+            Size += entry.LiveSize;
             return true;
         }
     }

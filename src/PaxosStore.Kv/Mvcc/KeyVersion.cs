@@ -7,11 +7,6 @@ namespace PaxosStore.Kv.Mvcc;
 /// </summary>
 internal sealed class KeyVersion : KeyEntry
 {
-    /// <summary>
-    /// The memory of a version beside its key and value: three objects, and its entries in tree and history.
-    /// </summary>
-    public const int Overhead = 199;
-
     private KeyVersion? _previous;
 
     public KeyVersion(byte[] key, StoredValue value, long modRevision, bool isTombstone)
@@ -77,14 +72,14 @@ internal sealed class KeyVersion : KeyEntry
     public UInt128 Hash { get; set; }
 
     /// <summary>This version's contribution to the size of the data while it is the latest version.</summary>
-    public Footprint LiveSize => IsTombstone ? default : Size;
+    public override Footprint LiveSize => IsTombstone ? default : Size;
 
     /// <summary>The size of this version, also as a tombstone or in the history.</summary>
     public Footprint Size =>
-        new(SizeOf(Key, Value), IsLarge ? Key.Length + Overhead + LargeValue.Overhead : SizeOf(Key, Value));
+        new(SizeOf(Key, Value), IsLarge ? Key.Length + Costs.VersionBytes + Costs.LargeValueBytes : SizeOf(Key, Value));
 
     /// <summary>Returns the <see cref="Footprint.Bytes"/> of a version with this internal key and this value.</summary>
-    public static long SizeOf(byte[] key, StoredValue value) => (long)key.Length + value.Length + Overhead;
+    public static long SizeOf(byte[] key, StoredValue value) => (long)key.Length + value.Length + Costs.VersionBytes;
 
     /// <summary>
     /// Returns whether a value may leave memory. Commands decode the records of the other key spaces, and must not wait

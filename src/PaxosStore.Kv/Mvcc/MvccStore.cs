@@ -23,12 +23,6 @@ internal readonly record struct Compaction(
 /// </summary>
 internal sealed class MvccStore
 {
-    /// <summary>The written bytes that count as one unit of <see cref="WorkBudget"/>.</summary>
-    public const int WrittenBytesPerUnit = 16;
-
-    // The work units for changing a lease, which copies a path in two immutable trees: by ID and by deadline.
-    private const int UnitsPerLeaseChange = 16;
-
     private const int MinTrimPerBatch = 512;
 
     // For each 64 bytes that a batch writes, the next batch frees one more compacted version. The smallest version is
@@ -52,6 +46,10 @@ internal sealed class MvccStore
     public EventHistory History { get; } = new();
 
     public KeyLeases Leases { get; } = new();
+
+    public PrefixCounters Prefixes { get; private set; } = new(PrefixQuotas.None, root: null);
+
+    public PrefixQuotas Quotas => Prefixes.Quotas;
 
     public TrimMark Trim { get; } = new();
 
@@ -82,6 +80,9 @@ internal sealed class MvccStore
     /// <summary>The size of the live versions.</summary>
     public Footprint Data { get; private set; }
 
+    /// <summary>The part of <see cref="Data"/> that Consul's catalog takes, all of it in memory.</summary>
+    public long CatalogBytes { get; private set; }
+
     /// <summary>The size of all versions that this member holds.</summary>
     public Footprint Held { get; private set; }
 
@@ -104,7 +105,7 @@ internal sealed class MvccStore
     public long WrittenUnits { get; private set; }
 
     /// <summary>The work of all writes, compactions and lease changes, in the same units.</summary>
-    public long Work => WrittenUnits + _otherUnits + (Leases.Changes * UnitsPerLeaseChange);
+    public long Work => WrittenUnits + _otherUnits + (Leases.Changes * Costs.UnitsPerLeaseChange);
 
     /// <summary>The size of the versions that were put since <see cref="Save"/>. Tombstones do not count.</summary>
     public long PutBytes { get; private set; }
@@ -132,6 +133,20 @@ internal sealed class MvccStore
 
     /// <summary>Sets the revisions that pinned views read. Call it before each <see cref="BeginBatch"/>.</summary>
     public void SetPins(ImmutableArray<PinnedRange> ranges) => _pinned.SetRanges(ranges);
+
+    public void SetQuotas(PrefixQuotas quotas) => Prefixes = new PrefixCounters(quotas, Root);
+
+    /// <summary>Enumerates the versions with which the running command has created a key.</summary>
+    public IEnumerable<KeyVersion> FindCreated()
+    {
+        for (var position = _savedEnd; position < History.End; position++)
+        {
+            if (History.View[position] is { Version: 1 } version)
+            {
+                yield return version;
+            }
+        }
+    }
 
     /// <summary>Starts a batch, and frees some memory of compacted history.</summary>
     public void BeginBatch(long wallClockUnixMs)
@@ -162,7 +177,8 @@ internal sealed class MvccStore
         PutBytes = 0;
         _maxPutBytes = maxPutBytes;
         _savedEnd = History.End;
-        return new Savepoint(Revision, Data, Held, _supersededVersions, Sum, Leases.Save());
+        Prefixes.Save();
+        return new Savepoint(Revision, Data, CatalogBytes, Held, _supersededVersions, Sum, Leases.Save());
     }
 
     /// <summary>Undoes all changes to keys and leases since <see cref="Save"/>. Their work stays counted.</summary>
@@ -180,6 +196,8 @@ internal sealed class MvccStore
 
         Revision = saved.Revision;
         Data = saved.Data;
+        CatalogBytes = saved.CatalogBytes;
+        Prefixes.RollBack();
         Held = saved.Held;
         _supersededVersions = saved.SupersededVersions;
         Sum = saved.Sum;
@@ -234,7 +252,7 @@ internal sealed class MvccStore
         }
 
         Count(version, previous);
-        Reattach(version.Key, previous?.Lease ?? 0, lease);
+        Reattach(version, previous);
         Append(version, Author);
         return previous;
     }
@@ -248,7 +266,7 @@ internal sealed class MvccStore
         };
         Root = KeyTree.Put(Root, tombstone, Edit);
         Count(tombstone, live);
-        Reattach(live.Key, live.Lease, 0);
+        Reattach(tombstone, live);
         Append(tombstone, Author);
     }
 
@@ -393,7 +411,7 @@ internal sealed class MvccStore
 
         foreach (var (id, keys) in byLease)
         {
-            Leases.AttachAll(id, keys.ToImmutable());
+            Leases.AttachAll(id, keys.ToImmutable(), keys.Sum(key => Find(key)!.Size.Bytes));
         }
 
         return orphans;
@@ -484,12 +502,15 @@ internal sealed class MvccStore
     private void Count(KeyVersion version, KeyVersion? previous)
     {
         var size = version.Size;
-        WrittenUnits += size.Bytes / WrittenBytesPerUnit;
+        WrittenUnits += size.Bytes / Costs.WrittenBytesPerUnit;
         Held += size;
         _supersededVersions += SupersededBy(version);
+        var growth = version.LiveSize - (previous?.Size ?? default);
+        Data += growth;
+        CatalogBytes += version.Space == KeySpace.Catalog ? growth.Bytes : 0;
+        Prefixes.Add(version.Key, growth);
         if (previous is not null)
         {
-            Data -= previous.Size;
             Sum -= previous.Hash;
         }
 
@@ -498,26 +519,26 @@ internal sealed class MvccStore
             return;
         }
 
-        Data += size;
         version.Hash = StateHash.Of(version);
         Sum += version.Hash;
     }
 
-    private void Reattach(byte[] key, long from, long to)
+    private void Reattach(KeyVersion version, KeyVersion? previous)
     {
-        if (from == to)
+        if (previous is { Lease: not 0 } && previous.Lease != version.Lease)
+        {
+            Leases.Detach(previous.Lease, version.Key, previous.Size.Bytes);
+        }
+
+        if (version.Lease == 0)
         {
             return;
         }
 
-        if (from != 0)
+        var addedBytes = version.Size.Bytes - (previous?.Lease == version.Lease ? previous.Size.Bytes : 0);
+        if (addedBytes != 0 && Leases.Contains(version.Lease))
         {
-            Leases.Detach(from, key);
-        }
-
-        if (to != 0)
-        {
-            Leases.Attach(to, key);
+            Leases.Attach(version.Lease, version.Key, addedBytes);
         }
     }
 
@@ -527,7 +548,8 @@ internal sealed class MvccStore
     /// </summary>
     private void TrimSlice(long through)
     {
-        var slice = MinTrimPerBatch + ((WrittenUnits - _unitsAtLastTrim) * WrittenBytesPerUnit / WrittenBytesPerTrim);
+        var slice =
+            MinTrimPerBatch + ((WrittenUnits - _unitsAtLastTrim) * Costs.WrittenBytesPerUnit / WrittenBytesPerTrim);
         _unitsAtLastTrim = WrittenUnits;
         if (through <= 0)
         {
@@ -566,6 +588,7 @@ internal sealed class MvccStore
     internal readonly record struct Savepoint(
         long Revision,
         Footprint Data,
+        long CatalogBytes,
         Footprint Held,
         Footprint SupersededVersions,
         UInt128 Sum,

@@ -46,7 +46,7 @@ internal struct StateHash
     {
         var hash = new StateHash(2);
         hash.Add((ulong)lease.Id, (ulong)lease.TtlSeconds);
-        hash.Add((ulong)lease.Deadline.Ticks, (ulong)lease.Ending);
+        hash.Add((ulong)lease.Deadline.Ticks, (ulong)lease.Ending ^ lease.Owner);
         return hash.End();
     }
 

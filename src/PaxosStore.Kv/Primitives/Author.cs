@@ -43,9 +43,6 @@ public sealed record Author
 
     private const int MaxAddressLength = 64;
 
-    // The fixed memory of an author: this object, its string headers, and its entries in the author table.
-    private const int Overhead = 256;
-
     /// <summary>Creates an author. Clients choose their names, so a long one is shortened.</summary>
     public Author(ChangeSource source, string user = "", string address = "")
     {
@@ -81,7 +78,7 @@ public sealed record Author
         };
 
     /// <summary>Gets the memory of this author. Those without a name or an address are too few to count.</summary>
-    internal long Bytes => User.Length + Address.Length is > 0 and var length ? Overhead + (2L * length) : 0;
+    internal long Bytes => User.Length + Address.Length is > 0 and var length ? Costs.AuthorBytes + (2L * length) : 0;
 
     /// <summary>Returns the same client under another name.</summary>
     public Author As(string user) => user == User ? this : new Author(Source, user, Address);

@@ -32,6 +32,11 @@ public readonly record struct Footprint(long Bytes, long MemoryBytes)
     public static Footprint Max(Footprint x, Footprint y) =>
         new(Math.Max(x.Bytes, y.Bytes), Math.Max(x.MemoryBytes, y.MemoryBytes));
 
+    /// <summary>Returns whether this growth leaves no deficit. A part that has not grown always fits.</summary>
+    /// <param name="freeAfter">The free space after the growth, which is negative beyond a limit.</param>
+    internal bool Fits(Footprint freeAfter) =>
+        (Bytes <= 0 || freeAfter.Bytes >= 0) && (MemoryBytes <= 0 || freeAfter.MemoryBytes >= 0);
+
     internal static Footprint Sum(IEnumerable<Footprint> sizes) =>
         sizes.Aggregate(default(Footprint), static (sum, size) => sum + size);
 }

@@ -42,6 +42,21 @@ public enum KvErrorCode
     /// </summary>
     NoMemory = 17,
 
+    /// <summary>The write would take a prefix beyond its quota.</summary>
+    QuotaExceeded = 18,
+
+    /// <summary>The caller's leases, or Consul's catalog, would take more than their share of the store.</summary>
+    ShareExceeded = 19,
+
+    /// <summary>The prefix, the name or a limit of a quota is invalid, or the store has too many quotas.</summary>
+    QuotaInvalid = 20,
+
+    /// <summary>The prefix contains another prefix with a quota, or lies within one.</summary>
+    QuotaOverlaps = 21,
+
+    /// <summary>The prefix has no quota.</summary>
+    QuotaNotFound = 22,
+
     /// <summary>The request exceeds the work budget, or writes more than one request may. Split it.</summary>
     TooCostly = 15,
 

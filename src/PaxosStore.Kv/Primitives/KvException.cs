@@ -50,6 +50,15 @@ public sealed class KvException : Exception
             KvErrorCode.NoSpace => "The store is full. Delete data, raise the quota, or free disk space.",
             KvErrorCode.NoMemory =>
                 "The store is full: the memory holds no more keys. Delete keys, or give the members more memory.",
+            KvErrorCode.QuotaExceeded =>
+                "The prefix has reached its quota. Delete keys under it, or raise it with 'paxosctl quota set'.",
+            KvErrorCode.ShareExceeded =>
+                "The leases or the catalog have reached their share of the store. Run 'paxosctl doctor'.",
+            KvErrorCode.QuotaInvalid =>
+                $"A quota needs a prefix, or a valid znode path outside /zookeeper. Prefix and name may have "
+                    + $"{PrefixQuota.MaxTextBytes} bytes each, and a store may have {PrefixQuota.MaxCount} quotas.",
+            KvErrorCode.QuotaOverlaps => "The prefix overlaps another one with a quota. See 'paxosctl quota list'.",
+            KvErrorCode.QuotaNotFound => "The prefix has no quota. See 'paxosctl quota list'.",
             KvErrorCode.DefragmentFailed =>
                 "The member can't write a snapshot or delete its old files. Run 'paxosctl doctor' for the cause.",
             KvErrorCode.ValueDamaged => "This member's copy of a value is damaged. Ask another member.",

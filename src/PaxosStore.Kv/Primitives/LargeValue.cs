@@ -55,9 +55,6 @@ public sealed class LargeValue(int length, ulong hash)
     /// </summary>
     public const int MinBytes = 257;
 
-    /// <summary>The memory of this object beyond that of an empty array.</summary>
-    internal const int Overhead = 24;
-
     private IValueSource? _source;
     private long _location;
 

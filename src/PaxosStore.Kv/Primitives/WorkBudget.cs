@@ -6,22 +6,9 @@ namespace PaxosStore.Kv.Primitives;
 /// Counts the work of one command. A unit is one live record visited, so all members count the same. A command checks
 /// the budget between its operations and before it writes, so a single operation always completes.
 /// </summary>
-/// <remarks>
-/// These constants affect command results, so changing them requires a new <c>FeatureLevel</c>.
-/// </remarks>
 internal sealed class WorkBudget
 {
-    public const long MaxUnits = 1 << 20;
-
-    /// <summary>The records that the reads of one command may return. Every member builds that result.</summary>
-    public const int MaxResultRecords = 100_000;
-
-    /// <summary>The bytes that cost one unit to scan or to decode.</summary>
-    public const int BytesPerUnit = 64;
-
-    private const int UnitsPerChange = 32;
-
-    private long _limit = MaxUnits;
+    private long _limit = Costs.MaxCommandUnits;
     private long _maxWrittenBytes = long.MaxValue;
     private long _stagedBytes;
 
@@ -41,16 +28,16 @@ internal sealed class WorkBudget
         Total += units;
     }
 
-    public void ChargeBytes(long bytes) => Charge(bytes / BytesPerUnit);
+    public void ChargeBytes(long bytes) => Charge(bytes / Costs.BytesPerUnit);
 
     /// <summary>Counts work that cannot reject its command. It still delays the commands after it.</summary>
     public void Record(long units) => Total += units;
 
     /// <inheritdoc cref="Record"/>
-    public void RecordBytes(long bytes) => Record(bytes / BytesPerUnit);
+    public void RecordBytes(long bytes) => Record(bytes / Costs.BytesPerUnit);
 
     /// <summary>Raises the limit for a stored record that the command changes, so that large deletes fit.</summary>
-    public void AllowChange(long bytes) => _limit += UnitsPerChange + (bytes / BytesPerUnit);
+    public void AllowChange(long bytes) => _limit += Costs.AllowedUnitsPerChange + (bytes / Costs.BytesPerUnit);
 
     /// <summary>Counts a record that an edit keeps in memory until it commits.</summary>
     /// <exception cref="WriteLimitException">The command has staged more than it may write.</exception>
@@ -67,7 +54,7 @@ internal sealed class WorkBudget
     public void Reset(long maxWrittenBytes)
     {
         Spent = 0;
-        _limit = MaxUnits;
+        _limit = Costs.MaxCommandUnits;
         _stagedBytes = 0;
         _maxWrittenBytes = maxWrittenBytes;
     }

@@ -53,7 +53,7 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepComman
         }
 
         // Refuse an oversized restore without raising the NOSPACE alarm. The current data still fits, and the alarm
-        // would stop the writes of all clients.
+        // would fail the health checks of all members.
         var max = state.Quota.MaxRestore;
         if (!Offer.Size.IsWithin(max))
         {
@@ -101,7 +101,7 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
         var loader = RestoreLoader.Resume(state);
         var bytesBefore = loader.Size.Bytes;
         var isAccepted = TryLoad(restore, loader, state.Store.Files);
-        state.Budget.Record((Bytes.Length + loader.Size.Bytes - bytesBefore) / MvccStore.WrittenBytesPerUnit);
+        state.Budget.Record((Bytes.Length + loader.Size.Bytes - bytesBefore) / Costs.WrittenBytesPerUnit);
         if (!isAccepted)
         {
             state.DropRestore();

@@ -271,6 +271,13 @@ public static class KvSnapshot
                 yield return piece;
             }
         }
+
+        if (!view.Quotas.All.IsEmpty)
+        {
+            Begin(writer, SnapshotTag.Quotas);
+            view.Quotas.Write(writer);
+            yield return default;
+        }
     }
 
     private static IEnumerable<StoredValue> EnumerateAuthRecords(AuthState auth, ByteWriter writer)

@@ -18,7 +18,7 @@ internal sealed class RestoreLoader(RestoreOffer offer) : IRestoreLoader, IValue
 
     /// <summary>The sender and the receiver of a restore measure its state with this function.</summary>
     public static Footprint SizeOf(Footprint versions, long authorBytes, long leases, long authBytes) =>
-        versions + Footprint.InMemory(authorBytes + (leases * Quota.LeaseBytes) + authBytes);
+        versions + Footprint.InMemory(authorBytes + (leases * Costs.LeaseBytes) + authBytes);
 
     /// <summary>Returns the loader of a state's restore. After a snapshot, it reads all pieces again.</summary>
     /// <exception cref="FormatException">The pieces are damaged.</exception>

@@ -73,6 +73,9 @@ internal enum SnapshotTag : byte
     /// </summary>
     Author = 19,
 
+    /// <summary>All prefix quotas, without their usage. Absent if there is none.</summary>
+    Quotas = 20,
+
     /// <summary>
     /// A flag for Base, Put, Result, RetryClient and RestorePiece: the record has the length and the hash of each large
     /// value, in place of its bytes.
@@ -99,6 +102,9 @@ internal readonly record struct SnapshotCounters(
 /// <summary>Serializes the body of snapshot records, without the length and tag.</summary>
 internal static class SnapshotRecord
 {
+    // Precedes the owner of a lease. No LeaseEnding has this value.
+    private const byte OwnerMark = 0x80;
+
     public static void WriteCounters(ByteWriter writer, KvView view)
     {
         writer.Signed(view.WallClockUnixMs);
@@ -137,10 +143,18 @@ internal static class SnapshotRecord
         {
             writer.Byte((byte)lease.Ending);
         }
+
+        if (lease.Owner != 0)
+        {
+            writer.Byte(OwnerMark).Fixed64(lease.Owner);
+        }
     }
 
     public static KeyLease ReadLease(ref ByteReader reader) =>
-        new(reader.Signed(), reader.Signed(), new TimeSpan(reader.Signed()), ReadEnding(ref reader), KeyLeases.NoKeys);
+        new(reader.Signed(), reader.Signed(), new TimeSpan(reader.Signed()), ReadEnding(ref reader), KeyLeases.NoKeys)
+        {
+            Owner = reader.Skip(OwnerMark) ? reader.Fixed64() : 0,
+        };
 
     private static LeaseEnding ReadEnding(ref ByteReader reader)
     {

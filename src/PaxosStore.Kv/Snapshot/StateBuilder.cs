@@ -51,7 +51,7 @@ internal sealed class StateBuilder(
         // A restore comes from outside, and a decoded list item takes far more memory than its bytes. So a small
         // crafted record could exhaust the heap of every member. Each item (a user's role or a role's permission)
         // counts at least GrantBytes, so no valid list is longer than the restore's announced size allows.
-        var maxItems = Math.Min(offer?.Size.MemoryBytes / AuthState.GrantBytes ?? int.MaxValue, int.MaxValue);
+        var maxItems = Math.Min(offer?.Size.MemoryBytes / Costs.GrantBytes ?? int.MaxValue, int.MaxValue);
         var reader = new ByteReader(record) { MaxItems = (int)maxItems };
         var tag = (SnapshotTag)reader.Byte();
         var withSpace = tag.HasFlag(SnapshotTag.WithSpace);
@@ -135,6 +135,10 @@ internal sealed class StateBuilder(
             case SnapshotTag.RestorePiece:
                 TakeRestorePiece(Own(SnapshotRecord.ReadValue(ref reader, isDetached), files));
                 break;
+            case SnapshotTag.Quotas:
+                Require(_state.Store.Quotas == PrefixQuotas.None, "the quotas appear twice");
+                _state.Store.SetQuotas(QuotaTable.Read(ref reader));
+                break;
             default:
                 throw new FormatException($"record {(byte)tag} is unknown");
         }
@@ -176,7 +180,7 @@ internal sealed class StateBuilder(
         }
 
         var live = verifier?.Totals ?? new LiveTotals(store.Root?.Live ?? 0, store.Data.Bytes, store.Sum);
-        var sum = live.Sum + store.Leases.Sum + _state.Auth.Sum;
+        var sum = live.Sum + store.Leases.Sum + _state.Auth.Sum + store.Quotas.Hash;
         var checksum = StateHash.Of(sum, header.Revision, header.CompactRevision, header.LogTime.Ticks, live.Bytes);
         Require(live.Keys == header.LiveKeys, $"{live.Keys} of {header.LiveKeys} keys are alive");
         Require(live.Bytes == _counters.DataBytes, $"live keys take {live.Bytes} bytes, not {_counters.DataBytes}");

@@ -28,7 +28,7 @@ public abstract record AuthCommand : KvCommand
     {
         var auth = state.Auth;
         var error = Change(ref auth, state.LogTime);
-        while (auth.Tokens.Count > state.Quota.CacheBytes / AuthState.TokenBytes)
+        while (auth.Tokens.Count > state.Quota.CacheBytes / Costs.TokenBytes)
         {
             auth = auth.WithoutToken(auth.Tokens.Victim);
         }

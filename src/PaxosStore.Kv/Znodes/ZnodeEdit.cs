@@ -12,17 +12,6 @@ namespace PaxosStore.Kv.Znodes;
 /// </summary>
 internal sealed class ZnodeEdit
 {
-    // Creating a quota's statistics znode counts the quota's subtree and scans all staged changes. A multi with
-    // thousands of such creates would stall every member, so each costs a ninth of the work budget.
-    private const long RecountUnits = (WorkBudget.MaxUnits / 9) + 1;
-    private const long RecountUnitsPerZnode = 4;
-
-    // A session may own any number of ephemeral znodes. When it ends, their deletes are written in groups of this size,
-    // so that staging them takes bounded memory. They still share one revision.
-    private const int MaxStagedZnodes = 256;
-
-    private const long UnitsPerLookup = 2;
-
     // Limits a dry run, which only finds out whether a request would fail. A request that stages more bytes than this
     // ends the dry run, and goes through the log instead.
     private const long MaxEvaluatedBytes = 4 << 20;
@@ -109,7 +98,7 @@ internal sealed class ZnodeEdit
                 edit._steps.Add(() => edit.Remove(key));
             }
 
-            if (edit._seen.Count >= MaxStagedZnodes)
+            if (edit._seen.Count >= Costs.MaxStagedZnodes)
             {
                 edit.WriteSteps();
                 edit._seen.Clear();
@@ -126,7 +115,7 @@ internal sealed class ZnodeEdit
         if (!_seen.TryGetValue(path, out var node))
         {
             _stored.ChargeRecords(2);
-            _budget.Charge(UnitsPerLookup);
+            _budget.Charge(Costs.UnitsPerZnodeLookup);
             _budget.ChargeBytes(path.Length);
             node = Stored.Find(path);
             if (node is not null && _usages?.GetValueOrDefault(path) is { } usage)
@@ -145,7 +134,7 @@ internal sealed class ZnodeEdit
     /// </summary>
     public bool Allows(Znode node, ImmutableArray<AclId> ids, ZnodeRights rights)
     {
-        var units = (node.Acl.Count - 1L) * (1 + (ids.Length / 8));
+        var units = (node.Acl.Count - 1L) * (1 + (ids.Length / Costs.AclIdsPerUnit));
         _budget.Charge(units);
         _budget.ChargeBytes(node.Acl.Bytes.Length);
         _stored.ChargeVisits(units);
@@ -167,7 +156,7 @@ internal sealed class ZnodeEdit
             return node;
         }
 
-        _budget.Charge(RecountUnits + (RecountUnitsPerZnode * Stored.CountDescendants(counted)));
+        _budget.Charge(Costs.RecountUnits + (Costs.RecountUnitsPerZnode * Stored.CountDescendants(counted)));
         SetUsage(path, ZnodeQuota.GetUsage(Stored, _seen, counted));
         return node;
     }
@@ -264,7 +253,7 @@ internal sealed class ZnodeEdit
     private void Stage(string path, Znode node)
     {
         var aclBytes = node.Acl.Bytes.Length;
-        var bytes = KeyVersion.Overhead + path.Length + aclBytes;
+        var bytes = Costs.VersionBytes + path.Length + aclBytes;
         _budget.ChargeBytes(aclBytes);
         _budget.Stage(bytes);
         _stored.Budget?.Charge(bytes, 0);

@@ -19,8 +19,6 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
 {
     internal const byte Tag = 25;
 
-    private const int SessionBytes = 512;
-
     /// <summary>
     /// Gets the user or address for which a session with this <see cref="Id"/> is opened. It is empty for a session
     /// that is resumed, and for a member's own.
@@ -60,6 +58,12 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
             return new RefusedResult(KvErrorCode.NoSpace);
         }
 
+        // A member opens the session in its own name, before the client has signed in.
+        if (Owner.Length > 0)
+        {
+            store.Leases.Grantee = Owner;
+        }
+
         store.Begin();
         if (!ZnodeRenewCommand.TryRenew(state, id, LifetimeMs, IsUnadmitted))
         {
@@ -83,7 +87,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
     private bool HasCapacityForSession(KvState state)
     {
         var reader = state.Store.Reader;
-        var capacity = state.Quota.MaxSessionBytes / (SessionBytes + Quota.LeaseBytes);
+        var capacity = state.Quota.MaxSessionBytes / (Costs.ZnodeSessionBytes + Costs.LeaseBytes);
         var free = capacity - reader.CountUnder(ZnodeKeys.Of(ZnodeKeys.Sessions, ""));
         return Fairness.Admits(reader.CountUnder(ZnodeKeys.SessionsOf(Owner)), free);
     }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Znodes;
@@ -25,10 +26,6 @@ public sealed record ZnodeWriteCommand(
 {
     internal const byte Tag = 24;
 
-    // The fixed work of an operation. Every member decodes all operations of a multi and allocates their outcomes, even
-    // if the first one fails.
-    private const int UnitsPerOp = 2;
-
     /// <summary>
     /// Deletes are exempt. Each also writes the child counters of its parent, so a full store would otherwise refuse
     /// the deletes that free space.
@@ -49,6 +46,10 @@ public sealed record ZnodeWriteCommand(
             .List(Ops, static (w, op) => op.Write(w))
             .Flag(EnforcesQuota);
 
+    /// <summary>The first ephemeral znode of an election also creates the child counters of its parent.</summary>
+    internal override bool IsPermanent(KeyVersion created) =>
+        created.Lease == 0 && created.Key[1] != ZnodeKeys.Counters;
+
     /// <summary>Requires only a valid user. Each operation checks the znode ACLs.</summary>
     internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
@@ -59,7 +60,7 @@ public sealed record ZnodeWriteCommand(
             return new RefusedResult(KvErrorCode.SessionNotFound);
         }
 
-        state.Budget.Record((long)UnitsPerOp * Ops.Length);
+        state.Budget.Record((long)Costs.UnitsPerZnodeOp * Ops.Length);
         var edit = new ZnodeEdit(state, Caller);
         var result = Stage(edit);
         if (result.Error == ZnodeError.None)

@@ -19,7 +19,7 @@ public sealed class QuotaAndLearnerTests
         await using var api = await ApiHost.StartAsync();
         api.Store.QuotaBytes = 10_000;
         await api.Client.PutAsync("k", new string('v', 9_400));
-        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
+        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("other"));
         Assert.Equal([new AlarmInfo(InMemoryKvStore.Self, AlarmKind.NoSpace)], api.Store.View.Alarms);
 
         // Disarming the alarm and deleting the key free no space, because the history still holds the value.
@@ -28,35 +28,26 @@ public sealed class QuotaAndLearnerTests
         );
         Assert.Empty(api.Store.View.Alarms);
         var deleted = await api.Client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("k") });
-        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
+        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("other"));
 
         await api.Client.Kv.CompactAsync(new CompactionRequest { Revision = deleted.Header.Revision });
         Assert.Empty(api.Store.View.Alarms);
         await api.Client.PutAsync("k");
     }
 
-    /// <summary>Locks and elections add keys and leases, too.</summary>
     [Fact]
-    public async Task Locks_and_elections_count_against_the_quota()
+    public async Task Leases_locks_and_elections_use_the_reserve_of_a_full_store()
     {
         await using var api = await ApiHost.StartAsync();
-        await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 });
         api.Store.QuotaBytes = 1;
-        await AssertRpcErrorAsync(
-            StatusCode.Unknown,
-            NoSpace,
-            api.Client.Lock.LockAsync(new V3Lockpb.LockRequest { Name = Bytes("l"), Lease = 7 })
-        );
-        Assert.Equal([new AlarmInfo(InMemoryKvStore.Self, AlarmKind.NoSpace)], api.Store.View.Alarms);
-        await AssertRpcErrorAsync(
-            StatusCode.Unknown,
-            NoSpace,
-            api.Client.Election.CampaignAsync(new V3Electionpb.CampaignRequest { Name = Bytes("e") })
-        );
-        Assert.Equal(
-            0,
-            (await api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("l/"), RangeEnd = Bytes("l0") })).Count
-        );
+        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, () => api.Client.PutAsync("k"));
+
+        await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 });
+        await api.Client.Lock.LockAsync(new V3Lockpb.LockRequest { Name = Bytes("l"), Lease = 7 });
+        await api.Client.Election.CampaignAsync(new V3Electionpb.CampaignRequest { Name = Bytes("e"), Lease = 7 });
+
+        var large = new V3Lockpb.LockRequest { Name = Bytes(new string('l', 9_000)), Lease = 7 };
+        await AssertRpcErrorAsync(StatusCode.Unknown, NoSpace, api.Client.Lock.LockAsync(large));
     }
 
     [Fact]
@@ -70,7 +61,7 @@ public sealed class QuotaAndLearnerTests
         await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("x") });
         await kv.TxnAsync(Txn([Range("k")], [Put("k")]));
         Assert.Empty(api.Store.View.Alarms);
-        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.TxnAsync(Txn([Nested([Put("k")])])));
+        await AssertRpcErrorAsync(StatusCode.ResourceExhausted, NoSpace, kv.TxnAsync(Txn([Nested([Put("x")])])));
         Assert.Single(api.Store.View.Alarms);
     }
 
@@ -81,20 +72,6 @@ public sealed class QuotaAndLearnerTests
         var slot = api.Store.View.AppliedSlot;
         await api.Client.Kv.TxnAsync(Txn([Nested([Range("k")])]));
         Assert.Equal(slot, api.Store.View.AppliedSlot);
-    }
-
-    [Fact]
-    public async Task A_lease_counts_against_the_quota()
-    {
-        await using var api = await ApiHost.StartAsync();
-        api.Store.QuotaBytes = 256;
-        await api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 });
-        await AssertRpcErrorAsync(
-            StatusCode.ResourceExhausted,
-            NoSpace,
-            api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 9 })
-        );
-        Assert.Single(api.Store.View.Alarms);
     }
 
     [Theory]

@@ -133,7 +133,7 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
             GetData("/b"),
             CloseSession()
         );
-        Assert.Equal([ConnectionLoss, Ok, ConnectionLoss, Ok, Ok], errors);
+        Assert.Equal([ConnectionLoss, Ok, Ok, Ok, Ok], errors);
         Assert.Equal(AlarmKind.NoSpace, Assert.Single(Store.View.Alarms).Kind);
         Assert.Equal("b zookeeper", await ChildrenAsync(await ConnectAsync(), "/"));
     }

@@ -267,7 +267,7 @@ public class AuthTests
         }
 
         var state = new KvState(LeaseEndings.End) { Auth = auth };
-        var maxTokens = state.Quota.CacheBytes / AuthState.TokenBytes;
+        var maxTokens = state.Quota.CacheBytes / Costs.TokenBytes;
         for (var i = 0; i <= maxTokens; i++)
         {
             state.LogTime = TimeSpan.FromMilliseconds(i);

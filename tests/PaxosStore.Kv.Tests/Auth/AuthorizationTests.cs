@@ -170,7 +170,7 @@ public class AuthorizationTests
     public void Tokens_expire_in_deadline_order_with_a_limit_per_batch()
     {
         var auth = _machine.View.Auth;
-        for (var i = 1; i <= AuthState.MaxExpiriesPerBatch + 5; i++)
+        for (var i = 1; i <= Costs.MaxTokenExpiriesPerBatch + 5; i++)
         {
             Assert.Equal(
                 KvErrorCode.None,
@@ -182,11 +182,11 @@ public class AuthorizationTests
         var without = auth.Expire(TimeSpan.FromSeconds(303));
         Assert.Null(without.Token("t3", default));
         Assert.NotNull(without.Token("t4", default));
-        Assert.Equal(AuthState.MaxExpiriesPerBatch + 2, without.Tokens.Count);
+        Assert.Equal(Costs.MaxTokenExpiriesPerBatch + 2, without.Tokens.Count);
 
         without = auth.Expire(TimeSpan.MaxValue);
         Assert.Equal(5, without.Tokens.Count);
-        Assert.NotNull(without.Token($"t{AuthState.MaxExpiriesPerBatch + 1}", default));
+        Assert.NotNull(without.Token($"t{Costs.MaxTokenExpiriesPerBatch + 1}", default));
         Assert.Equal(0, without.Expire(TimeSpan.MaxValue).Tokens.Count);
     }
 

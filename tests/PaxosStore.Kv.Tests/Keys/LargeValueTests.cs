@@ -40,7 +40,7 @@ public sealed class LargeValueTests
         _machine.Configure(quotaBytes: MiB, Retention.Default, memoryBytes: 10_000);
 
         Assert.Equal(10, Fill(valueBytes: 100_000));
-        Assert.Equal(KvErrorCode.NoSpace, Refusal(Put("next", 1)));
+        Assert.Equal(KvErrorCode.NoSpace, Refusal(Put("next", 100_000)));
     }
 
     [Fact]

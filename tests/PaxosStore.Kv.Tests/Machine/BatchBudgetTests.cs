@@ -58,7 +58,7 @@ public class BatchBudgetTests
             var before = _machine.View.Work;
             var ran = _machine.RunBatch([.. Enumerable.Repeat(scan, 40)]).Count(command => !command.IsDeferred);
             Assert.InRange(ran, 1, 9);
-            Assert.InRange(_machine.View.Work - before, BatchBudget.DefaultShare, 2 * BatchBudget.DefaultShare);
+            Assert.InRange(_machine.View.Work - before, Costs.UnitsPerShare, 2 * Costs.UnitsPerShare);
         });
     }
 
@@ -81,7 +81,7 @@ public class BatchBudgetTests
             .. Enumerable.Range(0, 8).Select(i => LargePut with { Caller = new Caller($"user{i}", 0) }),
         ]);
 
-        Assert.Equal(BatchBudget.Shares, applied.Count(command => !command.IsDeferred));
+        Assert.Equal(Costs.SharesPerBatch, applied.Count(command => !command.IsDeferred));
     }
 
     [Fact]

@@ -150,7 +150,7 @@ public class ClientSessionTests
     {
         var machine = new StateMachineHarness();
         machine.Apply([
-            .. Enumerable.Range(0, ClientSessions.MaxExpiriesPerBatch + 5).Select(i => OpenSession(100 + (ulong)i)),
+            .. Enumerable.Range(0, Costs.MaxSessionExpiriesPerBatch + 5).Select(i => OpenSession(100 + (ulong)i)),
         ]);
         machine.Tick(3600);
         Assert.Equal(6, machine.View.Sessions.Count);

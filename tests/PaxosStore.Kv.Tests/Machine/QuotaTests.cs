@@ -42,7 +42,6 @@ public sealed class QuotaTests
         Fill(_ => "key");
         Assert.Equal(-1, _machine.View.CompactRevision);
         Assert.Equal([new AlarmInfo(1, AlarmKind.NoSpace)], _machine.View.Alarms);
-        Assert.False(TryPut("small", ""));
 
         _machine.Run(new CompactCommand(_machine.View.Revision));
         Assert.Empty(_machine.View.Alarms);

@@ -28,6 +28,7 @@ public class ReadBackPropertyTests
         [typeof(QueryPutCommand), typeof(QueryPutCommand), typeof(QueryDeleteCommand), typeof(SessionCreateCommand)],
         [typeof(ZnodeWriteCommand), typeof(ZnodeWriteCommand), typeof(ZnodeWriteCommand), typeof(RevertCommand)],
         [typeof(RegisterClientCommand), typeof(NumberedWriteCommand), typeof(NumberedWriteCommand)],
+        [typeof(QuotaSetCommand), typeof(QuotaRemoveCommand), typeof(WriteCommand), typeof(ZnodeWriteCommand)],
     ];
 
     [Theory]
@@ -65,6 +66,7 @@ public class ReadBackPropertyTests
     internal static KvView AssertReadsBack(StateMachineHarness machine)
     {
         AssertSnapshotReadsBack(machine.View);
+        Assert.Equal(machine.View.MeasureQuotas().Select(usage => usage.Used), machine.State.CountedUsage);
         RecordInvariants.Check(machine.View.Reader, machine.View.Leases);
         var restored = BackupTests.Read(BackupTests.Write(machine.State)).View;
         Assert.Equal(BackupContent(machine.View), BackupContent(restored), StringComparer.Ordinal);
@@ -149,6 +151,12 @@ public class ReadBackPropertyTests
     {
         yield return $"counters {view.Revision} {view.CompactRevision} {view.DataBytes} {view.AppliedSlot} {view.Term}";
         yield return $"auth {view.Auth.Enabled} {view.Auth.Revision} {view.Auth.Apis}";
+        yield return $"shares {view.CatalogBytes} {string.Join(' ', view.LeaseHoldings)}";
+        foreach (var usage in view.MeasureQuotas())
+        {
+            yield return $"quota {usage.Quota} {usage.Used}";
+        }
+
         foreach (var key in SnapshotVersions.Base(view).Concat(SnapshotVersions.Events(view)))
         {
             yield return $"key {key.ModRevision} {key.CreateRevision} {key.Version} {key.IsTombstone} {key.Lease} "

@@ -186,6 +186,13 @@ internal sealed class CommandGenerator
             {
                 Ids = NextArray<AclId>(null),
             },
+            PrefixQuota quota => quota with
+            {
+                Space = Pick(KeySpace.User, KeySpace.Znodes),
+                Prefix = Pick("a", "b", "/", "/a", "/a/b"),
+                Limit = new Footprint(Pick(0, 600, 3_000), Pick(600, 3_000)),
+            },
+            QuotaRemoveCommand when View.Quotas.All is [var set, ..] => new QuotaRemoveCommand(set.Space, set.Prefix),
             ConsulRootCommand => new ConsulRootCommand(Pick("", "a/")),
             RegisterClientCommand => new RegisterClientCommand(Pick(1, 2)),
             NumberedWriteCommand write => write with { ClientId = Pick(1, 2), Number = _random.Next(1, 20) },

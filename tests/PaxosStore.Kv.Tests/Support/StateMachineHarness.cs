@@ -55,6 +55,13 @@ internal sealed class StateMachineHarness
 
     public KvResult Run(KvCommand command) => RunBatch([command])[0].Result;
 
+    /// <summary>Returns the reason why the command was refused, or <see cref="KvErrorCode.None"/>.</summary>
+    public KvErrorCode Try(KvCommand command) => (Run(command) as RefusedResult)?.Code ?? KvErrorCode.None;
+
+    /// <summary>Runs up to 10,000 numbered commands, and returns the error of the first that is refused.</summary>
+    public KvErrorCode RunUntilRefused(Func<int, KvCommand> next) =>
+        Enumerable.Range(0, 10_000).Select(i => Try(next(i))).FirstOrDefault(error => error != KvErrorCode.None);
+
     /// <summary>Runs the commands in one batch, and the deferred ones in further batches.</summary>
     public IReadOnlyList<AppliedCommand> RunAll(IReadOnlyList<KvCommand> commands)
     {

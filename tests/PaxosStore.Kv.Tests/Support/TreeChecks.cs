@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -24,6 +25,7 @@ internal static class TreeChecks
         Assert.Equal(Enumerable.Range(0, entries.Length), entries.Select(child => node.IndexOf(child.Key)));
         Assert.Same(entries[0].Key, node.Key);
         Assert.Equal(entries.Sum(child => child.Live), node.Live);
+        Assert.Equal(Footprint.Sum(entries.Select(child => child.LiveSize)), node.LiveSize);
         Assert.Equal(entries.Max(child => child.MaxModRevision), node.MaxModRevision);
         return 1 + Assert.Single(entries.Select(Check).Distinct());
     }

@@ -69,6 +69,8 @@ internal sealed class Counters
     public long SnapshotsFailed { get; set; }
     public long WritesWithoutFreeSpace { get; set; }
     public long Installed { get; set; }
+    public long Reverts { get; set; }
+    public long Restores { get; set; }
     public long Cuts { get; set; }
     public long JournalReads { get; set; }
     public long Damaged { get; set; }
@@ -131,6 +133,8 @@ internal sealed class Counters
         SlowCalls = SlowCalls + o.SlowCalls;
         BackPressure = BackPressure + o.BackPressure;
         Repairs = Repairs + o.Repairs;
+        Reverts += o.Reverts;
+        Restores += o.Restores;
         DroppedByBacklog = DroppedByBacklog + o.DroppedByBacklog;
     }
 
@@ -145,6 +149,7 @@ internal sealed class Counters
             sized disks: snapshots failed {SnapshotsFailed:N0}, writes without free space {WritesWithoutFreeSpace:N0}
             files: failed reads {FailedReads:N0}, failed deletes {FailedDeletes:N0}, slow calls {SlowCalls:N0}
             values: back pressure {BackPressure:N0}, repairs {Repairs:N0}
+            operator: reverts {Reverts:N0}, restores {Restores:N0}
             members: changes {Changes:N0}, joined {Joined:N0}, removed {Removed:N0}
             messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {DroppedByBacklog:N0}
             """;

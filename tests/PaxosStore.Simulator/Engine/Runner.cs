@@ -30,9 +30,9 @@ internal static class Runner
         var trace = new Trace(line);
         defects ??= Defects.None;
         IRun simulation =
-            plan.Story == Story.None
-                ? new Simulation(plan, defects, trace)
-                : new Stories.StoryRun(plan, defects, trace);
+            seed >= FullSystem.QuotaRun.First ? new FullSystem.QuotaRun(seed, trace)
+            : plan.Story == Story.None ? new Simulation(plan, defects, trace)
+            : new Stories.StoryRun(plan, defects, trace);
         try
         {
             simulation.Run();

@@ -2,6 +2,7 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Disk.Storage;
 
@@ -41,7 +42,7 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
         _digest ??= Applied % DigestEvery == 0 ? BitConverter.ToUInt64(Machine.View.ComputeDigest()) : Chain;
 
     /// <summary>In a quarter of the runs a share holds only a few requests, so that batches defer the others.</summary>
-    private long Share => plan.Seed % 4 == 3 ? 1 + (long)(plan.Seed / 4 % 40) : BatchBudget.DefaultShare;
+    private long Share => plan.Seed % 4 == 3 ? 1 + (long)(plan.Seed / 4 % 40) : Costs.UnitsPerShare;
 
     private DiskUsage Usage =>
         new(0, 1L << 40)

@@ -275,6 +275,11 @@ internal sealed record Plan
 
     public override string ToString()
     {
+        if (Seed >= FullSystem.QuotaRun.First)
+        {
+            return $"seed {Seed}: quotas";
+        }
+
         if (Story != Story.None)
         {
             return $"seed {Seed}: {Story}, delay {DelayMean} us, disk {DiskMean} us";

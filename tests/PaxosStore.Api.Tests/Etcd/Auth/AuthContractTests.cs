@@ -343,7 +343,7 @@ public sealed class AuthContractTests : IAsyncLifetime
         );
         Assert.Empty(_fixture.Api.Store.View.Alarms);
         var full = _fixture.Client.Kv.PutAsync(
-            new PutRequest { Key = Bytes("k/1") },
+            new PutRequest { Key = Bytes("k/2") },
             await _fixture.CredentialsForAsync("writer")
         );
         await AssertRpcErrorAsync(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded", full);

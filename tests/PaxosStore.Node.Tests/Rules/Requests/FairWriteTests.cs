@@ -60,7 +60,7 @@ public sealed class FairWriteTests
         var expensive = new WriteCommand(new TxnOp([], [.. Enumerable.Repeat(all, 300)], []));
         for (var i = 0; i < 2_000; i++)
         {
-            _harness.Write(From($"10.0.0.{i % BatchBudget.Shares}", expensive));
+            _harness.Write(From($"10.0.0.{i % Costs.SharesPerBatch}", expensive));
         }
 
         var cheap = _harness.Write(From("10.0.1.1", Commands.Put("k", "v")));

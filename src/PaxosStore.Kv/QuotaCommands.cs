@@ -1,0 +1,61 @@
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+
+namespace PaxosStore.Kv;
+
+/// <summary>
+/// Sets or replaces the quota of a prefix. Keys that already exceed it stay. Fails with
+/// <see cref="KvErrorCode.QuotaInvalid"/> or <see cref="KvErrorCode.QuotaOverlaps"/>.
+/// </summary>
+public sealed record QuotaSetCommand(PrefixQuota Quota) : KvCommand
+{
+    internal const byte Tag = 65;
+
+    internal static QuotaSetCommand Read(ref ByteReader reader) => new(PrefixQuota.Read(ref reader));
+
+    internal override void Write(ByteWriter writer) => Quota.Write(writer.Byte(Tag));
+
+    internal override KvResult Apply(KvState state)
+    {
+        var others = state.Store.Quotas.All.RemoveAll(other => other.IsFor(Quota.Space, Quota.Prefix));
+        state.Budget.Record(others.Length);
+        if (!QuotaTable.IsValid(Quota) || others.Length >= PrefixQuota.MaxCount)
+        {
+            return new RefusedResult(KvErrorCode.QuotaInvalid);
+        }
+
+        var table = QuotaTable.Create(others.Add(Quota));
+        state.Budget.Record(table.Work);
+        if (table.HasOverlap)
+        {
+            return new RefusedResult(KvErrorCode.QuotaOverlaps);
+        }
+
+        state.Store.SetQuotas(table);
+        return new DoneResult();
+    }
+}
+
+/// <summary>Removes the quota of a prefix, or fails with <see cref="KvErrorCode.QuotaNotFound"/>.</summary>
+public sealed record QuotaRemoveCommand(KeySpace Space, string Prefix) : KvCommand
+{
+    internal const byte Tag = 66;
+
+    internal static QuotaRemoveCommand Read(ref ByteReader reader) => new(reader.Enum<KeySpace>(), reader.Text());
+
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Byte((byte)Space).Text(Prefix);
+
+    internal override KvResult Apply(KvState state)
+    {
+        var table = state.Store.Quotas;
+        state.Budget.Record(table.Work);
+        var others = table.All.RemoveAll(quota => quota.IsFor(Space, Prefix));
+        if (others.Length == table.All.Length)
+        {
+            return new RefusedResult(KvErrorCode.QuotaNotFound);
+        }
+
+        state.Store.SetQuotas(QuotaTable.Create(others));
+        return new DoneResult();
+    }
+}

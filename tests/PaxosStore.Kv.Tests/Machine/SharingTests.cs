@@ -1,0 +1,243 @@
+using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.History;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Znodes;
+using static PaxosStore.Kv.Primitives.KvErrorCode;
+
+namespace PaxosStore.Kv.Tests;
+
+/// <summary>A limit refuses only the request that exceeds it, so one application can't stop another.</summary>
+public sealed class SharingTests
+{
+    private const int MiB = 1 << 20;
+
+    private static readonly Author Greedy = new(ChangeSource.Etcd, address: "10.0.0.1");
+    private static readonly Author Modest = new(ChangeSource.Etcd, address: "10.0.0.2");
+    private static readonly SessionCreateCommand CreateSession = new(
+        new CatalogSession(0, "", "a", default, false, "", default, [], [])
+    );
+
+    private StateMachineHarness _store = new();
+
+    public SharingTests() => _store.Configure(MiB, Retention.Default);
+
+    [Fact]
+    public void A_refused_write_does_not_close_the_store_for_one_that_fits()
+    {
+        Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"large/{i}", 300_000)));
+
+        Accept(Put("other", 100_000));
+        Assert.True(_store.View.HasAlarm(AlarmKind.NoSpace));
+    }
+
+    [Theory]
+    [InlineData(MiB, 0, NoSpace)]
+    [InlineData(100 * MiB, 50_000, NoMemory)]
+    public void Elections_of_all_APIs_go_on_in_a_store_without_a_free_byte(long quota, long memory, KvErrorCode full)
+    {
+        _store.Configure(quota, Retention.Default, memory);
+        Accept(ExtremeCommandTests.RegisterNode, Put("kubernetes/lease", 100), Create(Connect(), "/election"));
+        Assert.Equal(full, Fill());
+
+        Accept(new LeaseGrantCommand(1, 30), Put("patroni/leader", 3, lease: 1), Put("kubernetes/lease", 110));
+        Accept(Create(Connect(), "/election/n", mode: CreateMode.EphemeralSequential));
+        var session = Assert.IsType<SessionResult>(_store.Run(CreateSession)).Session.Id;
+        Accept(new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("lock")) { Session = session }]));
+
+        Assert.Equal(1, _store.Get("consul/lock").Count);
+        Assert.Equal(full, _store.Try(Put("permanent", 1)));
+        Assert.Equal(full, _store.Try(Put("leased but large", 9_000, lease: 1)));
+        Assert.Equal(full, _store.Try(Txn(Put("leased", 1, lease: 1), Put("permanent", 1))));
+        Assert.Equal(full, _store.Try(Create(Connect(), "/permanent")));
+    }
+
+    [Theory]
+    [InlineData(true, 100_000, MiB + (MiB / 4))]
+    [InlineData(false, 7_000, MiB + (MiB / 2))]
+    public void The_history_of_overwrites_in_a_full_store_is_bounded(bool compacts, int bytes, int maxBytes)
+    {
+        _store.Configure(MiB, compacts ? Retention.Default : default);
+        Accept(Put("key", bytes));
+        Fill();
+
+        var errors = Enumerable.Range(0, 100).Select(_ => _store.Try(Put("key", bytes))).ToList();
+
+        Assert.Equal((None, compacts), (errors[0], !errors.Contains(NoSpace)));
+        Assert.InRange(_store.View.Used.Bytes, 0, maxBytes);
+        Accept(new LeaseGrantCommand(1, 30), Put("leader", 3, lease: 1));
+    }
+
+    [Fact]
+    public void One_writer_of_small_leased_keys_leaves_half_of_the_reserve_also_after_a_snapshot()
+    {
+        Accept(new LeaseGrantCommand(1, 3_600) { Origin = Greedy });
+        _store.RunUntilRefused(i => Put($"event/{i}", 7_000, lease: 1));
+        _store = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
+
+        Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"{i}", 0, lease: 1)));
+        Assert.InRange(_store.View.Charged.Bytes, MiB, MiB + (MiB / 2));
+        Accept(new LeaseGrantCommand(2, 30) { Origin = Modest }, Put("leader", 3, lease: 2));
+    }
+
+    [Fact]
+    public void One_caller_gets_half_of_the_leases_and_a_crowd_a_quarter_of_the_store()
+    {
+        var grant = new LeaseGrantCommand(0, 60) { Origin = Greedy };
+        Assert.Equal(ShareExceeded, _store.RunUntilRefused(_ => grant));
+        Assert.Equal(512, _store.View.LeaseCount);
+
+        _store = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
+        Assert.Equal(ShareExceeded, _store.Try(grant));
+        _store.RunUntilRefused(i => grant with { Origin = new Author(ChangeSource.Etcd, address: $"{i}") });
+
+        Assert.Equal(MiB / 4, _store.View.Charged.Bytes);
+        Assert.Empty(_store.View.Alarms);
+        _store.Tick(61);
+        Accept(grant);
+    }
+
+    [Fact]
+    public void A_full_catalog_leaves_half_of_the_store_and_still_takes_sessions()
+    {
+        var register = ExtremeCommandTests.RegisterNode;
+        foreach (var output in (string[])[new('o', 50_000), ""])
+        {
+            var error = _store.RunUntilRefused(i =>
+                register with
+                {
+                    Checks = [new CatalogCheck("a", $"{output.Length} {i}", "c") { Output = output }],
+                }
+            );
+            Assert.Equal(ShareExceeded, error);
+        }
+
+        Assert.Empty(_store.View.Alarms);
+        Accept(CreateSession, CreateSession, Put("key", 500_000));
+    }
+
+    [Theory]
+    [InlineData(3_000, 3)]
+    [InlineData(0, 9)]
+    public void A_quota_bounds_bytes_and_memory_and_raises_no_alarm(int valueBytes, int keys)
+    {
+        Accept(new QuotaSetCommand(new(KeySpace.User, "a/", "", new Footprint(10_000, 2_000))));
+
+        Assert.Equal(QuotaExceeded, _store.RunUntilRefused(i => Put($"a/{i}", valueBytes)));
+
+        Assert.Equal(keys, _store.All().Count);
+        Assert.Empty(_store.View.Alarms);
+        Accept(Put("a", 50_000), Put("a0", 50_000));
+        Assert.True(_store.View.MeasureQuotas()[0].HasRefused);
+        _store.Delete("a/0");
+        Assert.False(_store.View.MeasureQuotas()[0].HasRefused);
+    }
+
+    [Fact]
+    public void No_kind_of_write_passes_a_quota_or_changes_anything()
+    {
+        var session = Connect();
+        Accept(Set("a/", 500), Set("b/", 5_000), Set("consul/a/", 500), Set("/a", 1_000, KeySpace.Znodes));
+        Accept(new LeaseGrantCommand(1, 60), new RegisterClientCommand(1), Create(session, "/a"));
+        Accept(Create(session, "/a/b"), Create(session, "/ab", 5_000));
+        var before = (_store.View.Checksum, string.Join(' ', _store.State.CountedUsage));
+        KvCommand[] writes =
+        [
+            Put("a/k", 600, lease: 1),
+            Txn(Put("b/k", 600), Put("a/k", 600), Put("c", 1)),
+            new NumberedWriteCommand(1, 1, 1, Put("a/k", 600).Op),
+            new RevertCommand(KeySpace.User, [new RevertStep(Bytes.Of("a/k"), 0, new EntryContent(new byte[600]))]),
+            new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Set, Bytes.Of("a/k")) { Value = new byte[600] }]),
+            Create(session, "/a/c", 600, CreateMode.Ephemeral),
+            Create(session, "/a/b/c", 600),
+            new ZnodeWriteCommand(session, [], [new ZnodeSetData("/a", new byte[600])]),
+        ];
+
+        Assert.All(writes, write => Assert.Equal(QuotaExceeded, _store.Try(write)));
+
+        Assert.Equal(before, (_store.View.Checksum, string.Join(' ', _store.State.CountedUsage)));
+    }
+
+    [Fact]
+    public void A_prefix_above_its_lowered_quota_takes_all_writes_that_do_not_grow_it()
+    {
+        var session = Connect();
+        Accept(Put("a/1", 1_000), Put("a/2", 1_000), Create(session, "/a"), Create(session, "/a/b"));
+        Accept(Set("a/", 1), Set("/", 1, KeySpace.Znodes));
+        var delete = new WriteCommand(new DeleteRangeOp(KeyRange.SingleKey(Bytes.Of("a/2"))));
+
+        Assert.Equal(QuotaExceeded, _store.Try(Put("a/1", 1_001)));
+        Assert.Equal(QuotaExceeded, _store.Try(Create(session, "/b")));
+        Accept(Put("a/1", 1_000), Put("a/1", 900), Txn(Put("a/3", 1_000), delete));
+        Accept(new ZnodeWriteCommand(session, [], [new ZnodeDelete("/a/b")]));
+        Accept(new QuotaRemoveCommand(KeySpace.User, "a/"), Put("a/1", 5_000));
+        Assert.Equal(QuotaNotFound, _store.Try(new QuotaRemoveCommand(KeySpace.User, "a/")));
+    }
+
+    [Theory]
+    [InlineData(KeySpace.User, "/a/b", None)]
+    [InlineData(KeySpace.User, "/a/c", None)]
+    [InlineData(KeySpace.User, "/a/bc", QuotaOverlaps)]
+    [InlineData(KeySpace.User, "/a", QuotaOverlaps)]
+    [InlineData(KeySpace.User, "", QuotaInvalid)]
+    [InlineData(KeySpace.Znodes, "/a/bc", None)]
+    [InlineData(KeySpace.Znodes, "/a/b/c/d", QuotaOverlaps)]
+    [InlineData(KeySpace.Znodes, "/a", QuotaOverlaps)]
+    [InlineData(KeySpace.Znodes, "/", QuotaOverlaps)]
+    [InlineData(KeySpace.Znodes, "/c/", QuotaInvalid)]
+    [InlineData(KeySpace.Znodes, "/zookeeper", QuotaInvalid)]
+    [InlineData(KeySpace.Catalog, "n", QuotaInvalid)]
+    public void A_prefix_must_be_valid_and_overlap_no_other(KeySpace space, string prefix, KvErrorCode error)
+    {
+        Accept(Set("/a/b", 1), Set("/a/b", 1, KeySpace.Znodes));
+
+        Assert.Equal(error, _store.Try(Set(prefix, 2, space)));
+    }
+
+    [Fact]
+    public void A_restore_brings_the_quotas_of_its_backup()
+    {
+        Accept(Set("a/", 1_000), Put("a/1", 500));
+        var image = RestoreTests.ImageOf(_store, 1);
+        Accept(new QuotaRemoveCommand(KeySpace.User, "a/"), Set("b/", 1));
+
+        Accept([new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(1)]);
+
+        Assert.Equal(QuotaExceeded, _store.Try(Put("a/2", 500)));
+        Accept(Put("b/1", 500));
+    }
+
+    private static WriteCommand Put(string key, int bytes, long lease = 0) =>
+        new(new PutOp(Bytes.Of(key), new byte[bytes]) { Lease = lease });
+
+    private static WriteCommand Txn(params WriteCommand[] writes) =>
+        new(new TxnOp([], [.. writes.Select(write => write.Op)], []));
+
+    private static QuotaSetCommand Set(string prefix, long bytes, KeySpace space = KeySpace.User) =>
+        new(new PrefixQuota(space, prefix, "", Footprint.InMemory(bytes)));
+
+    private static ZnodeWriteCommand Create(
+        ZnodeSession session,
+        string path,
+        int bytes = 0,
+        CreateMode mode = CreateMode.Persistent
+    ) => new(session, [], [new ZnodeCreate(path, new byte[bytes], ZnodeAcl.Open, mode)]);
+
+    private ZnodeSession Connect() =>
+        Assert.IsType<ZnodeConnectResult>(_store.Run(new ZnodeConnectCommand(0, new byte[32], 10_000))).Session;
+
+    private KvErrorCode Fill()
+    {
+        _store.RunUntilRefused(i => Put($"large/{i}", 20_000));
+        return _store.RunUntilRefused(i => Put($"{i}", 0));
+    }
+
+    private void Accept(params KvCommand[] commands) => Assert.All(commands, command =>
+        {
+            var result = _store.Run(command);
+            Assert.Null((result as RefusedResult)?.Code);
+            Assert.Equal(ZnodeError.None, (result as ZnodeWriteResult)?.Error ?? ZnodeError.None);
+        });
+}
