@@ -33,6 +33,7 @@
     - { name: Sizing, href: operate/sizing.md }
     - { name: TLS, href: operate/tls.md }
     - { name: Users and access, href: operate/access.md }
+    - { name: Share a cluster, href: operate/share.md }
     - { name: Backup and restore, href: operate/backup.md }
     - { name: Backups in a bucket, href: operate/bucket.md }
     - { name: Members, href: operate/members.md }

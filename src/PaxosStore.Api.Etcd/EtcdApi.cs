@@ -78,6 +78,7 @@ public static class EtcdApi
         AddService<AuthService>(services, Auth.BindService);
         AddService<RetryService>(services, Paxosstorepb.Retry.BindService);
         AddService<ApisService>(services, Paxosstorepb.Apis.BindService);
+        AddService<QuotasService>(services, Paxosstorepb.Quotas.BindService);
         AddService<RestoreService>(services, Paxosstorepb.Restore.BindService);
         AddService<HistoryService>(services, Paxosstorepb.History.BindService);
         AddService<LoadService>(services, Paxosstorepb.Load.BindService);

@@ -25,6 +25,9 @@ public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Mem
     /// <summary>Gets the largest parts of a store that is almost full, if the reader may learn names.</summary>
     public IReadOnlyList<DataPart>? Largest { get; init; }
 
+    /// <summary>Gets the parts of the store that are near their limits, or null if the member lags.</summary>
+    public IReadOnlyList<NearLimit>? NearLimits { get; init; }
+
     /// <summary>Gets the member's recent TLS clients, if the reader may learn names.</summary>
     public IReadOnlyList<TlsCaller>? Callers { get; init; }
 
@@ -46,7 +49,10 @@ public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Mem
         var expiries = GetStatuses()
             .SelectMany(aged => aged.Status.Certificates)
             .ToLookup(certificate => certificate.Caller, certificate => certificate.Time);
-        return new Observation(Hide(Own), Members, [.. Peers.Select(peer => peer with { Status = Hide(peer.Status) })]);
+        return new Observation(Hide(Own), Members, [.. Peers.Select(peer => peer with { Status = Hide(peer.Status) })])
+        {
+            NearLimits = NearLimits?.Select(part => part with { Name = null }).ToArray(),
+        };
 
         MemberStatus Hide(MemberStatus status) =>
             status with

@@ -236,7 +236,7 @@ public sealed record TlsCaller(string Subject, string Address, string Issuer, Ti
 /// <summary>The facts of the replicated state that a diagnosis needs.</summary>
 public sealed record StateStatus
 {
-    private const double AlmostFull = 0.8;
+    internal const double AlmostFull = 0.8;
 
     /// <summary>Gets the revision.</summary>
     public long Revision { get; init; }

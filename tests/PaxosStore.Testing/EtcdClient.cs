@@ -47,6 +47,7 @@ public sealed class EtcdClient : IDisposable
         Auth = new Auth.AuthClient(invoker);
         Health = new Health.HealthClient(invoker);
         Apis = new Paxosstorepb.Apis.ApisClient(invoker);
+        Quotas = new Paxosstorepb.Quotas.QuotasClient(invoker);
         Restore = new Paxosstorepb.Restore.RestoreClient(invoker);
         Report = new Paxosstorepb.Report.ReportClient(invoker);
         Retry = new Paxosstorepb.Retry.RetryClient(invoker);
@@ -96,6 +97,8 @@ public sealed class EtcdClient : IDisposable
 
     /// <summary>Gets the service for the settings that keep the APIs apart.</summary>
     public Paxosstorepb.Apis.ApisClient Apis { get; }
+
+    public Paxosstorepb.Quotas.QuotasClient Quotas { get; }
 
     /// <summary>Gets the client of the service for restores and migrations.</summary>
     public Paxosstorepb.Restore.RestoreClient Restore { get; }

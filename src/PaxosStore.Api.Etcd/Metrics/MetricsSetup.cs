@@ -3,6 +3,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using OpenTelemetry.Metrics;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Metrics;
 
@@ -13,6 +14,9 @@ internal static class MetricsSetup
     // request metric one for each method and status.
     private const int MaxGaugeSeries = 64;
     private const int MaxRequestSeries = 1_000;
+
+    // Each quota has two series. Those of a removed quota keep their place until a restart, so allow as many again.
+    private const int MaxPrefixSeries = 4 * PrefixQuota.MaxCount;
 
     public static void AddMemberMetrics(this IServiceCollection services)
     {
@@ -43,7 +47,10 @@ internal static class MetricsSetup
 
         return new MetricStreamConfiguration
         {
-            CardinalityLimit = instrument.IsObservable ? MaxGaugeSeries : MaxRequestSeries,
+            CardinalityLimit =
+                instrument.Name.Contains("_prefix_", StringComparison.Ordinal) ? MaxPrefixSeries
+                : instrument.IsObservable ? MaxGaugeSeries
+                : MaxRequestSeries,
         };
     }
 

@@ -72,6 +72,9 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
         );
         State("paxosstore_feature_level", "The cluster's feature level.", view => view.Cluster.Settings.FeatureLevel);
 
+        Prefixes("paxosstore_prefix_used_bytes", "Size of the keys under a prefix with a quota.", usage => usage.Used);
+        Prefixes("paxosstore_prefix_quota_bytes", "The quota of a prefix.", usage => usage.Quota.Limit);
+
         // Alerts compare these sizes to detect fragmentation. This store does not fragment, so they are equal.
         State("etcd_mvcc_db_total_size_in_bytes", "Size of the data.", _ => store.Status.StorageBytesInUse);
         State("etcd_mvcc_db_total_size_in_use_in_bytes", "Size of the data.", _ => store.Status.StorageBytesInUse);
@@ -95,6 +98,29 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
     /// </summary>
     private void State(string name, string description, Func<KvView, double> observe) =>
         meter.Gauge(name, description, () => store.HasState ? observe(store.View) : null);
+
+    private void Prefixes(string name, string description, Func<PrefixUsage, Footprint> observe)
+    {
+        meter.CreateObservableGauge(name, Observe, description: description);
+
+        IEnumerable<Measurement<long>> Observe()
+        {
+            foreach (var usage in store.HasState ? store.View.MeasureQuotas() : [])
+            {
+                yield return Measure(usage.Quota, "storage", observe(usage).Bytes);
+                yield return Measure(usage.Quota, "memory", observe(usage).MemoryBytes);
+            }
+        }
+
+        static Measurement<long> Measure(PrefixQuota quota, string resource, long bytes) =>
+            new(
+                bytes,
+                new("application", quota.Application),
+                new("prefix", quota.Prefix),
+                new("resource", resource),
+                new("space", quota.Space == KeySpace.Znodes ? "znodes" : "keys")
+            );
+    }
 
     private void Peers(string name, string description, Func<Kv.MemberInfo, bool> isSet)
     {

@@ -9,7 +9,7 @@ namespace PaxosStore.Cli.Commands;
 /// <summary>Commands that switch authentication on and off, for one API at a time.</summary>
 internal static class AuthCommands
 {
-    private static readonly Option<string> Api = new Option<string>("--api")
+    internal static readonly Option<string> Api = new Option<string>("--api")
     {
         Description = "The API: etcd (the default), consul or zookeeper.",
         HelpName = "API",
@@ -35,6 +35,9 @@ internal static class AuthCommands
                 "While the etcd API is open, so are the others. They close again with it."
             )
         );
+
+    internal static StoreApi GetApi(CommandContext context) =>
+        Enum.Parse<StoreApi>(context.Get(Api) ?? nameof(StoreApi.Etcd), ignoreCase: true);
 
     /// <summary>Returns the name that <c>--api</c> takes.</summary>
     internal static string NameOf(StoreApi api) => api.ToString().ToLowerInvariant();
@@ -78,7 +81,7 @@ internal static class AuthCommands
 
     private static async Task<int> SwitchAsync(CommandContext context, bool enable)
     {
-        var api = Enum.Parse<StoreApi>(context.Get(Api) ?? nameof(StoreApi.Etcd), ignoreCase: true);
+        var api = GetApi(context);
         if (api != StoreApi.Etcd)
         {
             return Print(context, await context.Client.Apis.SwitchAsync(api, enable, context.Cancellation));

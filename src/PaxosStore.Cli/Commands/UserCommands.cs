@@ -8,7 +8,7 @@ namespace PaxosStore.Cli.Commands;
 internal static class UserCommands
 {
     private const string Root = "root";
-    private const string PasswordSources =
+    internal const string PasswordSources =
         "The password comes from PAXOSCTL_NEW_PASSWORD, or else from a prompt or the first line of standard input.";
 
     private static readonly Argument<string> User = Symbols.Operand("NAME", "The user's name.");
@@ -17,7 +17,7 @@ internal static class UserCommands
         Description = "A role to grant; may be repeated.",
         HelpName = "ROLE",
     };
-    private static readonly Option<bool> NoPassword = Symbols.Switch(
+    internal static readonly Option<bool> NoPassword = Symbols.Switch(
         "--no-password",
         "Sign in only by a client certificate with this name."
     );
@@ -125,7 +125,7 @@ internal static class UserCommands
         return Ctl.Success;
     }
 
-    private static async Task<string> ReadPasswordAsync(CommandContext context, string user)
+    internal static async Task<string> ReadPasswordAsync(CommandContext context, string user)
     {
         var password = context.GetVariable("PAXOSCTL_NEW_PASSWORD");
         if (password is null && context.Prompts.CanAsk)

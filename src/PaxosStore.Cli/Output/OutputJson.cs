@@ -18,6 +18,7 @@ namespace PaxosStore.Cli.Output;
 [JsonSerializable(typeof(ListedBackup[]))]
 [JsonSerializable(typeof(LogCommands.LogRow[]))]
 [JsonSerializable(typeof(MemberCommands.MemberRow[]))]
+[JsonSerializable(typeof(QuotaCommands.QuotaRow[]))]
 [JsonSerializable(typeof(RoleCommands.PermissionRow[]))]
 [JsonSerializable(typeof(SnapshotCommands.BackupRow))]
 [JsonSerializable(typeof(StatusCommand.StatusRow[]))]

@@ -92,7 +92,17 @@ internal static class CommandTree
                     MoveLeaderCommand.Create(),
                 ]
             ),
-            ("Access", [UserCommands.Create(), RoleCommands.Create(), AuthCommands.Create(), TlsCommands.Create()]),
+            (
+                "Access",
+                [
+                    AppCommands.Create(),
+                    QuotaCommands.Create(),
+                    UserCommands.Create(),
+                    RoleCommands.Create(),
+                    AuthCommands.Create(),
+                    TlsCommands.Create(),
+                ]
+            ),
             (
                 "Backup and recovery",
                 [

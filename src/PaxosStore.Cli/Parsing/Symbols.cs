@@ -44,6 +44,18 @@ internal static class Symbols
             CustomParser = result => ParseInteger(result, name, min, long.MaxValue),
         };
 
+    /// <summary>Creates an option for a number of bytes, with a unit.</summary>
+    internal static Option<long?> Size(string name, string description) =>
+        new(name)
+        {
+            Description = description,
+            HelpName = "SIZE",
+            CustomParser = result => ParseSize(result, name),
+        };
+
+    internal static Argument<long> SizeOperand(string name, string description) =>
+        new(name) { Description = description, CustomParser = result => ParseSize(result, name) };
+
     internal static Argument<string?> PeerUrl(string description) =>
         new("PEER-URL")
         {
@@ -73,6 +85,33 @@ internal static class Symbols
         }
 
         return text;
+    }
+
+    /// <summary>Requires a unit, because a quota of 500 that was meant as MiB would stop an application.</summary>
+    private static long ParseSize(ArgumentResult result, string name)
+    {
+        var text = result.Tokens[0].Value;
+        var digits = text.TakeWhile(letter => char.IsAsciiDigit(letter) || letter == '.').Count();
+        var unit = text[digits..].Trim().ToUpperInvariant() switch
+        {
+            "B" => 1,
+            "KB" => 1e3,
+            "MB" => 1e6,
+            "GB" => 1e9,
+            "KI" or "KIB" => 1 << 10,
+            "MI" or "MIB" => 1 << 20,
+            "GI" or "GIB" => 1 << 30,
+            _ => 0,
+        };
+        var bytes = double.TryParse(text.AsSpan(0, digits), CultureInfo.InvariantCulture, out var number)
+            ? number * unit
+            : 0;
+        if (bytes is not (>= 1 and <= 1L << 50))
+        {
+            result.AddError($"{name}: '{text}' is invalid; expected a size such as 512KiB, 200MiB or 1.5GiB");
+        }
+
+        return (long)bytes;
     }
 
     private static long ParseInteger(ArgumentResult result, string name, long min, long max)

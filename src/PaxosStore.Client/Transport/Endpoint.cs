@@ -30,6 +30,8 @@ internal sealed class Endpoint(Uri address, HttpClient http) : IDisposable
 
     internal Apis.ApisClient Apis => new(_channel);
 
+    internal Quotas.QuotasClient Quotas => new(_channel);
+
     internal Restore.RestoreClient Restore => new(_channel);
 
     internal Retry.RetryClient Retry => new(_channel);

@@ -72,6 +72,13 @@ internal static class StorageChecks
             findings = findings.Prepend(cluster.NeedsQuorum(AdviseOnSpace(cluster, state, keys)));
         }
 
+        // Only the member at which the reader has signed in tells names. Otherwise take the newest state.
+        var source = cluster.Observations.MaxBy(seen =>
+            (seen.NearLimits?.Any(part => part.Name is not null) == true, seen.Own.State?.Revision)
+        );
+        var nearLimits = source?.NearLimits ?? [];
+        findings = findings.Concat(nearLimits.Select(AdviseOnLimit).Select(cluster.NeedsQuorum));
+
         var leastFree = cluster.Reporting.Min(found => found.Status.Storage.FreeBytes) ?? 0;
         var fewRepairs =
             from found in cluster.Reporting
@@ -180,6 +187,33 @@ internal static class StorageChecks
 
     private static string DescribeRepairs(MemberCondition member, StorageStatus storage) =>
         $"member {member.Name} has repaired {storage.RepairedValues} of its values since its start";
+
+    private static Finding AdviseOnLimit(NearLimit part)
+    {
+        const string RaiseBoth = "raise --quota-backend-bytes and the memory limit on every member.";
+        var (used, max) = (Units.Size(part.Used), Units.Size(part.Max));
+        var isMemory = part.Kind == LimitKind.PrefixMemory;
+        return part.Kind switch
+        {
+            LimitKind.Leases => Problem(
+                $"{(part.Name is null ? "one client" : $"the user {part.Name}")} holds {part.Used} leases, and gets "
+                    + $"no more than {part.Max}",
+                $"Revoke those that it has leaked ('paxosctl lease list'), or {RaiseBoth}"
+            ),
+            LimitKind.Catalog => Problem(
+                $"Consul's catalog takes {used} of its share of {max}",
+                $"Remove unused services, sessions and tokens, or {RaiseBoth}"
+            ),
+            _ => Problem(
+                $"{part.Name ?? "a prefix"} takes {used} of its {(isMemory ? "memory quota" : "quota")} of {max}"
+                    + (part.HasRefused ? ", which has refused a write" : ""),
+                $"Delete its keys, or raise the quota with 'paxosctl quota set{(isMemory ? " --memory" : "")}'."
+            ) with
+            {
+                Command = "paxosctl quota list",
+            },
+        };
+    }
 
     /// <summary>A compaction ends the watches that lag, so only a store that it would help gets that advice.</summary>
     private static Finding AdviseOnSpace(Diagnosis cluster, StateStatus state, string message)

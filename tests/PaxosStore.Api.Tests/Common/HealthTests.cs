@@ -66,6 +66,48 @@ public sealed class HealthTests : IAsyncLifetime
         Assert.DoesNotMatch("app/|root", report.Observation.ToStringUtf8());
     }
 
+    [Theory]
+    [InlineData(900, 1, "takes 1.1 KiB of its quota of 1.2 KiB")]
+    [InlineData(0, 3, "takes 615 B of its memory quota of 700 B")]
+    public async Task A_prefix_near_its_quota_is_a_problem_that_names_it_only_to_root(int bytes, int keys, string text)
+    {
+        await _api.Client.Quotas.SetAsync(
+            new()
+            {
+                Prefix = "app/",
+                Application = "shop",
+                LimitBytes = 1_200,
+                MemoryLimitBytes = 700,
+            }
+        );
+        for (var i = 0; i < keys; i++)
+        {
+            Assert.DoesNotContain((await AskAsync()).Problems, found => found.Check == "space");
+            await _api.Client.PutAsync($"app/{i}", new string('x', bytes));
+        }
+
+        Assert.Equal($"the prefix app/ of the application shop {text}", await GetSpaceProblemAsync(withNames: true));
+        Assert.Equal($"a prefix {text}", await GetSpaceProblemAsync(withNames: false));
+    }
+
+    [Fact]
+    public async Task A_client_that_leaks_leases_is_a_problem_before_it_is_refused()
+    {
+        _api.Store.QuotaBytes = 1 << 20;
+        for (var i = 0; i < 420; i++)
+        {
+            await _api.Client.Lease.LeaseGrantAsync(new() { TTL = 600 });
+        }
+
+        Assert.Equal(
+            "one client holds 420 leases, and gets no more than 512",
+            await GetSpaceProblemAsync(withNames: true)
+        );
+    }
+
+    private async Task<string> GetSpaceProblemAsync(bool withNames) =>
+        Assert.Single((await AskAsync(withNames)).Problems, found => found.Check == "space").Message;
+
     private async Task<Diagnosis> AskAsync(bool withNames = false)
     {
         var report = await _api.Client.Report.HealthAsync(new HealthRequest { WithNames = withNames });

@@ -116,6 +116,29 @@ public class AlertTests
     }
 
     [SkippableFact]
+    public async Task The_alert_of_a_prefix_fires_before_its_quota_is_reached()
+    {
+        Programs.Require("promtool");
+        await using var cluster = await TestCluster.StartAsync("prefix-alert", 1);
+        await cluster.RunAsync(async () =>
+        {
+            using var client = new EtcdClient($"{cluster.Members[0].ClientUrl}");
+            await client.Quotas.SetAsync(
+                new()
+                {
+                    Prefix = "a",
+                    LimitBytes = 10_000,
+                    MemoryLimitBytes = 10_000,
+                }
+            );
+            await client.PutAsync("a", new string('v', 8_500));
+
+            string[] alerts = ["paxosstorePrefixQuotaLowSpace", "paxosstoreProblem"];
+            await Alerts.WaitFiringAsync(cluster.Members, () => Task.Delay(ScrapeInterval), Timeout, alerts);
+        });
+    }
+
+    [SkippableFact]
     public async Task The_backup_alert_fires_until_a_backup_succeeds()
     {
         Programs.Require("promtool");

@@ -514,6 +514,13 @@ internal static class AuthMatrix
         yield return Row("/paxosstorepb.Apis/SetConsulRoot", RootWrites, (c, m) =>
             c.Apis.SetConsulRootAsync(new() { Root = "other/" }, m)
         );
+        yield return Row("/paxosstorepb.Quotas/List", RootReads, (c, m) => c.Quotas.ListAsync(new(), m));
+        yield return Row("/paxosstorepb.Quotas/Set", RootWrites, (c, m) =>
+            c.Quotas.SetAsync(new() { Prefix = "quota/" }, m)
+        );
+        yield return Row("/paxosstorepb.Quotas/Remove", RootWrites, (c, m) =>
+            c.Quotas.RemoveAsync(new() { Prefix = "quota/" }, m)
+        );
         yield return Row("/paxosstorepb.Restore/Status", Everybody, (c, m) => c.Restore.StatusAsync(new(), m));
         yield return Row("/paxosstorepb.Restore/Summary", RootReads, (c, m) => c.Restore.SummaryAsync(new(), m));
         yield return Row("/paxosstorepb.Restore/RequestBackup", RootReads, (c, m) =>

@@ -131,6 +131,17 @@ groups:
           summary: The quota will be used up within four hours.
           description: 'At the current growth rate, {{ $labels.instance }} of {{ $labels.job }} will reject writes within four hours. Check which clients write the most, and whether the history is compacted.'
 
+      - alert: paxosstorePrefixQuotaLowSpace
+        expr: |
+          max by (job, application, space, prefix, resource) (
+            100 * paxosstore_prefix_used_bytes / paxosstore_prefix_quota_bytes
+          ) > 80
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: An application has nearly used up its quota.
+          description: 'The application {{ $labels.application }} takes {{ $value }} % of the {{ $labels.resource }} quota of {{ $labels.prefix }} in {{ $labels.job }}; at 100 % its writes are refused. Delete its keys, or run paxosctl quota set.'
+
       # The checks flush and backup have rules of their own, and the findings of access may be intended.
       - alert: paxosstoreProblem
         expr: max by (job, check) (paxosstore_problems{check!~"flush|backup|access"}) > 0

@@ -17,6 +17,11 @@ internal sealed class HealthMonitor(IKvStore store, IStatusSource source, Caller
     public Observation Observe(bool withNames)
     {
         var observation = source.Observe();
+        if (observation.Own.State is not null && store.HasState)
+        {
+            observation = observation with { NearLimits = NearLimit.Find(store.View, withNames) };
+        }
+
         var isAlmostFull = observation.Own.State is { IsAlmostFull: true } or { IsShortOfMemory: true };
         return withNames
             ? observation with

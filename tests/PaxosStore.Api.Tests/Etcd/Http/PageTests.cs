@@ -181,6 +181,32 @@ public sealed class PageTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Each_of_a_hundred_quotas_has_metrics_until_it_is_removed()
+    {
+        const string labels = "{application=\"shop\",prefix=\"99/\",resource=\"storage\",space=\"keys\"}";
+        for (var i = 0; i < 100; i++)
+        {
+            await _api.Client.Quotas.SetAsync(
+                new()
+                {
+                    Prefix = $"{i}/",
+                    Application = "shop",
+                    LimitBytes = 900,
+                    MemoryLimitBytes = 800,
+                }
+            );
+        }
+
+        await _api.Client.PutAsync("99/k", "v");
+        var metrics = await MetricsAsync();
+        Assert.Equal(205, metrics["paxosstore_prefix_used_bytes" + labels]);
+        Assert.Equal(900, metrics["paxosstore_prefix_quota_bytes" + labels]);
+
+        await _api.Client.Quotas.RemoveAsync(new() { Prefix = "99/" });
+        Assert.DoesNotContain("paxosstore_prefix_used_bytes" + labels, (await MetricsAsync()).Keys);
+    }
+
+    [Fact]
     public async Task Peer_metrics_disappear_when_the_member_is_removed()
     {
         const ulong peer = 0xAB;

@@ -1,0 +1,222 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using PaxosStore.Cli.Parsing;
+using PaxosStore.Client.Administration;
+using PaxosStore.Client.Transport;
+using PaxosStore.Kv.Primitives;
+using Paxosstorepb;
+
+namespace PaxosStore.Cli.Commands;
+
+/// <summary>Commands that manage the quotas of prefixes.</summary>
+internal static class QuotaCommands
+{
+    internal static readonly Argument<string> Prefix = Symbols.Operand(
+        "PREFIX",
+        "The prefix as the API's clients see it, or the path of a znode."
+    );
+    internal static readonly Argument<long> Size = Symbols.SizeOperand("SIZE", "The quota, such as 200MiB.");
+    internal static readonly Option<long?> Memory = Symbols.Size(
+        "--memory",
+        "The part of the quota that may be in memory (default: up to a quarter of the store's memory for keys, or "
+            + "the quota's share of the store if that is more)."
+    );
+
+    private static readonly Option<string> Application = Symbols.Text(
+        "--app",
+        "NAME",
+        "The application's name, for warnings and metrics."
+    );
+
+    internal static Command Create() =>
+        CtlCommand.Group(
+            "quota",
+            "Limit the size of prefixes.",
+            CtlCommand.Online("list", "List the quotas and their usage.", ListAsync, []),
+            CtlCommand.Online(
+                "set",
+                "Set or change the quota of a prefix.",
+                SetAsync,
+                [Prefix, Size, Memory, Application, AuthCommands.Api],
+                "A write beyond the quota is refused. Deletes always work. Prefixes must not overlap."
+            ),
+            CtlCommand.Online("remove", "Remove a quota, and keep its keys.", RemoveAsync, [Prefix, AuthCommands.Api])
+        );
+
+    /// <summary>Returns the quota that the arguments ask for, and the one that it would replace.</summary>
+    /// <exception cref="CtlException">The prefix overlaps another one.</exception>
+    internal static async Task<(PrefixQuota Quota, PrefixQuota? Old)> PlanAsync(
+        CommandContext context,
+        string? application
+    )
+    {
+        var bytes = context.Get(Size);
+        if (context.Get(Memory) > bytes)
+        {
+            throw new UsageException("--memory is a part of the quota, so it must not exceed SIZE");
+        }
+
+        var (space, prefix) = await ResolveAsync(context);
+        var store = await ReadAsync(context);
+        var quotas = store.Usages.Select(usage => FromWire(usage.Quota)).ToList();
+        var old = quotas.Find(other => other.IsFor(space, prefix));
+
+        // Small values stay in memory, of which the store has far less than of disk. Without a second limit, an
+        // application could take all the memory while it is still well within its quota. A change of the quota keeps a
+        // higher limit that an operator has set.
+        var share = Math.Clamp((double)bytes / store.StoreLimitBytes, 0.25, 1);
+        var memory = Math.Max((long)(share * store.StoreMemoryLimitBytes), old?.Limit.MemoryBytes ?? 0);
+        var limit = new Footprint(bytes, context.Get(Memory) ?? Math.Min(bytes, memory));
+        var quota = new PrefixQuota(space, prefix, application ?? old?.Application ?? "", limit);
+        if (quotas.Find(other => other != old && other.Overlaps(quota)) is { } overlapped)
+        {
+            throw new CtlException(
+                $"{prefix} overlaps {overlapped.Prefix}, which has a quota, and a key can count against only one: "
+                    + "choose another prefix, or run 'paxosctl quota remove' first"
+            );
+        }
+
+        return (quota, old);
+    }
+
+    /// <summary>Sets a quota, and warns if it can't protect the other applications.</summary>
+    internal static async Task<QuotaRow> ApplyAsync(CommandContext context, PrefixQuota quota)
+    {
+        var wire = new WireQuota
+        {
+            Prefix = quota.Prefix,
+            Znodes = quota.Space == KeySpace.Znodes,
+            Application = quota.Application,
+            LimitBytes = quota.Limit.Bytes,
+            MemoryLimitBytes = quota.Limit.MemoryBytes,
+        };
+        var store = await context.Client.Connection.CallAsync(
+            CallKind.Write,
+            wire,
+            static (member, request, options) => member.Quotas.SetAsync(request, options),
+            context.Cancellation
+        );
+        var usage = store.Usages.FirstOrDefault(usage => usage.Quota.Equals(wire))
+            ?? throw new CtlException("somebody else has changed the quota meanwhile: see 'paxosctl quota list'");
+        if (!new Footprint(usage.Bytes, usage.MemoryBytes).IsWithin(quota.Limit))
+        {
+            context.Output.Warn($"warning: {quota.Prefix} already exceeds its quota, so it can't grow");
+        }
+
+        WarnOfGaps(context, store);
+        return ToRow(usage);
+    }
+
+    internal static string Describe(QuotaRow row) =>
+        $"{row.Prefix} may take {Units.Size(row.Quota)}, of which {Units.Size(row.MemoryQuota)} in memory, "
+        + $"and now takes {Units.Size(row.Used)}";
+
+    private static async Task<int> ListAsync(CommandContext context)
+    {
+        var store = await ReadAsync(context);
+        context.Output.Table<QuotaRow>(
+            [.. store.Usages.Select(ToRow)],
+            new("application", row => row.Application),
+            new("prefix", row => row.Prefix),
+            new("space", row => row.Space),
+            new("size", row => $"{Units.Size(row.Used)} of {Units.Size(row.Quota)}"),
+            new("memory", row => $"{Units.Size(row.MemoryUsed)} of {Units.Size(row.MemoryQuota)}")
+        );
+        WarnOfGaps(context, store);
+        return Ctl.Success;
+    }
+
+    private static async Task<int> SetAsync(CommandContext context)
+    {
+        var (quota, _) = await PlanAsync(context, context.Get(Application));
+        var row = await ApplyAsync(context, quota);
+        context.Output.Result(Describe(row), row);
+        return Ctl.Success;
+    }
+
+    private static async Task<int> RemoveAsync(CommandContext context)
+    {
+        var (space, prefix) = await ResolveAsync(context);
+        await context.Client.Connection.CallAsync(
+            CallKind.Write,
+            new QuotaRemoveRequest { Prefix = prefix, Znodes = space == KeySpace.Znodes },
+            static (member, request, options) => member.Quotas.RemoveAsync(request, options),
+            context.Cancellation
+        );
+        context.Output.Result($"removed the quota of {prefix}", new JsonObject { ["prefix"] = prefix });
+        return Ctl.Success;
+    }
+
+    private static async Task<(KeySpace Space, string Prefix)> ResolveAsync(CommandContext context)
+    {
+        var prefix = context.Get(Prefix);
+        var api = AuthCommands.GetApi(context);
+        if (api != StoreApi.Consul)
+        {
+            return (api == StoreApi.Etcd ? KeySpace.User : KeySpace.Znodes, prefix);
+        }
+
+        // Consul's clients drop a leading slash, so a quota with one would match no key.
+        var status = await context.Client.Apis.GetStatusAsync(context.Cancellation);
+        return (KeySpace.User, status.ConsulRoot + prefix.TrimStart('/'));
+    }
+
+    private static Task<QuotaList> ReadAsync(CommandContext context) =>
+        context.Client.Connection.CallAsync(
+            CallKind.Read,
+            new QuotaListRequest(),
+            static (member, request, options) => member.Quotas.ListAsync(request, options),
+            context.Cancellation
+        );
+
+    private static void WarnOfGaps(CommandContext context, QuotaList store)
+    {
+        var bytes = store.Usages.Sum(usage => (double)usage.Quota.LimitBytes);
+        var memory = store.Usages.Sum(usage => (double)usage.Quota.MemoryLimitBytes);
+        if (bytes > store.StoreLimitBytes || memory > store.StoreMemoryLimitBytes)
+        {
+            context.Output.Warn(
+                $"warning: the quotas add up to {Units.Size(bytes)} with {Units.Size(memory)} in memory, but the store "
+                    + $"holds {Units.Size(store.StoreLimitBytes)} with {Units.Size(store.StoreMemoryLimitBytes)}, "
+                    + "so the applications can still fill it together"
+            );
+        }
+
+        if (store is { Usages.Count: > 0, CompactsAutomatically: false })
+        {
+            context.Output.Warn(
+                "warning: no quota counts history, so overwrites can still fill the store; "
+                    + "remove --auto-compaction-retention 0 from the members"
+            );
+        }
+    }
+
+    private static PrefixQuota FromWire(WireQuota wire) =>
+        new(
+            wire.Znodes ? KeySpace.Znodes : KeySpace.User,
+            wire.Prefix,
+            wire.Application,
+            new Footprint(wire.LimitBytes, wire.MemoryLimitBytes)
+        );
+
+    private static QuotaRow ToRow(WireUsage usage) =>
+        new(
+            usage.Quota.Application,
+            usage.Quota.Prefix,
+            usage.Quota.Znodes ? "znodes" : "keys",
+            usage.Bytes,
+            usage.Quota.LimitBytes,
+            usage.MemoryBytes,
+            usage.Quota.MemoryLimitBytes
+        );
+
+    internal sealed record QuotaRow(
+        string Application,
+        string Prefix,
+        string Space,
+        long Used,
+        long Quota,
+        long MemoryUsed,
+        long MemoryQuota
+    );
+}

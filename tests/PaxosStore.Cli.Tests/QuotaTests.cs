@@ -1,0 +1,126 @@
+using System.Net;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Cli.Tests;
+
+/// <summary>Sets up applications on a store that serves all APIs, and writes as their clients.</summary>
+public sealed class QuotaTests : IAsyncLifetime
+{
+    private static readonly string Large = new('v', 3_000);
+
+    private ConsulHost _consul = null!;
+    private ApiHost _api = null!;
+
+    public async Task InitializeAsync()
+    {
+        _consul = await ConsulHost.StartAsync();
+        _api = await ApiHost.StartAsync(store: _consul.Store);
+    }
+
+    public async Task DisposeAsync()
+    {
+        await _api.DisposeAsync();
+        await _consul.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task An_application_writes_only_under_its_prefix_and_within_its_quota()
+    {
+        (await CtlAsync("user add root")).AssertSuccess();
+        (await CtlAsync("auth enable")).AssertSuccess();
+        (await CtlAsync("app add shop /shop/ 4KiB --user root:secret")).AssertSuccess();
+
+        (await CtlAsync($"put /shop/1 {Large} --user shop:secret")).AssertSuccess();
+        (await CtlAsync($"put /shop/2 {Large} --user shop:secret")).AssertFailure(Ctl.Failure, "space exceeded");
+        (await CtlAsync("put /other v --user shop:secret")).AssertFailure(Ctl.Failure, "permission denied");
+
+        (await CtlAsync("quota set /shop/ 8KiB --user root:secret")).AssertSuccess();
+        (await CtlAsync($"put /shop/2 {Large} --user shop:secret")).AssertSuccess();
+        Assert.Matches(
+            "shop +/shop/ +keys +6.3 KiB of 8 KiB +462 B of 8 KiB",
+            (await CtlAsync("quota list --user root:secret")).Output
+        );
+    }
+
+    [Fact]
+    public async Task A_quota_of_Consul_lies_under_its_root_until_it_is_removed()
+    {
+        using var http = new HttpClient { BaseAddress = _consul.Address };
+        using var value = new StringContent(Large);
+        (await CtlAsync("quota set vault/ 1KB --api consul")).AssertSuccess();
+
+        using var refused = await http.PutAsync("/v1/kv/vault/key", value);
+        (await CtlAsync("quota remove vault/ --api consul")).AssertSuccess();
+        using var accepted = await http.PutAsync("/v1/kv/vault/key", value);
+
+        Assert.Equal(
+            (HttpStatusCode.InternalServerError, HttpStatusCode.OK),
+            (refused.StatusCode, accepted.StatusCode)
+        );
+        Assert.Contains("reached its quota", await refused.Content.ReadAsStringAsync(), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false, ZkError.ConnectionLoss)]
+    [InlineData(true, ZkError.QuotaExceeded)]
+    public async Task An_application_of_ZooKeeper_gets_a_znode_of_its_own(bool enforces, ZkError error)
+    {
+        await using var host = await ZooKeeperHost.StartAsync(_consul.Store, options =>
+            options.EnforceQuota = enforces
+        );
+        (await CtlAsync("app add jobs /jobs 4KiB --api zookeeper")).AssertSuccess();
+        using var client = await ZkClient.ConnectAsync(host.Port);
+
+        Assert.Equal(ZkError.NoAuth, (await client.AskAsync(ZkRequest.Create("/jobs/1"))).Error);
+        await client.DoAsync(ZkRequest.Auth("jobs:secret"), ZkRequest.Create("/jobs/1", Large));
+        Assert.Equal(error, (await client.AskAsync(ZkRequest.Create("/jobs/2", Large))).Error);
+        await client.DoAsync(ZkRequest.Delete("/jobs/1"), ZkRequest.Create("/jobs/2", Large));
+    }
+
+    [Fact]
+    public async Task Bad_input_is_explained_and_changes_nothing()
+    {
+        (await CtlAsync("app add shop /shop/ 1MiB")).AssertSuccess();
+        (await CtlAsync("role add wide")).AssertSuccess();
+        (await CtlAsync("role grant-permission wide read / --prefix")).AssertSuccess();
+        var authRevision = _api.Store.View.Auth.Revision;
+        (string Line, int Code, string Message)[] cases =
+        [
+            ("quota set /shop/cart/ 1MiB", Ctl.Failure, "/shop/cart/ overlaps /shop/"),
+            ("quota set /a/ 500", Ctl.Usage, "such as 512KiB"),
+            ("quota set /a/ 1MiB --memory 2MiB", Ctl.Usage, "must not exceed"),
+            ("quota set a 1MiB --api zookeeper", Ctl.Failure, "such as /app"),
+            ("quota remove /shop", Ctl.Failure, "has no quota"),
+            ("app add shop /a/ 1MiB", Ctl.Failure, "the user shop exists"),
+            ("app add wide /a/ 1MiB", Ctl.Failure, "covers other keys"),
+            ("app add a /shop/ 1MiB", Ctl.Failure, "belongs to the application shop"),
+            ("app add a / 1MiB", Ctl.Failure, "overlaps"),
+            ("app add a /a 1MiB", Ctl.Usage, "end with a slash"),
+            ("app add root /a/ 1MiB", Ctl.Usage, "must not be root"),
+            ("app add a /a/b 1MiB --api zookeeper", Ctl.Failure, "/a does not exist"),
+        ];
+
+        foreach (var (line, code, message) in cases)
+        {
+            (await CtlAsync(line)).AssertFailure(code, message);
+        }
+
+        Assert.Equal("shop", Assert.Single(_api.Store.View.MeasureQuotas()).Quota.Application);
+        Assert.Equal(authRevision, _api.Store.View.Auth.Revision);
+    }
+
+    [Fact]
+    public async Task An_interrupted_setup_can_be_repeated_and_warns_of_a_quota_beyond_the_store()
+    {
+        _api.Store.QuotaBytes = 1 << 20;
+        (await CtlAsync("app add shop /shop/ 1MiB")).AssertSuccess();
+        (await CtlAsync("user delete shop")).AssertSuccess();
+
+        var again = (await CtlAsync("app add shop /shop/ 2MiB -w json")).AssertSuccess();
+
+        Assert.Equal(1 << 20, again.Json.GetProperty("memory_quota").GetInt64());
+        Assert.Contains("the quotas add up to 2 MiB", again.Error, StringComparison.Ordinal);
+    }
+
+    private Task<Run> CtlAsync(string line) => Run.PipeAsync("secret"u8.ToArray(), _api, line.Split(' '));
+}
