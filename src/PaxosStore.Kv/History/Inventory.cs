@@ -56,7 +56,7 @@ public static class Inventory
         ArgumentNullException.ThrowIfNull(view);
         var counts = view.LeaseHoldings.Values.Select(holding => holding.ClientLeases).DefaultIfEmpty().ToList();
         var held = counts.Max();
-        return (held, Math.Max(0, view.MaxClientLeases - counts.Sum() + held) / 2);
+        return (held, Math.Max(0, view.MaxClientLeases - counts.Sum() + held + 1) / 2);
     }
 
     /// <summary>Returns the user who has the most leases in etcd's API, or null if that caller is no user.</summary>
