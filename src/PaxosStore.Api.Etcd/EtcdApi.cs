@@ -130,7 +130,7 @@ public static class EtcdApi
         new StatusMetrics(
             meter,
             services.GetRequiredService<IStatusSource>(),
-            services.GetRequiredService<TimeProvider>()
+            services.GetRequiredService<HealthMonitor>()
         ).Register();
 
         static async Task OnlyGetAsync(HttpContext http, RequestDelegate next)

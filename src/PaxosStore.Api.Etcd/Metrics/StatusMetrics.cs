@@ -3,7 +3,7 @@ using System.Diagnostics.Metrics;
 namespace PaxosStore.Api.Etcd.Metrics;
 
 /// <summary>Gauges of the member's <see cref="MemberStatus"/>, and of its <see cref="Diagnosis"/>.</summary>
-internal sealed class StatusMetrics(Meter meter, IStatusSource source, TimeProvider time)
+internal sealed class StatusMetrics(Meter meter, IStatusSource source, HealthMonitor monitor)
 {
     public void Register()
     {
@@ -41,7 +41,7 @@ internal sealed class StatusMetrics(Meter meter, IStatusSource source, TimeProvi
         AddExpiry("paxosstore_peer_ca_expiry_timestamp_seconds", "trusted CA of the peer port", CertificateKind.PeerCa);
     }
 
-    private Diagnosis Diagnose() => new([source.Observe()], ports: [], time.GetUtcNow());
+    private Diagnosis Diagnose() => monitor.Diagnose(withNames: false);
 
     private IEnumerable<Measurement<int>> CountProblems()
     {

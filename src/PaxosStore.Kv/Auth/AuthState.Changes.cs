@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Auth;

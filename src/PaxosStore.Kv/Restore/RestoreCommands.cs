@@ -1,5 +1,4 @@
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
 

@@ -1,4 +1,3 @@
-using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
