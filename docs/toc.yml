@@ -3,6 +3,7 @@
 - { name: Get started, href: start.md }
 - { name: Concepts, href: concepts.md }
 - { name: Guarantees, href: guarantees.md }
+- { name: When a member fails, href: failures.md }
 - { name: Comparison, href: comparison.md }
 - { name: Glossary, href: glossary.md }
 - name: Use

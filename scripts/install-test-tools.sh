@@ -13,6 +13,7 @@ tools=(
   iptables=iptables ip=iproute2 strace=strace /usr/share/doc/libfaketime=libfaketime openssl=openssl curl=curl ps=procps
   mkfs.ext4=e2fsprogs losetup=mount nsenter=util-linux
   gcc=gcc /usr/include/stdio.h=libc6-dev spin=spin chromium=chromium age=age
+  go=golang-go /usr/share/gocode/src/go.etcd.io/etcd/clientv3=golang-etcd-server-dev
   ssh=openssh-client /usr/sbin/sshd=openssh-server
 )
 

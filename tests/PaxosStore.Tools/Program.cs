@@ -1,6 +1,7 @@
 using System.CommandLine;
 using PaxosStore.Tools.Benchmarks;
 using PaxosStore.Tools.Campaign;
+using PaxosStore.Tools.ClientCheck;
 using PaxosStore.Tools.Differential;
 
 const int UsageError = 2;
@@ -9,6 +10,7 @@ var root = new RootCommand("Long runs. The exit code is 0 for success, 1 for a f
 {
     BenchCommand.Create(),
     CampaignCommand.Create(),
+    ClientsCommand.Create(),
     DifferentialCommand.Create(),
 };
 try

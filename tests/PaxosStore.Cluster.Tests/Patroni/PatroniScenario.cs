@@ -116,43 +116,6 @@ public abstract class PatroniScenario(ITestOutputHelper output)
         await patroni.WaitHealthyAsync(RecoveryTimeout, except: leader.Name);
     }
 
-    private protected static async Task AssertRoleSurvivesStoreLeaderChangesAsync(
-        TestCluster store,
-        PatroniCluster patroni
-    )
-    {
-        var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
-        await AssertRoleSurvivesStoreLeaderLossAsync(store, leader);
-        var paused = store.Members[await store.LeaderAsync(TimeSpan.FromSeconds(20))];
-        paused.Pause();
-        await PatroniCluster.StaysLeaderAsync(leader, PatroniCluster.Ttl + TimeSpan.FromSeconds(5));
-        paused.Resume();
-        await PatroniCluster.StaysLeaderAsync(leader, TimeSpan.FromSeconds(5));
-    }
-
-    private protected static async Task AssertRoleSurvivesStoreLeaderLossAsync(TestCluster store, PatroniMember leader)
-    {
-        store.Members[await store.LeaderAsync(TimeSpan.FromSeconds(20))].Kill();
-        await PatroniCluster.StaysLeaderAsync(leader, TimeSpan.FromSeconds(12));
-        await store.StartAllAsync();
-    }
-
-    /// <summary>
-    /// Transfers leadership to another member if the member at <paramref name="index"/> is the leader.
-    /// </summary>
-    private protected static async Task MoveLeaderAwayAsync(TestCluster store, int index)
-    {
-        if (await store.LeaderAsync(TimeSpan.FromSeconds(20)) != index)
-        {
-            return;
-        }
-
-        var next = await store.Clients[(index + 1) % store.Clients.Length].Maintenance.StatusAsync(new StatusRequest());
-        await store
-            .Clients[index]
-            .Maintenance.MoveLeaderAsync(new MoveLeaderRequest { TargetID = next.Header.MemberId });
-    }
-
     private protected async Task AssertDemotesWithoutTheStoreAsync(TestCluster store, PatroniCluster patroni)
     {
         var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);

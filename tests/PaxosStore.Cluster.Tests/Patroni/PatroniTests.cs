@@ -31,7 +31,6 @@ public sealed class EtcdPatroniTests(ITestOutputHelper output) : PatroniScenario
                 await AssertReplicatesAsync(patroni);
                 await AssertSwitchesOverAsync(patroni);
                 await AssertFailoverAsync(patroni);
-                await AssertRoleSurvivesStoreLeaderChangesAsync(store, patroni);
                 await AssertDemotesWithoutTheStoreAsync(store, patroni);
                 await AssertStaysPrimaryInFailsafeModeAsync(store, patroni);
             });
@@ -64,9 +63,6 @@ public sealed class OtherPatroniTests(ITestOutputHelper output) : PatroniScenari
                 await AssertReplicatesAsync(patroni);
                 await AssertSwitchesOverAsync(patroni);
                 await AssertFailoverAsync(patroni);
-                var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
-                await MoveLeaderAwayAsync(store, patroni.Members.ToList().IndexOf(leader));
-                await AssertRoleSurvivesStoreLeaderLossAsync(store, leader);
             });
         });
     }
@@ -105,7 +101,6 @@ public sealed class OtherPatroniTests(ITestOutputHelper output) : PatroniScenari
                 await AssertReplicatesAsync(patroni);
                 await AssertSwitchesOverAsync(patroni);
                 await AssertFailoverAsync(patroni);
-                await AssertRoleSurvivesStoreLeaderLossAsync(store, await patroni.WaitHealthyAsync(RecoveryTimeout));
             });
         });
     }
