@@ -3,7 +3,6 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Microsoft.Extensions.DependencyInjection;
@@ -43,7 +42,12 @@ public abstract class ClientTls
     public void Use(ListenOptions port)
     {
         ArgumentNullException.ThrowIfNull(port);
-        port.Use(next => connection => AdmitAsync(next, connection));
+        port.Use(next =>
+            connection =>
+                connection.Features.Get<ConnectionAccount>() is { } account
+                    ? AdmitAsync(next, connection, account)
+                    : GuardHandshakeAsync(next, connection)
+        );
         port.UseHttps(https =>
         {
             https.HandshakeTimeout = HandshakeTimeout;
@@ -97,10 +101,10 @@ public abstract class ClientTls
     protected abstract void OnMalformedClientHello(EndPoint? from, Exception reason);
 
     /// <summary>Serves a connection once its handshake has a place. The handshake's timeout begins only then.</summary>
-    private async Task AdmitAsync(ConnectionDelegate next, ConnectionContext connection)
+    private async Task AdmitAsync(ConnectionDelegate next, ConnectionContext connection, ConnectionAccount account)
     {
         var transport = connection.Transport;
-        var handshake = new HandshakeTransport(transport, connection.Features.GetRequiredFeature<ConnectionAccount>());
+        var handshake = new HandshakeTransport(transport, account);
         connection.Features.Set(handshake);
         connection.Transport = handshake;
         try
