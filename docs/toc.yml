@@ -73,6 +73,7 @@
     - { name: Storage, href: design/storage.md }
     - { name: Bootstrap and fencing, href: design/bootstrap.md }
     - { name: Admission control, href: design/admission.md }
+    - { name: A member that can't serve, href: design/outages.md }
 - name: Internals
   items:
     - { name: Architecture, href: internals/architecture.md }

@@ -19,7 +19,6 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
     private const string Partial = ".part";
     private const string Encrypted = ".age";
-    private const long JournalReserveBytes = 64 << 20;
 
     // A large flush would delay the journal's flushes if both share a disk.
     private const long FlushBytes = 4 << 20;
@@ -118,16 +117,14 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
         Durable.Flush(file);
     }
 
-    /// <summary>Leaves space for a snapshot and the journal, because the data directory may share the disk.</summary>
-    private void RequireFreeSpace(long backupBytes)
+    private void RequireFreeSpace(long needed)
     {
-        var needed = (2 * backupBytes) + JournalReserveBytes;
         var available = availableBytes();
         if (available < needed)
         {
             throw new IOException(
-                $"the disk has {available} bytes free, but the backup needs {needed} with its reserve: free space, "
-                    + "or delete old backups and lower --backup-keep"
+                $"the disk has {available} bytes free beyond the member's reserve, but the backup needs {needed}: "
+                    + "free space, or delete old backups and lower --backup-keep"
             );
         }
     }

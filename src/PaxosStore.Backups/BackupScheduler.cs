@@ -37,7 +37,7 @@ internal sealed partial class BackupScheduler
 
     private BackupDirectory Files =>
         new(_settings.Directory, _member.Local.MemberName, _member.Local.DirectoryId, () =>
-            new DriveInfo(_settings.Directory).AvailableFreeSpace
+            _member.Local.GetSpareBytes(_settings.Directory)
         )
         {
             Recipients = _settings.Recipients,

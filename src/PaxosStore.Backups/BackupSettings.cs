@@ -21,6 +21,9 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
     /// <summary>Gets which older backups stay in the bucket.</summary>
     public BackupRetention Retention { get; init; }
 
+    /// <summary>Gets the keys that sign the backups in the <see cref="Bucket"/>, one for each recipient.</summary>
+    internal IReadOnlyList<BackupSigningKey> SigningKeys { get; private init; } = [];
+
     /// <summary>Gets the source of clients for <see cref="Bucket"/>. It is set whenever the bucket is.</summary>
     internal BackupBucketFactory? Buckets { get; private init; }
 
@@ -65,8 +68,35 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
                 "backup-bucket needs a client for S3: add the package PaxosStore.S3, and call "
                     + "services.AddPaxosStoreS3()"
             ),
+            { Bucket: not null } => settings with
+            {
+                SigningKeys = ReadSigningKeys(values.Get<string>("backup-signing-key-file"), settings.Recipients),
+            },
             _ => settings,
         };
+    }
+
+    /// <summary>A recipient without a signing key would learn only at a restore that it can verify no backup.</summary>
+    private static List<BackupSigningKey> ReadSigningKeys(string? file, IReadOnlyList<AgeRecipient> recipients)
+    {
+        const string Advice =
+            "run 'paxosctl snapshot signing-key' on the private key, and name the result in "
+            + "--backup-signing-key-file";
+        try
+        {
+            var keys = string.IsNullOrEmpty(file) ? [] : BackupSigningKey.ParseFile(File.ReadAllText(file));
+            return
+            [
+                .. recipients.Select(recipient =>
+                    keys.FirstOrDefault(key => key.BelongsTo(recipient))
+                    ?? throw new MemberStartupException($"backup-bucket needs the signing key of {recipient}: {Advice}")
+                ),
+            ];
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
+        {
+            throw new MemberStartupException($"backup-signing-key-file can't be used ({e.Message}): {Advice}");
+        }
     }
 
     // The error messages omit the invalid text, because an operator may have pasted a private key by mistake.

@@ -175,7 +175,7 @@ internal sealed partial class BackupUploader(
         );
         var (_, time, revision) = taken.File;
         var name = new BackupName(time, revision, await BackupName.ComputeDigestAsync(file, stopping));
-        var address = name.Sign(folder, file.Length, settings.Recipients);
+        var address = name.Sign(folder, file.Length, settings.SigningKeys);
         await bucket.UploadAsync(address, file, stopping);
         _uploaded = taken;
         _uploadedTo = address;

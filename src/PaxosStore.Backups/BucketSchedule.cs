@@ -23,7 +23,7 @@ internal static class BucketSchedule
         List<BucketBackup> objects,
         BucketAddress folder,
         BackupSettings settings
-    ) => objects.FindAll(found => found.Address == found.Name.Sign(folder, found.Bytes, settings.Recipients));
+    ) => objects.FindAll(found => found.Address == found.Name.Sign(folder, found.Bytes, settings.SigningKeys));
 
     /// <summary>Returns settings that keep all that another member keeps, because they share the bucket.</summary>
     public static BackupSettings Extend(BackupSettings settings, BucketStatus peer) =>

@@ -96,6 +96,9 @@ public readonly record struct StorageStatus
     /// <summary>Gets the description of one of the <see cref="DamagedValues"/>, or null.</summary>
     public string? ValueDamage { get; init; }
 
+    /// <summary>Gets the files that another program has deleted recently, or null.</summary>
+    public LostFiles? LostFiles { get; init; }
+
     /// <summary>Gets why the last snapshot has failed, or null.</summary>
     public string? SnapshotError { get; init; }
 
@@ -351,3 +354,8 @@ public sealed record ClientLoad(
     double Bytes,
     double Errors
 );
+
+/// <summary>The loss of files that a member needs for its next start.</summary>
+/// <param name="Example">The path of one of them within the data directory.</param>
+/// <param name="IsRepaired">Whether the member has written their data again.</param>
+public sealed record LostFiles(string Example, bool IsRepaired);

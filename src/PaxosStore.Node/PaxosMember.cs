@@ -41,6 +41,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly ValueWorker _values;
     private readonly RepairWorker _repair;
     private readonly Scrubber _scrubber;
+    private readonly LostFileMonitor _lostFiles;
     private readonly PeerTls? _tls;
     private readonly SplitBrainGuard _guard;
     private readonly StatusBuilder _status;
@@ -76,7 +77,7 @@ public sealed class PaxosMember : IAsyncDisposable
             directory.Bytes + directory.Values.Bytes
         );
         _admin = new StoreAdmin(_context, _store, backups);
-        Local = new LocalState(_context, _store, _stopping.Token);
+        Local = new LocalState(_context, _store, directory.Space, _stopping.Token);
         _history = new HistoryThread(_context, directory, maxQueuedBytes: _state.Memory.MaxStateBytes / 4, log);
         _state.Clock = () => _context.Elapsed;
         _state.HistoryStore = _history.Worker;
@@ -89,6 +90,7 @@ public sealed class PaxosMember : IAsyncDisposable
             SnapshotNeeded = () => _context.Routes.Forward(new SnapshotNeeded(), Role.Learner),
         };
         _scrubber = new Scrubber(_context.Routes, start.Files, _state, log);
+        _lostFiles = new LostFileMonitor(_context, _store, directory, start.Files, _writers.LostFiles, log);
         _tls = PeerTls.Open(_settings, log, TimeProvider.System);
         _guard = new SplitBrainGuard(_context, _writers.Fencing, directory, _tls, log, Fail, _stopping.Token);
         _status = new StatusBuilder(_context, _store, directory.Space, _history.Worker, _values, _repair, _tls)
@@ -375,7 +377,12 @@ public sealed class PaxosMember : IAsyncDisposable
             var authOff = BeginAuthOff();
             await Task.WhenAny(authOff, Task.Delay(AuthOffRequest.ReportAge, _stopping.Token));
             _ready.SetResult();
-            List<Task> tasks = [housekeeper.RunAsync(_stopping.Token), _scrubber.RunAsync(_stopping.Token)];
+            List<Task> tasks =
+            [
+                housekeeper.RunAsync(_stopping.Token),
+                _scrubber.RunAsync(_stopping.Token),
+                _lostFiles.RunAsync(_stopping.Token),
+            ];
             if (_settings.Sql is not null)
             {
                 tasks.Add(new JournalSweeper(_context, _store, _directory, _system, _log).RunAsync(_stopping.Token));

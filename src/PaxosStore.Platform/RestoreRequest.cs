@@ -32,6 +32,12 @@ public sealed partial record RestoreRequest(long? RevisionBump)
     /// </summary>
     public bool SurvivorVotes { get; init; }
 
+    /// <summary>Gets the last slot of the recovered directory, or null for a restore.</summary>
+    public long? SurvivorSlot { get; init; }
+
+    /// <summary>Gets the time after which the member refuses the request, or null.</summary>
+    public DateTimeOffset? ExpiresAt { get; init; }
+
     /// <summary>Gets why the member has refused the request for good, or null.</summary>
     public string? Refusal { get; init; }
 
@@ -50,6 +56,17 @@ public sealed partial record RestoreRequest(long? RevisionBump)
             throw new FormatException(e.Message, e);
         }
     }
+
+    /// <summary>
+    /// Returns the request with its expiry: an hour for a recovery, and a day for a replacing restore, which may wait
+    /// for several hosts. A copy fences nobody, and never expires.
+    /// </summary>
+    /// <remarks>
+    /// An operator prepares a recovery, the majority returns, and the directory is forgotten. Months later all hosts
+    /// boot together. No old member answers in time, so the recovery would start, and fence the cluster.
+    /// </remarks>
+    public RestoreRequest PreparedAt(DateTimeOffset now) =>
+        Replaces ? this with { ExpiresAt = now.AddHours(RecoveredFrom is null ? 24 : 1) } : this;
 
     /// <summary>Returns the text of the file.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, Json.Default.RestoreRequest);

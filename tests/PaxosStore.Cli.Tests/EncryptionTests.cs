@@ -83,13 +83,16 @@ public sealed class EncryptionTests : IDisposable
     [Fact]
     public void Each_recipient_alone_can_verify_all_that_the_name_of_a_backup_claims()
     {
-        AgeRecipient[] keys = [AgeIdentity.Generate().Recipient, AgeIdentity.Generate().Recipient];
+        AgeIdentity[] keys = [AgeIdentity.Generate(), AgeIdentity.Generate()];
+        var signing = BackupSigningKey.ParseFile(
+            string.Concat(keys.Select(key => BackupSigningKey.Of(key).FormatLine()))
+        );
         var folder = BucketAddress.TryParse("s3://b/production/cluster")!;
-        var address = new BackupName(DateTimeOffset.UnixEpoch, Revision: 7, Digest: "ab").Sign(folder, 100, keys);
+        var address = new BackupName(DateTimeOffset.UnixEpoch, Revision: 7, Digest: "ab").Sign(folder, 100, signing);
         var name = BackupName.TryParse(address.Name)!.Value;
 
         Assert.All(keys, key => Assert.True(name.IsSigned(folder with { Path = "moved/cluster" }, 100, [key])));
-        Assert.False(name.IsSigned(folder, 100, [AgeIdentity.Generate().Recipient]));
+        Assert.False(name.IsSigned(folder, 100, [AgeIdentity.Generate()]));
         Assert.False(name.IsSigned(folder with { Path = "production/other" }, 100, keys));
         Assert.False(name.IsSigned(folder, 0, keys));
         Assert.False((name with { Time = name.Time.AddHours(1) }).IsSigned(folder, 100, keys));

@@ -7,6 +7,7 @@ using Microsoft.Extensions.Options;
 using PaxosStore.Embedded;
 using PaxosStore.Extensions;
 using PaxosStore.Formats.Age;
+using PaxosStore.Formats.S3;
 using PaxosStore.S3;
 using PaxosStore.Sql;
 using PaxosStore.Testing;
@@ -234,12 +235,15 @@ public sealed class EmbeddedTests : IDisposable
     [Fact]
     public async Task A_bucket_needs_the_s3_package()
     {
+        var key = AgeIdentity.Generate();
+        var signing = Path.Combine(_directory.FullName, "signing.key");
         var backups = Path.Combine(_directory.FullName, "backups");
         string[] options =
         [
             $"ListenPeerUrl={FreeUrl()}",
             $"Settings:backup-dir={backups}",
-            $"Settings:backup-recipients={AgeIdentity.Generate().Recipient}",
+            $"Settings:backup-recipients={key.Recipient}",
+            $"Settings:backup-signing-key-file={signing}",
             $"Settings:backup-bucket=s3://bucket/folder?endpoint={FreeUrl()}",
         ];
         using var refused = Configure("a", options).Build();
@@ -247,6 +251,7 @@ public sealed class EmbeddedTests : IDisposable
         Assert.Contains("AddPaxosStoreS3", error.Message, Ordinal);
         Assert.Empty(_directory.GetFileSystemInfos());
 
+        await File.WriteAllTextAsync(signing, BackupSigningKey.Of(key).FormatLine());
         var builder = Configure("a", options);
         builder.Services.AddPaxosStoreS3();
         using var host = builder.Build();

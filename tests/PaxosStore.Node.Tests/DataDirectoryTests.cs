@@ -41,12 +41,12 @@ public sealed class DataDirectoryTests : IDisposable
     {
         var file = Path.Combine(
             Directory.CreateDirectory(DataDirectory.GetJournalPath(_path)).FullName,
-            "0000000000000001.log"
+            "0000000000000001.votes"
         );
         var content = new byte[5_000];
         content[3] = 1;
         File.WriteAllBytes(file, content);
-        File.Copy(file, Path.Combine(DataDirectory.GetJournalPath(_path), "0000000000000009.log"));
+        File.Copy(file, Path.Combine(DataDirectory.GetJournalPath(_path), "0000000000000009.votes"));
         var settings = TestMember.Settings($"data-dir = \"{_path}\"");
         var reason = Assert
             .Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance))

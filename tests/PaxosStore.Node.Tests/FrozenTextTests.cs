@@ -74,7 +74,8 @@ public sealed class FrozenTextTests
         const string Text = """
             {
               "revisionBump": 5, "replaces": true, "isForced": true, "recoveredFrom": "old", "token": "t",
-              "peerUrl": "http://a:1", "survivorVotes": true, "refusal": "reason"
+              "peerUrl": "http://a:1", "survivorVotes": true, "refusal": "reason", "survivorSlot": 9,
+              "expiresAt": "1970-01-01T00:00:00+00:00"
             }
             """;
         var request = new RestoreRequest(RevisionBump: 5)
@@ -86,6 +87,8 @@ public sealed class FrozenTextTests
             PeerUrl = "http://a:1",
             SurvivorVotes = true,
             Refusal = "reason",
+            SurvivorSlot = 9,
+            ExpiresAt = DateTimeOffset.UnixEpoch,
         };
 
         Assert.Equal(request, RestoreRequest.Parse(Text));

@@ -130,7 +130,7 @@ public class SegmentLogTests
 
                 log.Append(number, value);
                 log.Truncate(number - 1);
-                using var file = disk.Open($"{log.TailFirst:x16}.log");
+                using var file = disk.Open($"{log.TailFirst:x16}.votes");
                 var header = new byte[SegmentFormat.HeaderBytes];
                 file.Read(0, header);
                 salts.Add(SegmentFormat.Header(header).Salt);

@@ -117,7 +117,7 @@ internal sealed class ConsulStore(
             await WaitForChangeAsync(call, watched, lastSeen, wait);
         }
 
-        // A change that ends the wait is fresh. If an outage has ended it, the local state must not pass for the answer.
+        // A change that ends the wait is fresh. If an outage has ended it, the local state is no answer.
         var needsLeader =
             ExceedsMaxStale(call) || (store.Outage != Outage.None && consistency == ReadConsistency.Linearizable);
         var modeAfterWait = needsLeader ? ReadConsistency.Linearizable : ReadConsistency.Serializable;

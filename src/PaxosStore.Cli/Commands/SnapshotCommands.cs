@@ -26,7 +26,7 @@ internal static class SnapshotCommands
     private static readonly Argument<string> Backup = Symbols.Operand("BACKUP", $"The backup: {BackupSource.Kinds}.");
     private static readonly Argument<string> Copy = Symbols.Operand("FILE", "The new file.");
     private static readonly Argument<string> Location = Symbols.Operand("FOLDER", "A directory, or an s3:// address.");
-    private static readonly Argument<string> KeyFile = Symbols.Operand("FILE", "The new file for the private key.");
+    private static readonly Argument<string> KeyFile = Symbols.Operand("FILE", "The file of the private key.");
 
     internal static Command Create() =>
         CtlCommand.Group(
@@ -68,8 +68,16 @@ internal static class SnapshotCommands
                 "Create a key for encrypted backups, and print its public part.",
                 GenerateKey,
                 [KeyFile],
-                "Give the public key to the members as backup-recipients, and to nobody else: it also proves that "
-                    + "they made a backup. The file has the format of age-keygen."
+                "Give the public key to the members as backup-recipients. For a bucket they also need the secret "
+                    + "NAME.signing.key, which the command writes beside the key. The key has the format of age-keygen."
+            ),
+            CtlCommand.Offline(
+                "signing-key",
+                "Derive the secret that signs backups in a bucket from an existing private key.",
+                DeriveSigningKey,
+                [KeyFile],
+                "The command writes NAME.signing.key beside the key. Give it to the members as "
+                    + "backup-signing-key-file. It decrypts nothing, but its holder can forge a backup."
             )
         );
 
@@ -251,6 +259,13 @@ internal static class SnapshotCommands
         var recipient = $"{BackupKey.Create(file)}";
         context.Output.Warn(BackupKey.Advise(file));
         context.Output.Result(recipient, new JsonObject { ["file"] = file, ["recipient"] = recipient });
+        return Task.FromResult(Ctl.Success);
+    }
+
+    private static Task<int> DeriveSigningKey(CommandContext context)
+    {
+        var file = BackupKey.WriteSigningKey(Path.GetFullPath(context.Get(KeyFile)));
+        context.Output.Result($"wrote {file}", new JsonObject { ["file"] = file });
         return Task.FromResult(Ctl.Success);
     }
 

@@ -242,12 +242,16 @@ internal static class RecoverCommand
         $"""
             {created.Path} holds the data up to slot {slot}. Now {created.HowToStart}.
             The member asks the old members once more, and then bootstraps a cluster of its own.
+            The recovery expires unless the member starts within an hour.
 
             Then bring back the other members, one at a time. Run 'paxosctl member add PEER-URL', and start the
             member with an empty data directory. Its configuration must name a running member, in 'initial-cluster'
             or in 'join'. 'paxosctl doctor' lists the old members that are not fenced yet.
 
-            The old data is unchanged in {kept}. Delete it once the new cluster has a backup. To take the
-            recovery back, see 'A fenced member' in docs/operate/recovery.md.
+            The old data is unchanged in {kept}. Delete it once the new cluster has a backup.
+
+            To abandon the recovery, stop the member, DELETE {created.Path}, and use the old directory again.
+            Stopping or removing the member is not enough: once it has started, it fences the old cluster at
+            every later start. See 'Abandon a recovery' in docs/operate/recovery.md.
             """;
 }

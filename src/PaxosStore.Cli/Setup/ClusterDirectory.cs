@@ -24,6 +24,7 @@ internal sealed class ClusterDirectory(string path)
     internal const string FileName = "cluster.conf";
     internal const string BootstrapName = "bootstrap";
     internal const string BackupKeyName = "backup.key";
+    internal const string SigningKeyName = "backup.signing.key";
     internal const string HistoryName = "deploy.history";
 
     internal static readonly Option<string> Option = Symbols.Text(

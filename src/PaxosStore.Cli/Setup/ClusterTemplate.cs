@@ -19,6 +19,7 @@ internal sealed record ClusterTemplate(
 )
 {
     private const string Tls = $"{Installation.ConfigDirectory}/{Installation.TlsName}";
+    private const string SigningKey = $"{Installation.ConfigDirectory}/{ClusterDirectory.SigningKeyName}";
 
     /// <summary>Returns the lines that add hosts.</summary>
     internal static string FormatHosts(IEnumerable<Subject> hosts, HostRole role) =>
@@ -48,6 +49,7 @@ internal sealed record ClusterTemplate(
               backup-dir = "{{Installation.BackupDirectory}}"
               backup-bucket = "{{Bucket}}"
               backup-recipients = "{{Recipient}}"
+              backup-signing-key-file = "{{(Bucket is null ? "" : SigningKey)}}"
 
               listen-peer-urls = "https://{listen}:{{PeerPort}}"
               initial-advertise-peer-urls = "https://{host}:{{PeerPort}}"

@@ -128,6 +128,14 @@ internal static class InitCommand
             template = template with { Recipient = ProvideBackupKey(context, directory) };
         }
 
+        if (template.Bucket is not null && !File.Exists(directory.PathOf(ClusterDirectory.SigningKeyName)))
+        {
+            throw new CtlException(
+                "a bucket needs the recipient's signing key: run 'paxosctl snapshot signing-key' on the private key, "
+                    + $"and copy the result to {directory.PathOf(ClusterDirectory.SigningKeyName)}"
+            );
+        }
+
         CertificateAuthority.Create(tls, Advice).Issue(root, TlsCommands.GetDays(context), isMember: false);
         Issue(context, directory.Authority, members, etcd);
         etcd?.WriteOperatorFiles(tls);
@@ -148,6 +156,7 @@ internal static class InitCommand
         var file = directory.PathOf(BackupKeyName);
         if (File.Exists(file))
         {
+            BackupKey.WriteSigningKey(file);
             return BackupKey.Read(file)[0].Recipient;
         }
 

@@ -1,12 +1,13 @@
 using PaxosStore.Formats;
 using PaxosStore.Formats.Age;
+using PaxosStore.Formats.S3;
 
 namespace PaxosStore.Cli.Snapshots;
 
 /// <summary>The file with the private key of encrypted backups.</summary>
 internal static class BackupKey
 {
-    /// <summary>Writes a new key that only its owner can read, and returns its public part.</summary>
+    /// <summary>Writes a new key and its signing key for their owner alone, and returns the public key.</summary>
     /// <exception cref="CtlException">The file exists.</exception>
     internal static AgeRecipient Create(string file)
     {
@@ -17,7 +18,21 @@ internal static class BackupKey
 
         var identity = AgeIdentity.Generate();
         Durable.WriteFile(file, identity.FormatFile());
+        WriteSigningKey(file);
         return identity.Recipient;
+    }
+
+    /// <summary>
+    /// Adds the signing key of a private key to the file beside it, and returns the path of that file. The keys that
+    /// are in it stay, because their private keys may lie in a safe.
+    /// </summary>
+    internal static string WriteSigningKey(string file)
+    {
+        var target = Path.ChangeExtension(file, "signing.key");
+        var present = File.Exists(target) ? File.ReadAllLines(target).Select(line => line + "\n") : [];
+        var derived = Read(file).Select(key => BackupSigningKey.Of(key).FormatLine());
+        Durable.WriteFile(target, string.Concat(present.Union(derived)));
+        return target;
     }
 
     /// <exception cref="CtlException">The file has no key.</exception>

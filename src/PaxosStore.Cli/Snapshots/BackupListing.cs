@@ -48,13 +48,12 @@ internal static partial class BackupListing
         // The chosen address is parsed again. A key with "?endpoint=" would send the download to another server.
         found.RemoveAll(one => BucketAddress.TryParse($"{one.Address}")?.Path != one.Address.Path);
         found.RemoveAll(one => forged.Contains($"{one.Address}"));
-        var recipients = identities.Select(identity => identity.Recipient);
         if (identities.Count == 0)
         {
             context.Output.Warn("note: without --identity, nothing shows that the cluster has made these objects");
         }
         else if (
-            found.RemoveAll(one => !one.Name.IsSigned(one.Address.GetFolder(), one.Bytes, recipients))
+            found.RemoveAll(one => !one.Name.IsSigned(one.Address.GetFolder(), one.Bytes, identities))
             is > 0
                 and var count
         )

@@ -35,8 +35,13 @@ internal static class BackupSource
         "Accept an unencrypted backup from a bucket, or despite --identity. Nothing proves who made it."
     );
 
+    private static readonly Option<bool> AllowUnsigned = Symbols.Switch(
+        "--allow-unsigned",
+        "Accept an encrypted object that no member has uploaded. Anybody with the public key may have made it."
+    );
+
     /// <summary>Gets the options of every command that reads a backup.</summary>
-    internal static Option[] Options => [Identity, TakenBefore, AllowPlaintext];
+    internal static Option[] Options => [Identity, TakenBefore, AllowPlaintext, AllowUnsigned];
 
     internal static bool Exists(string source) =>
         source == Pipe || BucketAddress.HasScheme(source) || Path.Exists(source);
@@ -104,7 +109,18 @@ internal static class BackupSource
     {
         if (BucketAddress.HasScheme(source))
         {
-            return await ReceiveAsync(source, identities, copy => DownloadAsync(context, source, copy, identities));
+            var file = await ReceiveAsync(source, identities, copy => DownloadAsync(context, source, copy, identities));
+            var hasSignature = BackupName.TryParse(BackupListing.ParseAddress(source).Name) is not null;
+            if (file.IsEncrypted && !hasSignature && !context.Get(AllowUnsigned))
+            {
+                file.Dispose();
+                throw new CtlException(
+                    $"{source} is not signed, so anybody who knows the public key may have made it: add "
+                        + $"{AllowUnsigned.Name} only if nobody else can write to the bucket"
+                );
+            }
+
+            return file;
         }
 
         if (source == Pipe)
@@ -238,14 +254,14 @@ internal static class BackupSource
         );
 
         // An attacker could store an older backup under this name, and it would decrypt too. So check the content
-        // against the signature in the name. A name that the operator has chosen has no signature to check.
+        // against the signature in the name. OpenAsync judges an object whose name has no signature.
         if (identities.Count == 0 || BackupName.TryParse(address.Name) is not { } claimed)
         {
             return;
         }
 
         var actual = claimed with { Digest = await BackupName.ComputeDigestAsync(copy, context.Cancellation) };
-        if (!actual.IsSigned(address.GetFolder(), copy.Length, identities.Select(identity => identity.Recipient)))
+        if (!actual.IsSigned(address.GetFolder(), copy.Length, identities))
         {
             throw new ForgedBackupException(
                 $"no cluster with this key has stored that content as {source}: check the key, and who may write to "

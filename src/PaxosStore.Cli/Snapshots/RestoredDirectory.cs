@@ -29,7 +29,7 @@ internal static class RestoredDirectory
             await writeBackup(target.PathOf(DataFileNames.Backup));
             Ownership.Inherit(target.PathOf(DataFileNames.Backup));
             Durable.FlushDirectory(directory);
-            target.WriteMarker(DataFileNames.Restore, request.ToJson());
+            target.WriteMarker(DataFileNames.Restore, request.PreparedAt(DateTimeOffset.UtcNow).ToJson());
         }
         catch
         {

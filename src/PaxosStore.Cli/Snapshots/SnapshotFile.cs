@@ -34,7 +34,7 @@ internal sealed class SnapshotFile : IDisposable
     /// <summary>Size of the file in bytes, after decryption.</summary>
     internal long Bytes => _decrypted?.Length ?? _stream.Length;
 
-    /// <summary>Whether the file is encrypted, which shows that its author knows the recipient.</summary>
+    /// <summary>Whether the file is encrypted.</summary>
     internal bool IsEncrypted => _decrypted is not null;
 
     /// <summary>Whether the file ends with a hash. Without one, damage to values goes unnoticed.</summary>

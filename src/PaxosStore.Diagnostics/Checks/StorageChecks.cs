@@ -166,6 +166,18 @@ internal static class StorageChecks
             );
         }
 
+        if (storage.LostFiles is { } lost)
+        {
+            var advice = lost.IsRepaired
+                ? "The member has written its data again."
+                : "Stop no member, and run 'paxosctl snapshot save FILE'. The member tries to write its data again.";
+            yield return Problem(
+                $"another program has deleted files of member {member.Name}, such as {lost.Example}",
+                $"{advice} Exclude the data directory from cleanup jobs.",
+                member
+            );
+        }
+
         if (storage.CleanupError is not null)
         {
             yield return Problem(

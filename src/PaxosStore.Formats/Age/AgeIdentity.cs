@@ -42,6 +42,9 @@ public sealed class AgeIdentity
     /// <summary>Returns the content of a key file.</summary>
     public string FormatFile() => $"# public key: {Recipient}\n{Bech32.Encode(Prefix, _key).ToUpperInvariant()}\n";
 
+    /// <summary>Returns a secret for another purpose, which does not reveal this key.</summary>
+    internal byte[] Derive(string purpose) => AgeHeader.Derive(_key, salt: [], purpose);
+
     /// <summary>Returns the shared secret, or null for a key of low order (RFC 7748, section 6.1).</summary>
     internal byte[]? Agree(byte[] publicKey)
     {

@@ -8,13 +8,12 @@ namespace PaxosStore.Formats.S3;
 
 /// <summary>
 /// The name of a backup in a bucket, which proves who made it: <c>TIME-rREVISION-DIGEST-MAC.snapshot.age</c>, with one
-/// MAC for each recipient.
+/// MAC for each <see cref="BackupSigningKey"/>.
 /// </summary>
 /// <remarks>
 /// Without that proof, whoever may add objects could have a forged backup restored, or could make the members stop
 /// their uploads and expire the real backups. The proof is in the name, because members may list objects but not read
-/// them. Its key is derived from the recipient: an age file does not reveal that, and the members and the holder of the
-/// private key both have it.
+/// them. Encryption proves nothing, because the public key is no secret.
 /// </remarks>
 /// <param name="Time">When the backup's state was current, by the member's clock.</param>
 /// <param name="Revision">The revision of that state.</param>
@@ -57,26 +56,23 @@ public readonly partial record struct BackupName(DateTimeOffset Time, long Revis
         return Convert.ToHexStringLower(hash, 0, HashBytes);
     }
 
-    /// <summary>Returns the address at which a member with these recipients stores the backup.</summary>
-    public BucketAddress Sign(BucketAddress folder, long bytes, IEnumerable<AgeRecipient> recipients)
+    /// <summary>Returns the address at which a member with these keys stores the backup.</summary>
+    public BucketAddress Sign(BucketAddress folder, long bytes, IEnumerable<BackupSigningKey> keys)
     {
         var message = GetMessage(folder, bytes);
-        var macs = recipients.Select(recipient => ComputeMac(recipient, message)).Order(StringComparer.Ordinal);
+        var macs = keys.Select(key => ComputeMac(key, message)).Order(StringComparer.Ordinal);
         return folder.Append($"{Claim}-{string.Join('.', macs)}{Extension}");
     }
 
-    /// <summary>Returns whether the holder of one of the recipients has given this name to such an object.</summary>
-    public bool IsSigned(BucketAddress folder, long bytes, IEnumerable<AgeRecipient> recipients)
+    /// <summary>Returns whether the signing key of one of the identities has named such an object.</summary>
+    public bool IsSigned(BucketAddress folder, long bytes, IEnumerable<AgeIdentity> identities)
     {
         var message = GetMessage(folder, bytes);
-        return recipients.Select(recipient => ComputeMac(recipient, message)).Intersect(Macs.Split('.')).Any();
+        return identities.Select(key => ComputeMac(BackupSigningKey.Of(key), message)).Intersect(Macs.Split('.')).Any();
     }
 
-    private static string ComputeMac(AgeRecipient recipient, byte[] message)
-    {
-        var key = AgeHeader.Derive(recipient.Key, salt: [], "paxosstore backup name");
-        return Convert.ToHexStringLower(HMACSHA256.HashData(key, message), 0, HashBytes);
-    }
+    private static string ComputeMac(BackupSigningKey key, byte[] message) =>
+        Convert.ToHexStringLower(key.Sign(message), 0, HashBytes);
 
     [GeneratedRegex(@"\A(?<time>[0-9T.]+Z)-r(?<revision>[0-9]+)-(?<digest>\w+)-(?<macs>[\w.]+)\.snapshot\.age\z")]
     private static partial Regex NameRegex();

@@ -20,7 +20,7 @@ public sealed record EntryFilter(KeySpace? Space, ReadOnlyMemory<byte> Name, boo
     /// <summary>Gets whether only deletions are selected.</summary>
     public bool OnlyDeletes { get; init; }
 
-    /// <summary>Gets whether to omit heartbeats: writes that keep an entry's value, or its lease or session.</summary>
+    /// <summary>Gets whether to omit heartbeats: writes that keep a small value, or a lease or session.</summary>
     public bool OmitsHeartbeats { get; init; }
 
     internal bool MatchesKind(KeyVersion version) =>
@@ -32,7 +32,14 @@ public sealed record EntryFilter(KeySpace? Space, ReadOnlyMemory<byte> Name, boo
     internal static bool IsHeartbeat(KeyVersion version, KeyVersion? previous) =>
         previous is { IsTombstone: false }
         && previous.Lease == version.Lease
-        && (version.Lease != 0 || previous.Value.Hash == version.Value.Hash);
+        && (version.Lease != 0 || IsSame(previous.Value, version.Value));
+
+    /// <summary>
+    /// Equal hashes prove nothing, because a client that wants to hide a change can forge one. A large value is on the
+    /// disk, for which a compaction must not wait, so writing it again counts as a change.
+    /// </summary>
+    private static bool IsSame(StoredValue before, StoredValue after) =>
+        before.Large is null && after.Large is null && before.SequenceEqual(after);
 
     internal bool Matches(ReadOnlySpan<byte> name) =>
         IsPrefix ? name.StartsWith(Name.Span) : name.SequenceEqual(Name.Span);

@@ -2,6 +2,7 @@ using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Watch;
+using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Facade;
@@ -11,11 +12,13 @@ public sealed class LocalState
 {
     private readonly MemberContext _context;
     private readonly PaxosKvStore _store;
+    private readonly DiskSpace _disk;
 
-    internal LocalState(MemberContext context, PaxosKvStore store, CancellationToken stopping)
+    internal LocalState(MemberContext context, PaxosKvStore store, DiskSpace disk, CancellationToken stopping)
     {
         _context = context;
         _store = store;
+        _disk = disk;
         Stopping = stopping;
     }
 
@@ -36,6 +39,17 @@ public sealed class LocalState
 
     /// <summary>Returns what a backup of a view records about this cluster.</summary>
     public BackupOrigin? GetOrigin(KvView view) => _context.GetOrigin(view);
+
+    /// <summary>Returns the bytes that a backup may take in a directory before the member deletes history.</summary>
+    /// <exception cref="IOException">A disk can't be measured.</exception>
+    public long GetSpareBytes(string directory)
+    {
+        // A disk of another size is another disk. Two disks of one size only get a reserve that they don't need.
+        var drive = new DriveInfo(directory);
+        var usage = _disk.Usage with { FreeBytes = drive.AvailableFreeSpace };
+        var isShared = Math.Abs(drive.TotalSize - usage.TotalBytes) <= usage.TotalBytes / 100;
+        return isShared ? Math.Max(0, -StoragePolicy.GetHistoryExcess(usage)) : usage.FreeBytes;
+    }
 
     /// <summary>Waits until the view meets a condition, which runs under a lock and must not throw.</summary>
     public Task WaitAsync(Func<KvView, bool> condition, CancellationToken cancellation) =>

@@ -58,6 +58,9 @@ internal sealed class FactWriters(MemberIdentity identity, Configuration members
     /// <summary>For <c>PaxosKvStore</c>.</summary>
     public FactWriter<bool> HasCaughtUp { get; } = new(false, changes);
 
+    /// <summary>For <c>LostFileMonitor</c>.</summary>
+    public FactWriter<LostFiles?> LostFiles { get; } = new(null, changes);
+
     /// <summary>For <c>DatabaseMonitor</c>.</summary>
     public FactWriter<bool> IsDatabaseDown { get; } = new(false, changes);
 

@@ -64,6 +64,8 @@ internal sealed class MemberFacts(FactWriters facts) : IProposerInputs, IAccepto
 
     public bool IsDatabaseDown => facts.IsDatabaseDown.Value;
 
+    public LostFiles? LostFiles => facts.LostFiles.Value;
+
     public AppliedState Applied => facts.Applied.Value;
 
     public Configuration Newest => Applied.Configurations[^1].Configuration;

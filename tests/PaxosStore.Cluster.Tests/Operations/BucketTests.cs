@@ -144,6 +144,10 @@ public sealed class BucketTests : IDisposable
             Assert.Equal(2, JsonElement.Parse(status.EnsureSuccess()).GetProperty("revision").GetInt64());
             Assert.Contains("ignoring 1 object", status.Error, StringComparison.Ordinal);
 
+            // Encryption to the right key proves nothing, because that key is public.
+            (await _s3.CallAsync("/latest.snapshot.age", "-T", replayed)).EnsureSuccess();
+            await AssertRefusedAsync("is not signed", "admin", $"s3://backups/latest.snapshot.age?endpoint={_s3.Url}");
+
             await RunAsync("user", "add", "root", "--no-password");
             await RunAsync("snapshot", "take");
             await RunAsync("auth", "enable");
@@ -291,6 +295,7 @@ public sealed class BucketTests : IDisposable
         [
             $"--backup-dir={Path.Combine(_folder, "local")}",
             $"--backup-recipients={recipient}",
+            $"--backup-signing-key-file={Path.ChangeExtension(Key, "signing.key")}",
             $"--backup-bucket=s3://backups/prod?endpoint={endpoint}",
         ];
         var credentials = SeaweedFs.GetCredentials("writer").Select(pair => $"{pair.Key}={pair.Value}");

@@ -71,7 +71,7 @@ public class DiskFaultTests
 
             await cluster.StartAllAsync();
 
-            var calls = File.ReadLines(trace).TakeWhile(call => !call.Contains(".log>", StringComparison.Ordinal));
+            var calls = File.ReadLines(trace).TakeWhile(call => !call.Contains(".votes>", StringComparison.Ordinal));
             var flushes = string.Join('\n', calls.Where(call => call.Contains("fsync(", StringComparison.Ordinal)));
             Assert.All(expected, path => Assert.Contains($"<{path}>", flushes, StringComparison.Ordinal));
         });

@@ -99,7 +99,7 @@ public sealed class LargeValueTests
         new() { Key = ByteString.CopyFromUtf8("key"), Value = ByteString.CopyFromUtf8(value) };
 
     private static bool HasSnapshotOfValue(MemberProcess member) =>
-        Directory.GetFiles(member.DataDirectory, "*.snapshot", SearchOption.AllDirectories).Length > 0
+        Directory.GetFiles(member.DataDirectory, "*.state", SearchOption.AllDirectories).Length > 0
         && DataFiles.Size(Path.Combine(member.DataDirectory, "values")) >= ValueBytes;
 
     private static async Task AssertAllHoldAsync(TestCluster cluster, byte[] value)

@@ -109,7 +109,7 @@ public sealed class StoredFormatTests
         byte[] encrypted = [.. pieces.SelectMany(piece => piece.ToArray())];
         var digest = await BackupName.ComputeDigestAsync(new MemoryStream(encrypted), default);
         var name = new BackupName(DateTimeOffset.UtcNow, revision, digest);
-        var address = name.Sign(BucketFolder, encrypted.Length, [key.Recipient]);
+        var address = name.Sign(BucketFolder, encrypted.Length, [BackupSigningKey.Of(key)]);
         await File.WriteAllBytesAsync(Path.Combine(directory, address.Name), encrypted);
     }
 
@@ -119,7 +119,7 @@ public sealed class StoredFormatTests
         var name = Assert.NotNull(BackupName.TryParse(Path.GetFileName(encrypted)));
         await using var content = File.OpenRead(encrypted);
         Assert.Equal(name.Digest, await BackupName.ComputeDigestAsync(content, default));
-        Assert.True(name.IsSigned(BucketFolder, content.Length, [key.Recipient]));
+        Assert.True(name.IsSigned(BucketFolder, content.Length, [key]));
     }
 
     private static async Task AssertRestoresAsync(AllApisCluster member, params string[] source)
@@ -184,9 +184,8 @@ public sealed class StoredFormatTests
             await Poll.UntilAsync("the member has a snapshot", async () =>
             {
                 await member.PutAsync("kv/filler", new string('x', 100));
-                return Directory
-                        .GetFiles(member.Process.DataDirectory, "*.snapshot", SearchOption.AllDirectories)
-                        .Length > 0;
+                return Directory.GetFiles(member.Process.DataDirectory, "*.state", SearchOption.AllDirectories).Length
+                    > 0;
             });
         }
     }

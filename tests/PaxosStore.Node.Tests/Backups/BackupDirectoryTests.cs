@@ -71,7 +71,7 @@ public sealed class BackupDirectoryTests : IDisposable
     public void A_nearly_full_disk_gets_no_backup()
     {
         var good = Open().Write(_backup, 7, Noon, default);
-        _availableBytes = 32 << 20;
+        _availableBytes = 100;
 
         var error = Assert.Throws<IOException>(() => Open().Write(_backup, 7, Noon.AddHours(1), default));
 

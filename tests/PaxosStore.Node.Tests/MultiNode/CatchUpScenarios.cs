@@ -110,7 +110,7 @@ public sealed class CatchUpScenarios
         );
         await cluster.ReadyAsync("a");
         await cluster.FillAsync("a", "old/", 100);
-        var segment = Path.Combine(cluster.JournalOf("a"), "0000000000000001.log");
+        var segment = Path.Combine(cluster.JournalOf("a"), "0000000000000001.votes");
         using (var file = File.OpenHandle(segment, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
         {
             RandomAccess.Write(file, "damage"u8, fileOffset: 2_000);

@@ -88,12 +88,34 @@ public sealed class DisasterScenarios
         Assert.False(cluster["a"].Failed.IsCompleted || cluster["b"].Failed.IsCompleted);
     }
 
+    [Theory]
+    [InlineData("*.votes")]
+    [InlineData("*.state")]
+    [InlineData("*.values")]
+    [InlineData("*")]
+    public async Task A_sole_member_writes_the_files_again_that_a_cleanup_job_has_deleted(string pattern)
+    {
+        var large = new string('v', 1000);
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.PutAsync("a", "before", large);
+        await cluster["a"].Admin.DefragmentAsync(cluster.End);
+
+        Array.ForEach(Directory.GetFiles(cluster.DirectoryOf("a"), pattern, SearchOption.AllDirectories), File.Delete);
+        await cluster.PutAsync("a", "after", large);
+
+        await cluster.LogsAsync("a", "the data directory is complete again");
+        await cluster.StopAsync("a");
+        cluster.Start("a", ["a"]);
+        Assert.Equal(large, await cluster.GetAsync("a", "before"));
+        Assert.Equal(large, await cluster.GetAsync("a", "after"));
+    }
+
     [Fact]
     public async Task A_new_member_catches_up_although_the_snapshot_of_the_running_leader_is_damaged()
     {
         await using var cluster = await InProcessCluster.FormAsync(FrequentSnapshots, "a");
         await cluster.FillUntilTruncatedAsync("a");
-        foreach (var file in Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "snapshots"), "*.snapshot"))
+        foreach (var file in Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "snapshots"), "*.state"))
         {
             DiskDamage.Flip(file);
         }
@@ -344,7 +366,7 @@ public sealed class DisasterScenarios
     /// <summary>Flips one bit of a key in the journal, so that its record fails its checksum.</summary>
     private static void Damage(InProcessCluster cluster, string name, string key)
     {
-        foreach (var path in Directory.GetFiles(cluster.JournalOf(name), "*.log"))
+        foreach (var path in Directory.GetFiles(cluster.JournalOf(name), "*.votes"))
         {
             var bytes = File.ReadAllBytes(path);
             var at = bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(key));

@@ -337,7 +337,7 @@ internal sealed class InProcessCluster : IAsyncDisposable
         );
 
     /// <summary>Whether the member has truncated the beginning of its journal.</summary>
-    public bool IsTruncated(string name) => !File.Exists(Path.Combine(JournalOf(name), "0000000000000001.log"));
+    public bool IsTruncated(string name) => !File.Exists(Path.Combine(JournalOf(name), "0000000000000001.votes"));
 
     public string JournalOf(string name) => DataDirectory.GetJournalPath(DirectoryOf(name));
 

@@ -48,7 +48,7 @@ public sealed class MemberScenarios
                 Path.Combine(
                     cluster.DirectoryOf(follower),
                     "snapshots",
-                    $"{cluster[follower].Store.View.AppliedSlot}.snapshot"
+                    $"{cluster[follower].Store.View.AppliedSlot}.state"
                 )
             )
         );

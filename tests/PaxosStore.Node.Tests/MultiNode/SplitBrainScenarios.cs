@@ -149,6 +149,42 @@ public sealed class SplitBrainScenarios
         Assert.False(cluster["a"].Failed.IsCompleted);
     }
 
+    [Fact]
+    public async Task A_recovery_is_refused_beside_a_member_that_has_applied_more()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", "a", "b");
+        await cluster["a"].Admin.AddReplicaAsync(cluster.PeerUrl("s"), cluster.End);
+        cluster.Start("s", ["a", "b", "s"], existing: true);
+        await cluster.PutAsync("s", "color", "red");
+        await cluster.StopAsync("s");
+        await cluster.PutAsync("b", "color", "green");
+        await cluster.StopAsync("a");
+        await cluster.EventuallyAsync("b has no leader", () => cluster["b"].Store.Status.LeaderId == 0);
+        await cluster.RequestRecoveryAsync("s");
+
+        cluster.Start("s", ["s"]);
+
+        Assert.Contains("is the member to recover", await cluster.FailureAsync("s"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_recovery_expires_unless_it_starts_within_an_hour()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.StopAsync("a");
+        await cluster.RequestRecoveryAsync("a");
+        var file = Path.Combine(cluster.DirectoryOf("a"), DataFileNames.Restore);
+        var request = RestoreRequest.Parse(await File.ReadAllTextAsync(file));
+
+        await File.WriteAllTextAsync(file, request.PreparedAt(DateTimeOffset.UtcNow.AddMinutes(-61)).ToJson());
+        var refusal = Assert.Throws<MemberStartupException>(() => cluster.Start("a", ["a"]));
+        Assert.Contains("has expired", refusal.Message, StringComparison.Ordinal);
+
+        await File.WriteAllTextAsync(file, request.PreparedAt(DateTimeOffset.UtcNow.AddMinutes(-55)).ToJson());
+        cluster.Start("a", ["a"]);
+        await cluster.ReadyAsync("a");
+    }
+
     /// <summary>The backup is older than the present members, so only their calls show that they run.</summary>
     [Fact]
     public async Task A_replacement_hears_a_leader_that_it_can_not_call()
@@ -255,7 +291,7 @@ public sealed class SplitBrainScenarios
         // No write waits for the disk of a standby, and the recovery below has only what has reached that disk.
         await cluster.EventuallyAsync("the journal of the standby has the write", () =>
             Directory
-                .GetFiles(cluster.JournalOf("standby"), "*.log")
+                .GetFiles(cluster.JournalOf("standby"), "*.votes")
                 .Any(file => File.ReadAllBytes(file).AsSpan().IndexOf("green"u8) >= 0)
         );
         await cluster.StopAsync("standby");

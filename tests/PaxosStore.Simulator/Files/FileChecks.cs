@@ -45,7 +45,7 @@ internal sealed partial class FileChecks(Simulation sim, Plan plan, SimMember[] 
     /// <summary>Tells the protocol's checker which snapshot would survive a power failure.</summary>
     public void OnNamesFlushed(SimMember node)
     {
-        var slots = node.Disk!.Snapshots.DurableNames.Where(name => Path.GetExtension(name) == ".snapshot")
+        var slots = node.Disk!.Snapshots.DurableNames.Where(name => Path.GetExtension(name) == ".state")
             .Select(name => long.Parse(Path.GetFileNameWithoutExtension(name), CultureInfo.InvariantCulture));
         checker[node.Index].Snapshot = new Slot(slots.DefaultIfEmpty().Max());
     }
@@ -68,12 +68,12 @@ internal sealed partial class FileChecks(Simulation sim, Plan plan, SimMember[] 
         Check(bytes <= bound, "files exceed their bound", $"n{node.Index + 1} has {bytes} B of {bound}");
     }
 
-    /// <summary>Checks that a disk gives up its history files before it refuses data for want of free space.</summary>
+    /// <summary>Checks that a disk gives up its older history before it refuses data for want of free space.</summary>
     public void OnHistoryStep(SimMember node)
     {
         var disk = node.Disk!;
         ref var keeps = ref _keepsHistory[node.Index];
-        if (disk.History.DeletableBytes == 0 || disk.FreeBytes >= 5 * FileBytes)
+        if (disk.History.DeletableBytes <= 2 * FileBytes || disk.FreeBytes >= 5 * FileBytes)
         {
             keeps = null;
             return;

@@ -89,7 +89,7 @@ internal sealed class SimulatedJournal
         _log.Truncate(through + (_defect == JournalDefect.DeletesTooMuch ? 20 : 0));
         var first = _disk
             .List()
-            .Where(n => n.EndsWith(".log", StringComparison.Ordinal))
+            .Where(n => n.EndsWith(".votes", StringComparison.Ordinal))
             .Min(n => Convert.ToInt64(n[..16], 16));
         var deleted = _writes.TakeWhile(w => w.Number < first).ToArray();
         _writes.RemoveRange(0, deleted.Length);
@@ -223,7 +223,7 @@ internal sealed class SimulatedJournal
     /// <summary>Returns the newest file and the offset after its last record.</summary>
     private (byte[] Content, SegmentFormat Format, int End) FindEnd()
     {
-        var (name, content) = _disk.Contents.Last(file => file.Name.EndsWith(".log", StringComparison.Ordinal));
+        var (name, content) = _disk.Contents.Last(file => file.Name.EndsWith(".votes", StringComparison.Ordinal));
         var reader = new SegmentReader(_disk.Open(name), _log.TailFirst);
         var end = reader.Position;
         for (var number = _log.TailFirst; reader.TryRead(number); number++)

@@ -340,15 +340,14 @@ scenario_bucket() {
   page bucket "s|s3://backups/production|'$bucket'|"
   eventually paxosctl snapshot status "$bucket" --identity backup.key
   eventually page doctor
-  recipient=$(grep -o 'age1.*' backup.key)
   {
     helm get all paxosstore
     kubectl get pods,configmaps --output yaml
     kubectl logs paxosstore-0
     kubectl exec paxosstore-0 -- sh -c 'paxosctl doctor --bundle /tmp/bundle; cat /tmp/bundle /proc/1/cmdline'
   } >visible
-  ! grep -aF "$recipient" visible || fail "the recipient is visible outside its Secret"
-  ok "the pods upload an encrypted backup, and only a Secret has the recipient"
+  ! grep -aF PAXOSSTORE-SIGNING-KEY-1 visible || fail "the signing key is visible outside its Secret"
+  ok "the pods upload an encrypted backup, and only a Secret has the signing key"
 
   helm uninstall paxosstore
   enter bucket-new

@@ -59,7 +59,8 @@ spec:
             - name: PAXOSCTL_ENDPOINTS
               value: {{ $client }}://$(CHART_POD).$(CHART_DOMAIN):2379
             {{- if and .Values.backups.enabled .Values.backups.recipientsSecret }}
-            # Whoever knows a recipient can forge a backup, and everybody who may list pods sees their arguments.
+            - name: PAXOSSTORE_BACKUP_SIGNING_KEY_FILE
+              value: /backup-keys/backup.signing.key
             - name: PAXOSSTORE_BACKUP_RECIPIENTS
               valueFrom:
                 secretKeyRef: { name: {{ .Values.backups.recipientsSecret | quote }}, key: recipients }
@@ -140,6 +141,9 @@ spec:
             requests: {{ toJson $requests }}
             limits: {{ toJson $limits }}
           volumeMounts:
+            {{- if and .Values.backups.enabled .Values.backups.recipientsSecret }}
+            - { name: backup-keys, mountPath: /backup-keys, readOnly: true }
+            {{- end }}
             {{- include "paxosstore.memberMounts" . | nindent 12 }}
             - { name: peer-tls, mountPath: /run/paxosstore/peer-tls }
             - { name: data, mountPath: /var/lib/paxosstore }
@@ -159,6 +163,10 @@ spec:
         {{- end }}
       {{- end }}
       volumes:
+        {{- if and .Values.backups.enabled .Values.backups.recipientsSecret }}
+        - name: backup-keys
+          secret: { secretName: {{ .Values.backups.recipientsSecret | quote }} }
+        {{- end }}
         {{- include "paxosstore.memberVolumes" . | nindent 8 }}
         - name: peer-tls
           secret: { secretName: {{ include "paxosstore.peerSecret" . | quote }}, defaultMode: 0440 }

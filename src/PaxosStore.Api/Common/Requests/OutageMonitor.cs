@@ -20,7 +20,7 @@ internal sealed class OutageMonitor : IDisposable
     // within three seconds. With this delay it waits for the majority's return, as it does on etcd.
     private static readonly TimeSpan PartitionDelay = TimeSpan.FromMilliseconds(300);
 
-    // A client that has reconnected to the same member keeps that connection for so long, because handshakes are costly.
+    // A client that has come back to this member keeps its connection for so long, because handshakes are costly.
     private static readonly TimeSpan MinConnectionAge = TimeSpan.FromSeconds(5);
 
     private readonly IKvStore _store;

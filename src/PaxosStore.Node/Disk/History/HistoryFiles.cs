@@ -162,13 +162,21 @@ internal sealed partial class HistoryFiles(IHistoryDisk disk, Func<ulong> create
     /// <param name="expiredAt">The log time through which no run is wanted.</param>
     /// <param name="maxBytes">The size.</param>
     /// <param name="onErased">Gets each run that is gone.</param>
+    /// <param name="keeps">Returns whether the oldest file, of that length, stays beyond the size.</param>
     /// <exception cref="IOException">A file can't be deleted. The others were; the next call tries again.</exception>
-    public void Erase(Func<ulong, bool> isCurrent, TimeSpan expiredAt, long maxBytes, Action<FileRun> onErased)
+    public void Erase(
+        Func<ulong, bool> isCurrent,
+        TimeSpan expiredAt,
+        long maxBytes,
+        Action<FileRun> onErased,
+        Func<long, bool>? keeps = null
+    )
     {
         var byName = _runs.ToLookup(run => run.Name);
         var names = _lengths.Keys.OrderBy(IsWanted).ThenBy(GetRevision).ToList();
         ForEach(names, name =>
         {
+            maxBytes = IsWanted(name) && keeps?.Invoke(_lengths[name]) == true ? long.MaxValue : maxBytes;
             if (Bytes > maxBytes || !IsWanted(name))
             {
                 byName[name].ToList().ForEach(onErased);

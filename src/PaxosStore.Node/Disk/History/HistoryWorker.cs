@@ -284,7 +284,8 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
                 _maintenanceError = Try(Erase);
             }
 
-            if (excessBytes > 0 && MeasureExcess() > 0 && (_files.Bytes == 0 || _maintenanceError is not null))
+            var isShort = excessBytes > 0 && MeasureExcess() > 0;
+            if (isShort && (!StoragePolicy.MayWriteHistory(_space.Usage) || _maintenanceError is not null))
             {
                 ReportGap(run.Revisions, "the disk is short of space");
                 return;
@@ -465,14 +466,18 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         {
             if (_files.Bytes > 0 && MeasureExcess() is > 0 and var excess)
             {
-                _files.Erase(IsCurrent, expiredAt, _files.Bytes - excess, run =>
-                {
-                    RecordLoss(run, isForDisk: true);
-                    if (_logThrottle.ShouldLog(nameof(LogDeletedEarly)))
-                    {
-                        LogDeletedEarly(_log, run.Revisions.Through);
-                    }
-                });
+                _files.Erase(IsCurrent, expiredAt, _files.Bytes - excess, OnDeletedEarly, keeps: bytes =>
+                    StoragePolicy.KeepsHistoryFile(_space.Usage with { HistoryBytes = _files.Bytes }, bytes)
+                );
+            }
+        }
+
+        void OnDeletedEarly(FileRun run)
+        {
+            RecordLoss(run, isForDisk: true);
+            if (_logThrottle.ShouldLog(nameof(LogDeletedEarly)))
+            {
+                LogDeletedEarly(_log, run.Revisions.Through);
             }
         }
 

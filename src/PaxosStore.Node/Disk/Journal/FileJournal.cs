@@ -53,6 +53,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
             _fileBytes,
             _directory.Identity.Extent.DeletedThrough
         );
+        _directory.ListJournalFiles = () => _log.NeededFiles;
         _idleTimer!.Change(_markDelay, Timeout.InfiniteTimeSpan);
         return Task.FromResult(_log.Last);
     }

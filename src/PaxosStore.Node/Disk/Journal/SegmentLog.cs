@@ -14,7 +14,9 @@ namespace PaxosStore.Node.Disk.Journal;
 internal sealed class SegmentLog : IDisposable
 {
     private const int DefaultFileBytes = 8 << 20;
-    private const string Suffix = ".log";
+
+    // Not ".log", which cleanup jobs delete.
+    private const string Suffix = ".votes";
     private const string Spare = "spare";
     private const int BlockBytes = SegmentFormat.BlockBytes;
 
@@ -33,6 +35,7 @@ internal sealed class SegmentLog : IDisposable
     private bool _hasSpare;
     private bool _hasUnflushedMark;
     private byte[] _buffer = [];
+    private volatile long[] _needed = [];
 
     private SegmentLog(ISegmentDisk disk, int fileBytes = DefaultFileBytes, long deletedThrough = 0)
     {
@@ -61,6 +64,9 @@ internal sealed class SegmentLog : IDisposable
 
     /// <summary>Number of the first record of that file.</summary>
     public long TailFirst => _segments.Count > 0 ? _segments[^1] : 0;
+
+    /// <summary>The names of the files that the next start needs. Any thread may read them.</summary>
+    public IEnumerable<string> NeededFiles => _needed.Select(GetFileName);
 
     /// <summary>Opens the log for writing. It reads only the end, so <see cref="Read"/> must check the rest.</summary>
     /// <param name="disk">The disk that holds the log files.</param>
@@ -298,11 +304,13 @@ internal sealed class SegmentLog : IDisposable
             _truncated.Add(_segments[0]);
             _segments.RemoveAt(0);
         }
+
+        _needed = [.. _segments];
     }
 
     private void Recycle(long first)
     {
-        if (_hasSpare || first <= _renewedAfter)
+        if (_hasSpare || first <= _renewedAfter || !_disk.List().Contains(GetFileName(first)))
         {
             _disk.Delete(GetFileName(first));
         }
@@ -393,7 +401,9 @@ internal sealed class SegmentLog : IDisposable
     private void Begin(long number, int minBytes)
     {
         _tail?.Dispose();
-        _tail = _hasSpare && !IsRenewing ? _disk.Open(Spare) : null;
+
+        // A cleanup job may have deleted the spare file, which is the oldest.
+        _tail = _hasSpare && !IsRenewing && _disk.List().Contains(Spare) ? _disk.Open(Spare) : null;
         if (_tail is null || _tail.Length < minBytes)
         {
             _tail?.Dispose();
@@ -412,6 +422,7 @@ internal sealed class SegmentLog : IDisposable
         if (_segments.Count == 0 || _segments[^1] != number)
         {
             _segments.Add(number);
+            _needed = [.. _segments];
         }
     }
 }

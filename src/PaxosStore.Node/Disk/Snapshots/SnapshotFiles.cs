@@ -21,7 +21,9 @@ namespace PaxosStore.Node.Disk.Snapshots;
 internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger log)
 {
     private const int FooterBytes = 8;
-    private const string Suffix = ".snapshot";
+
+    // Not ".snapshot", which a job that expires backups deletes.
+    private const string Suffix = ".state";
     private const string Part = ".part";
 
     // The snapshots whose final rename has reported an error. They may be on the disk anyway; see GetValueFiles.

@@ -59,6 +59,9 @@ internal sealed class DataDirectory : IDisposable
     /// <summary>Gets the size of the journal's files.</summary>
     public long JournalBytes => GetSize(GetJournalPath(Path));
 
+    /// <summary>Returns the names of the journal's files that the next start needs.</summary>
+    public Func<IEnumerable<string>> ListJournalFiles { get; set; } = () => [];
+
     /// <summary>The directory of the journal's files within a member's directory.</summary>
     public static string GetJournalPath(string path) => System.IO.Path.Combine(path, Journal);
 
@@ -112,6 +115,46 @@ internal sealed class DataDirectory : IDisposable
             // covers a member that was killed between creating the data directory and flushing the parent. Under an
             // unreadable parent, that creation reports an error, so assume that the operator made the directory.
         }
+    }
+
+    /// <summary>Returns the relative paths of the identity, journal and value files that are gone.</summary>
+    public List<string> FindMissingFiles()
+    {
+        // The member forgets a file before it deletes it, so only a file that is still listed afterwards is lost.
+        var absent = ListNeededFiles().Where(name => !Has(name)).ToList();
+        return absent.Count == 0 ? absent : [.. absent.Intersect(ListNeededFiles())];
+    }
+
+    /// <summary>
+    /// Writes a deleted identity file again, and makes the next garbage collection empty the deleted value files.
+    /// Returns false if the directory itself is gone: an operator may have moved it away to replace the member.
+    /// </summary>
+    public bool TryMend()
+    {
+        lock (_gate)
+        {
+            if (_lock is null || !Directory.Exists(Path))
+            {
+                return false;
+            }
+
+            foreach (var name in FindMissingFiles())
+            {
+                Durable.CreateDirectory(System.IO.Path.GetDirectoryName(PathOf(name))!);
+            }
+
+            if (!Has(IdentityName))
+            {
+                Durable.WriteFile(PathOf(IdentityName), IdentityFile.Encode(Identity));
+            }
+        }
+
+        foreach (var file in ListValueFiles().Where(file => !Has($"{ValuesName}/{file.Name}")))
+        {
+            file.Damage ??= $"{ValuesName}/{file.Name} has been deleted";
+        }
+
+        return true;
     }
 
     /// <summary>The path of an entry of the directory.</summary>
@@ -313,6 +356,15 @@ internal sealed class DataDirectory : IDisposable
     }
 
     private static string GetRowsName(string persistenceId) => $"{Journal}{Replaced}{persistenceId}";
+
+    private IEnumerable<ValueFile> ListValueFiles() =>
+        Values.All.Where(file => file is { IsRetired: false, IsMissing: false, WrittenBytes: > 0 });
+
+    private IEnumerable<string> ListNeededFiles() =>
+        ListJournalFiles()
+            .Select(name => $"{Journal}/{name}")
+            .Concat(ListValueFiles().Select(file => $"{ValuesName}/{file.Name}"))
+            .Append(IdentityName);
 
     private string FindFreePath(string prefix)
     {

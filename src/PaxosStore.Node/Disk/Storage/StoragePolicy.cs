@@ -116,6 +116,17 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// </summary>
     public static long GetHistoryExcess(DiskUsage disk) => (2 * GetReserve(disk)) - GetFree(disk);
 
+    /// <summary>Step 1: returns whether the oldest history file stays although the disk is short of space.</summary>
+    /// <remarks>
+    /// The newest history holds the mistake that an operator will want to undo, and deleting it frees almost nothing. A
+    /// nightly job that fills all disks for a few seconds would otherwise delete every copy of it.
+    /// </remarks>
+    public static bool KeepsHistoryFile(DiskUsage disk, long bytes) =>
+        disk.HistoryBytes - bytes < disk.FileBytes / 2 && disk.HistoryBytes <= 2 * disk.FileBytes;
+
+    /// <summary>Step 1: returns whether new history may be written. It never takes the reserve.</summary>
+    public static bool MayWriteHistory(DiskUsage disk) => GetFree(disk) > GetReserve(disk);
+
     /// <summary>Returns the bytes that the disk lacks even without the history files; or less than 1.</summary>
     public static long GetShortage(DiskUsage disk) => GetHistoryExcess(disk) - disk.HistoryBytes;
 

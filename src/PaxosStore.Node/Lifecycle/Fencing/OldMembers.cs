@@ -60,12 +60,29 @@ public sealed record OldMembers
             .Where(call => call.IsRejected && HasCertificate)
             .Select(call => $"{call.PeerUrl} refuses this member's certificate, so the old cluster may have a leader");
         return new SplitBrainRules().FindObjection(_origin.Generation, answers, request.SurvivorVotes)
-            ?? rejections.FirstOrDefault();
+            ?? rejections.FirstOrDefault()
+            ?? FindBetterSurvivor(answers, request.SurvivorSlot);
     }
 
     internal static async Task<OldMembers> AskAsync(BackupOrigin origin, PeerTls? tls, CancellationToken cancellation)
     {
         var calls = origin.Members.Select(member => GreetingCall.MakeAsync(member.PeerUrl, null, tls, cancellation));
         return new OldMembers(origin, await Task.WhenAll(calls).ConfigureAwait(false));
+    }
+
+    /// <summary>A recovery would fence a member that runs, and with it the only copy of the latest writes.</summary>
+    private string? FindBetterSurvivor(IEnumerable<Greeting> answers, long? slot)
+    {
+        var best = answers
+            .Where(answer => answer.Generation.ClusterId == _origin.Generation.ClusterId && answer.Fence is null)
+            .Where(answer => answer.AppliedSlot > slot)
+            .MaxBy(answer => answer.AppliedSlot);
+        if (best is null)
+        {
+            return null;
+        }
+
+        var name = _origin.Members.FirstOrDefault(member => member.PeerUrl == best.PeerUrl)?.ToString() ?? best.PeerUrl;
+        return $"{name} is the member to recover: it has applied slot {best.AppliedSlot}, and this one only {slot}";
     }
 }

@@ -21,6 +21,9 @@ internal sealed record SplitBrainFacts(Generation Generation, string Name, strin
     /// <summary>Whether it knows a leader now.</summary>
     public bool HasLeader { get; init; }
 
+    /// <summary>The last slot that it has applied.</summary>
+    public long AppliedSlot { get; init; }
+
     /// <summary>Whether its process has not heard from a leader yet, and no operator has told it to go on.</summary>
     public bool IsCold { get; init; }
 

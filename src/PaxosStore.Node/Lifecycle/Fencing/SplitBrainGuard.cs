@@ -251,6 +251,7 @@ internal sealed class SplitBrainGuard(
             // cluster has grown since would look alone, and could be fenced by mistake.
             IsBootstrappedByFlags = identity.IsBootstrappedByFlags && _members is not null,
             HasLeader = leadership.Leader is not null,
+            AppliedSlot = view.AppliedSlot,
             IsCold = !leadership.HasHadLeader && !_isOverridden,
             Peers = [.. members.Members.Where(member => member.Id != context.Self).Select(Describe)],
             FormerMembers = view.Cluster.FormerMembers.RemoveRange(findings.Value.Fenced),

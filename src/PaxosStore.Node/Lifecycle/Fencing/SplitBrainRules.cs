@@ -91,6 +91,7 @@ internal class SplitBrainRules
         {
             HasLeader = member.HasLeader,
             VoterCount = member.IsVoter ? 1 + member.Peers.Count(peer => peer.Kind == MemberKind.Voter) : 0,
+            AppliedSlot = member.AppliedSlot,
             Fence = member.Fence,
         };
 

@@ -147,6 +147,7 @@ internal sealed class StatusBuilder(
             PendingRepairs = facts.PendingRepairs,
             DamagedValues = repair.Unrepaired,
             ValueDamage = repair.Damage,
+            LostFiles = facts.LostFiles,
             SnapshotError = facts.Learner.Snapshots.Error,
             CleanupError = facts.Learner.Snapshots.DeleteError
                 ?? facts.Learner.Snapshots.CopyError

@@ -396,6 +396,7 @@ internal sealed class MemberStart
         };
         return new StartFlags(Path.TrimEndingDirectorySeparator(settings.DataDirectory), initialMember)
         {
+            Now = TimeProvider.System.GetUtcNow(),
             BootstrapDigest = settings.BootstrapDigest,
             AutoBootstrap = settings.AutoBootstrap,
             JoinsByUrl = settings.JoinUrls.Any(url => url != settings.AdvertisePeerUrl),

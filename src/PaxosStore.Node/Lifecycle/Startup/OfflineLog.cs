@@ -115,6 +115,7 @@ public sealed class OfflineLog : IDisposable
             RecoveredFrom = keptAt,
             Token = Token,
             PeerUrl = Self?.Address,
+            SurvivorSlot = LastSlot,
             SurvivorVotes = Self?.Kind == MemberKind.Voter && (Damage ?? Loss) is null && Generation is not null,
         };
 

@@ -48,13 +48,14 @@ internal static class Refusals
         new(
             $"this member has refused to replace its cluster, and has changed no data. When it asked, it found that "
                 + $"{objection}. "
-                + (
-                    request.RecoveredFrom is { } old
-                        ? $"Stop the member, delete {directory}, and put {old} back in its place. Then start the "
-                            + "member to rejoin that cluster, or run 'paxosctl offline recover' again if it is lost"
-                        : $"Stop the member and empty {directory}. Then start the member to rejoin that cluster, or "
-                            + "run 'paxosctl offline restore' again if it is lost"
-                )
+                + DescribeWayBack(directory, request)
+        );
+
+    public static StartRefusal Expired(StartFlags flags, RestoreRequest request) =>
+        new(
+            $"the {(request.RecoveredFrom is null ? "restore" : "recovery")} in {flags.Directory} has expired at "
+                + $"{request.ExpiresAt:u}, because the cluster that it would fence may have returned since. No file "
+                + $"was changed. {DescribeWayBack(flags.Directory, request)}"
         );
 
     public static StartRefusal OtherStorage(StartFlags flags, DirectoryIdentity identity) =>
@@ -93,10 +94,15 @@ internal static class Refusals
                 + $"Restore the original files if you can. {ReplaceOrRestore}"
         );
 
-    public static StartRefusal Damaged(StartFlags flags, string damage) =>
+    public static StartRefusal Damaged(StartFlags flags, string damage, LogOutline log) =>
         new(
             $"{flags.Directory} is damaged ({damage}), and no other member is known to have the lost data: {Restore}. "
-                + $"'paxosctl offline export' creates a backup of the data before the damage. {Replace}"
+                + (
+                    log.LacksState
+                        ? "No command can save keys from this directory, because only the snapshot had them. "
+                        : "'paxosctl offline export' creates a backup of the data before the damage. "
+                )
+                + Replace
         );
 
     public static StartRefusal DirectoryLost(StartFlags flags, StoredJournal journal) =>
@@ -136,4 +142,11 @@ internal static class Refusals
                 : $"{flags.Directory} holds the data of {store}, whose files PaxosStore can't read: start with "
                     + $"an empty --data-dir, then copy the data from the running {store}"
         );
+
+    private static string DescribeWayBack(string directory, RestoreRequest request) =>
+        request.RecoveredFrom is { } old
+            ? $"Stop the member, delete {directory}, and put {old} back in its place. Then start the "
+                + "member to rejoin that cluster, or run 'paxosctl offline recover' again if it is lost"
+            : $"Stop the member and empty {directory}. Then start the member to rejoin that cluster, or "
+                + "run 'paxosctl offline restore' again if it is lost";
 }

@@ -96,7 +96,7 @@ internal static class StartDecision
 
         if (damage is not null)
         {
-            return Replace(identity, log, damage, disk, flags) ?? Refusals.Damaged(flags, damage);
+            return Replace(identity, log, damage, disk, flags) ?? Refusals.Damaged(flags, damage, log);
         }
 
         var plan = new StartPlan(StartAction.Resume, identity, flags.PeerUrl) { Journal = journal.Summary };
@@ -231,6 +231,11 @@ internal static class StartDecision
             return new StartRefusal(reason);
         }
 
+        if (flags.Now > request.ExpiresAt)
+        {
+            return Refusals.Expired(flags, request);
+        }
+
         var initialMember = flags.InitialMember;
         var listed = initialMember.Start.Configurations[^1].Configuration;
         if (request.RecoveredFrom is not null)
@@ -269,7 +274,7 @@ internal static class StartDecision
 
         var log = new LogOutline(identity.Start, null, disk.Snapshot);
         return log.LacksState
-            ? Replace(identity, log, SnapshotsLost, disk, flags) ?? Refusals.Damaged(flags, SnapshotsLost)
+            ? Replace(identity, log, SnapshotsLost, disk, flags) ?? Refusals.Damaged(flags, SnapshotsLost, log)
             : Reconcile(new StartPlan(StartAction.Resume, identity, flags.PeerUrl), log, flags);
     }
 

@@ -10,6 +10,9 @@ namespace PaxosStore.Node.Lifecycle.Startup;
 /// </param>
 internal sealed record StartFlags(string Directory, DirectoryIdentity InitialMember)
 {
+    /// <summary>The wall clock at the start.</summary>
+    public DateTimeOffset Now { get; init; }
+
     /// <summary>A digest of the flags that all initial members must agree on.</summary>
     public ulong BootstrapDigest { get; init; }
 

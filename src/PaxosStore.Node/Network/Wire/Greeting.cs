@@ -18,6 +18,9 @@ internal sealed record Greeting(string PeerUrl, Generation Generation)
     /// <summary>The number of voters in the sender's cluster if the sender is one of them, or else 0.</summary>
     public int VoterCount { get; init; }
 
+    /// <summary>The last slot that the sender has applied.</summary>
+    public long AppliedSlot { get; init; }
+
     /// <summary>The voter that the sender's cluster lists at the called address, or null.</summary>
     public ListedVoter? Callee { get; init; }
 
@@ -38,6 +41,7 @@ internal sealed record Greeting(string PeerUrl, Generation Generation)
             Generation = ToWire(greeting.Generation),
             HasLeader = greeting.HasLeader,
             VoterCount = greeting.VoterCount,
+            AppliedSlot = greeting.AppliedSlot,
             Callee = callee is null ? null : new() { Name = callee.Name, Token = callee.Token },
         };
         if (fence is not null)
@@ -67,6 +71,7 @@ internal sealed record Greeting(string PeerUrl, Generation Generation)
         {
             HasLeader = wire.HasLeader,
             VoterCount = wire.VoterCount,
+            AppliedSlot = wire.AppliedSlot,
             Callee = wire.Callee is { } callee ? new ListedVoter(callee.Name, callee.Token) : null,
             Fence = wire.Fence is { } fence ? new(FromWire(fence.By), ReadUrl(fence.PeerUrl), fence.IsDurable) : null,
         };

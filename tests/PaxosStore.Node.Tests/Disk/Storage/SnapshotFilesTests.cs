@@ -53,7 +53,7 @@ public sealed class SnapshotFilesTests : IDisposable
         }
 
         Assert.Empty(Directory.GetFiles(_path));
-        File.WriteAllBytes(Path.Combine(_path, "9.snapshot.part"), Content(9, 1_000));
+        File.WriteAllBytes(Path.Combine(_path, "9.state.part"), Content(9, 1_000));
         Assert.Empty(Files().List());
         Files().DeleteUnfinished();
         Assert.Empty(Directory.GetFiles(_path));
@@ -109,7 +109,7 @@ public sealed class SnapshotFilesTests : IDisposable
         Write(12, 10);
         Flip(12, (int)new FileInfo(Name(12)).Length + at);
         Assert.Equal([7], Files().List().Select(m => m.Slot));
-        Assert.Contains(_log.Lines(), l => l.Contains("12.snapshot", StringComparison.Ordinal));
+        Assert.Contains(_log.Lines(), l => l.Contains("12.state", StringComparison.Ordinal));
     }
 
     [Theory]
@@ -137,7 +137,7 @@ public sealed class SnapshotFilesTests : IDisposable
 
     private SnapshotFiles Files() => new(_path, new ValueFiles(new ValueDirectory(_path + "-values")), _log);
 
-    private string Name(long slot) => Path.Combine(_path, $"{slot}.snapshot");
+    private string Name(long slot) => Path.Combine(_path, $"{slot}.state");
 
     private static byte[] Content(long slot, int bytes) =>
         [.. Enumerable.Range(0, bytes).Select(i => (byte)((i * 31) + (slot * 7) + (i >> 9)))];

@@ -69,7 +69,7 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
         Put(1);
         Snapshot();
 
-        Assert.Equal([$"{Slot}.snapshot"], Directory.GetFiles(PathOf("snapshots")).Select(Path.GetFileName));
+        Assert.Equal([$"{Slot}.state"], Directory.GetFiles(PathOf("snapshots")).Select(Path.GetFileName));
         Assert.Equal(first, _truncatedSlot);
     }
 

@@ -90,6 +90,14 @@ public sealed partial class StoragePolicyTests
         Assert.Equal((10 * MB, DiskLevel.Ample), (StoragePolicy.GetHistoryExcess(disk), StoragePolicy.GetLevel(disk)));
     }
 
+    [Theory]
+    [InlineData(1, 1, true)]
+    [InlineData(9, 8, true)]
+    [InlineData(12, 8, false)]
+    [InlineData(100, 100, false)]
+    public void A_full_disk_keeps_the_newest_few_megabytes_of_history(long allMB, long oldestMB, bool keeps) =>
+        Assert.Equal(keeps, StoragePolicy.KeepsHistoryFile(new(0, 0) { HistoryBytes = allMB * MB }, oldestMB * MB));
+
     [Fact]
     public void A_snapshot_that_uses_the_reserve_refuses_no_data()
     {

@@ -48,13 +48,13 @@ internal static class DiskDamage
 
     /// <summary>Returns the journal segments, oldest first.</summary>
     public static string[] Segments(string directory) =>
-        [.. Directory.GetFiles(Path.Combine(directory, "journal"), "*.log").Order(StringComparer.Ordinal)];
+        [.. Directory.GetFiles(Path.Combine(directory, "journal"), "*.votes").Order(StringComparer.Ordinal)];
 
     /// <summary>Returns the snapshot files, oldest first.</summary>
     public static string[] Snapshots(string directory) =>
         [
             .. Directory
-                .GetFiles(Path.Combine(directory, "snapshots"), "*.snapshot")
+                .GetFiles(Path.Combine(directory, "snapshots"), "*.state")
                 .OrderBy(file => long.Parse(Path.GetFileNameWithoutExtension(file), CultureInfo.InvariantCulture)),
         ];
 
@@ -128,7 +128,7 @@ internal static class DiskDamage
         var bytes = File.ReadAllBytes(file);
         switch (Path.GetExtension(file))
         {
-            case ".snapshot":
+            case ".state":
                 var manifestBytes = BinaryPrimitives.ReadInt32LittleEndian(bytes.AsSpan(^8));
                 var manifest = SnapshotManifest.Decode(bytes.AsSpan(^(manifestBytes + 8)..^8));
                 var content = bytes[..(int)manifest.Bytes];
@@ -136,7 +136,7 @@ internal static class DiskDamage
                 var encoded = (manifest with { Checksums = [Crc32C.Compute(content)] }).Encode();
                 File.WriteAllBytes(file, [.. content, .. encoded, .. SnapshotFiles.Footer(encoded)]);
                 break;
-            case ".log":
+            case ".votes":
                 // Zero is not a valid tag in the current encoding.
                 var record = bytes.AsSpan(SegmentFormat.BlockBytes);
                 var (length, number, salt) = SegmentFormat.Header(record);

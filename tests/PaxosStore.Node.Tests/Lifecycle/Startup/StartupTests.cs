@@ -138,7 +138,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
     [InlineData("snap/db", "the data of etcd")]
     [InlineData("raft/raft.db", "Consul")]
     [InlineData("version-2/log.1", "ZooKeeper")]
-    [InlineData("journal.damaged-1/0000000000000001.log", "'identity' is missing")]
+    [InlineData("journal.damaged-1/0000000000000001.votes", "'identity' is missing")]
     [InlineData("restore.snapshot", "'paxosctl offline restore' again")]
     [InlineData("restore.json", "'paxosctl offline restore' again")]
     public async Task A_directory_with_existing_data_does_not_bootstrap_a_cluster(string file, string step)

@@ -60,7 +60,7 @@ public sealed class StoppedClusters : IAsyncLifetime
             File.Copy(segments[0], Path.Combine(directory, "journal", "spare"), overwrite: true);
 
             // A kill leaves unfinished files, and no record of where the journal ends.
-            await File.WriteAllTextAsync(Path.Combine(directory, "snapshots", "9999.snapshot.part"), "unfinished");
+            await File.WriteAllTextAsync(Path.Combine(directory, "snapshots", "9999.state.part"), "unfinished");
             await File.WriteAllTextAsync(Path.Combine(directory, "identity.part"), "unfinished");
             DiskDamage.SetIdentityField(
                 directory,
