@@ -12,13 +12,15 @@ install_program() {
   install_programs_of patroni vault
 }
 
+# start_kazoo [CHROOT USER:PASSWORD]
 # The program holds a lock and writes a counter. Any error or lost connection ends it.
 start_kazoo() {
   cat >counter.py <<'PYTHON'
-import itertools, os, time
+import itertools, os, sys, time
 from kazoo.client import KazooClient
 
-client = KazooClient("m1:2181,m2:2181,m3:2181")
+chroot, login = sys.argv[1:]
+client = KazooClient("m1:2181,m2:2181,m3:2181" + chroot, auth_data=[("digest", login)] if login else None)
 client.start()
 client.add_listener(lambda state: os._exit(1))
 client.ensure_path("/counter")
@@ -28,7 +30,7 @@ with client.Lock("/lock"):
         print(count, flush=True)
         time.sleep(0.1)
 PYTHON
-  start kazoo c /usr/bin/python3 counter.py
+  start kazoo c /usr/bin/python3 counter.py "${1:-}" "${2:-}"
 }
 
 kazoo_counts() {
