@@ -6,7 +6,7 @@
 Two members get the same million new keys in alternating rounds, and one of them has 100 quotas. The script prints the
 CPU time of a put for each. The keys come in transactions of 100, so that the network and the disk hide little of the
 difference. The other member then gets a quota on all its keys, and the script fails if a lease of 2 s ends meanwhile.
-It needs Linux, 6 GB of memory, and the local ports 2379 to 2382.
+It needs Linux, curl, 6 GB of memory, and the local ports 2379 to 2382.
 """
 import base64
 import contextlib
@@ -37,7 +37,8 @@ class Member:
         ]
         self.process = stack.enter_context(subprocess.Popen([sys.argv[1], *flags]))
         stack.callback(self.process.kill)
-        subprocess.run(self.ctl("get", "/", "--prefix", "--timeout=60"), check=True)
+        wait = "curl --silent --fail --noproxy * --retry 60 --retry-delay 1 --retry-all-errors".split()
+        subprocess.run([*wait, f"127.0.0.1:{port}/readyz"], check=True, stdout=subprocess.DEVNULL)
 
     def ctl(self, *arguments):
         return [sys.argv[2], f"--endpoints=127.0.0.1:{self.port}", *arguments]
