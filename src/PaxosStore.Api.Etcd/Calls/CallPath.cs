@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -139,6 +140,14 @@ internal sealed class CallPath(
         catch (KvException) when (method.IsUnary && request is not (RangeRequest or AuthenticateRequest))
         {
             throw EtcdErrors.NotStarted;
+        }
+        catch (KvException) when (method.Contract.Name == "LeaseKeepAlive")
+        {
+            // etcd's Go client sends its calls to all connected members in turn. If a program makes two other calls
+            // between two attempts to renew, every attempt comes here, until the lease expires. So close the
+            // connection. PrefaceHold then delays the next one until the renewal has gone elsewhere.
+            call.Http().Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
+            throw;
         }
     }
 

@@ -42,6 +42,7 @@ internal static class HttpServer
                     connection.RemoteEndPoint = DualStack.Unmap(connection.RemoteEndPoint);
                     connection.LocalEndPoint = DualStack.Unmap(connection.LocalEndPoint);
                     connection.Features.Set(services.GetRequiredService<StartupGate>());
+                    connection.Features.Set(services.GetRequiredService<OutageMonitor>());
                     var now = services.GetRequiredService<TimeProvider>().GetTimestamp();
                     connection.Features.Set(new ConnectionStart(now));
                     await next(connection);

@@ -6,8 +6,9 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// Delays the answer to a new HTTP/2 connection while the member has no state. gRPC's balancers then skip the member,
-/// as they skip a starting etcd. A client that sends a request without that answer, as .NET does, is served at once.
+/// Delays the answer to a new HTTP/2 connection while the member has no state, and briefly while it is out of service.
+/// gRPC's balancers then skip the member, as they skip a starting etcd. A client that sends a request without that
+/// answer, as .NET does, is served at once.
 /// </summary>
 internal static class PrefaceHold
 {
@@ -20,12 +21,25 @@ internal static class PrefaceHold
     // a request.
     private const int MaxWaitingBytes = 512;
 
-    /// <summary>Waits for the member's state or the client's first request. Consumes no input.</summary>
-    public static async Task WaitAsync(ConnectionContext connection, StartupGate gate)
+    /// <summary>Returns the wait for a new connection, or null if the member answers it at once.</summary>
+    public static Func<CancellationToken, Task>? Find(ConnectionContext connection)
+    {
+        if (connection.Features.Get<StartupGate>() is { IsOpen: false } gate)
+        {
+            return end => gate.PassAsync(StartupGate.MaxHold, end).AsTask();
+        }
+
+        return connection.Features.Get<OutageMonitor>() is { } outages && outages.Refuses(acceptsStale: false)
+            ? outages.HoldConnectionAsync
+            : null;
+    }
+
+    /// <summary>Waits for the end of the hold or the client's first request. Consumes no input.</summary>
+    public static async Task WaitAsync(ConnectionContext connection, Func<CancellationToken, Task> hold)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(connection.ConnectionClosed);
         var input = connection.Transport.Input;
-        var release = ReleaseAsync(gate, input, end.Token);
+        var release = ReleaseAsync(hold, input, end.Token);
         try
         {
             for (var isWaiting = true; isWaiting; )
@@ -46,11 +60,11 @@ internal static class PrefaceHold
         }
     }
 
-    private static async Task ReleaseAsync(StartupGate gate, PipeReader input, CancellationToken end)
+    private static async Task ReleaseAsync(Func<CancellationToken, Task> hold, PipeReader input, CancellationToken end)
     {
         try
         {
-            await gate.PassAsync(StartupGate.MaxHold, end);
+            await hold(end);
         }
         catch (KvException)
         {

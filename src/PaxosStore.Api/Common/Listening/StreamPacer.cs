@@ -49,9 +49,9 @@ internal sealed class StreamPacer(IDuplexPipe inner, ConnectionAccount account, 
             var pacer = new StreamPacer(transport, account, connection);
             var heartbeat = connection.Features.GetRequiredFeature<IConnectionHeartbeatFeature>();
             heartbeat.OnHeartbeat(static ledger => ((StreamLedger)ledger).OnHeartbeat(), account.Streams);
-            if (connection.Features.Get<StartupGate>() is { IsOpen: false } gate)
+            if (PrefaceHold.Find(connection) is { } hold)
             {
-                await PrefaceHold.WaitAsync(connection, gate);
+                await PrefaceHold.WaitAsync(connection, hold);
                 pacer.Rewind();
             }
 

@@ -23,6 +23,10 @@ internal sealed class OutageMonitor : IDisposable
     // A client that has come back to this member keeps its connection for so long, because handshakes are costly.
     private static readonly TimeSpan MinConnectionAge = TimeSpan.FromSeconds(5);
 
+    // Longer than the 500 ms after which etcd's Go client repeats a renewal. Shorter than the 2 s for which etcdctl
+    // dials, so that operators still get the status.
+    private static readonly TimeSpan ConnectionHold = TimeSpan.FromSeconds(1);
+
     private readonly IKvStore _store;
     private readonly TimeProvider _time;
     private readonly TimeSpan _leaderLossGrace;
@@ -75,6 +79,10 @@ internal sealed class OutageMonitor : IDisposable
             throw new KvException(KvErrorCode.OutOfService);
         }
     }
+
+    /// <summary>Waits while a client that has just reconnected repeats its call at another member.</summary>
+    internal Task HoldConnectionAsync(CancellationToken cancellation) =>
+        Task.Delay(ConnectionHold, _time, cancellation);
 
     public void Dispose()
     {
