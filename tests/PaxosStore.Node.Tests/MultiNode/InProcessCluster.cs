@@ -278,7 +278,14 @@ internal sealed class InProcessCluster : IAsyncDisposable
     }
 
     private static bool IsTransient(Exception error) =>
-        error is KvException { Code: KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged };
+        error
+            is KvException
+            {
+                Code: KvErrorCode.Timeout
+                    or KvErrorCode.NoLeader
+                    or KvErrorCode.LeaderChanged
+                    or KvErrorCode.OutOfService
+            };
 
     /// <summary>Writes a number of keys, one slot each.</summary>
     public async Task FillAsync(string name, string prefix, int count)

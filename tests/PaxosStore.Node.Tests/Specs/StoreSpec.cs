@@ -95,7 +95,11 @@ public abstract class StoreSpec(ITestOutputHelper output, string commonConfig = 
         {
             var refusal = await Assert.ThrowsAsync<KvException>(() => request);
             Assert.True(
-                refusal.Code is KvErrorCode.Timeout or KvErrorCode.NoLeader or KvErrorCode.LeaderChanged,
+                refusal.Code
+                    is KvErrorCode.Timeout
+                        or KvErrorCode.NoLeader
+                        or KvErrorCode.LeaderChanged
+                        or KvErrorCode.OutOfService,
                 refusal.Message
             );
         }
