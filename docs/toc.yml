@@ -10,6 +10,7 @@
   items:
     - { name: The shell, href: use/shell.md }
     - { name: Plain HTTP, href: use/http.md }
+    - { name: Locks with curl, href: use/http-locks.md }
     - { name: etcd's clients, href: use/etcd.md }
     - { name: Consul's clients, href: use/consul.md }
     - { name: The Consul agent, href: use/consul-agent.md }

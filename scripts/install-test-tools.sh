@@ -12,7 +12,7 @@ tools=(
   /usr/lib/python3/dist-packages/etcd=python3-etcd promtool=prometheus systemd-analyze=systemd
   iptables=iptables ip=iproute2 strace=strace /usr/share/doc/libfaketime=libfaketime openssl=openssl curl=curl ps=procps
   mkfs.ext4=e2fsprogs losetup=mount nsenter=util-linux
-  gcc=gcc /usr/include/stdio.h=libc6-dev spin=spin chromium=chromium age=age
+  gcc=gcc /usr/include/stdio.h=libc6-dev spin=spin chromium=chromium age=age /usr/sbin/nginx=nginx-light
   go=golang-go /usr/share/gocode/src/go.etcd.io/etcd/clientv3=golang-etcd-server-dev
   ssh=openssh-client /usr/sbin/sshd=openssh-server
 )

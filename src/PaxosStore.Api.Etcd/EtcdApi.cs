@@ -84,7 +84,7 @@ public static class EtcdApi
         AddService<LoadService>(services, Paxosstorepb.Load.BindService);
         AddService<ReportService>(services, Paxosstorepb.Report.BindService);
         AddService<HealthService>(services, Health.BindService);
-        return services.AddHttpApi(options.MaxRequestBytes);
+        return services.AddHttpApi();
     }
 
     private static void AddService<

@@ -17,6 +17,13 @@ public partial class ApplyCostTests
     private static readonly Dictionary<string, Func<StateMachineHarness, int, KvCommand>> Scenarios = new()
     {
         ["delete range"] = After(AddLease, new WriteCommand(new DeleteRangeOp(Bytes.AllKeys))),
+        ["delete keys with a TTL"] = After(
+            (machine, n) =>
+                machine.RunAll(
+                    Many<KvCommand>(n, i => new WriteCommand(new PutOp(Bytes.Of($"k{i}"), default) { TtlSeconds = 60 }))
+                ),
+            new WriteCommand(new DeleteRangeOp(Bytes.AllKeys))
+        ),
         ["numbered write"] = (machine, n) =>
         {
             AddLease(machine, n);

@@ -91,6 +91,7 @@ public class GoldenBytesTests
     [
         ("0101016102017A080E01010100000000", new WriteCommand(Range)),
         ("0102016B0176D80401", new WriteCommand(Put)),
+        ("0102016B017600801E", new WriteCommand(new PutOp(Bytes.Of("k"), Bytes.Of("v")) { TtlSeconds = 15 })),
         ("010301000101", new WriteCommand(new DeleteRangeOp(Bytes.AllKeys) { PreviousKvs = true })),
         (
             "010401016300020104000102016B0176D804010104000000",

@@ -29,7 +29,7 @@ public class RecordedStateTests
     // For each level, the first 32 digits of the snapshot's digest and of the backup's.
     private static readonly Dictionary<int, string> Digests = new()
     {
-        [1] = "7401213327C93814E4BE81FB618658ED D3FB9CA07EDDE0E73BD540FDB35E409F",
+        [1] = "1A4743269DFA0B1E99ADB5DB641D43CC B92673AB2F1028DE4F44EBF93A8A6659",
     };
 
     public static TheoryData<int> Levels => [.. Enumerable.Range(FeatureLevel.Initial, FeatureLevel.Latest)];
@@ -135,6 +135,7 @@ public class RecordedStateTests
         {
             Origin = new Author(ChangeSource.Etcd, address: "10.0.0.1"),
         };
+        yield return new WriteCommand(new PutOp(Bytes.Of("expiring"), Bytes.Of("value")) { TtlSeconds = 600 });
         yield return new QuotaSetCommand(new(KeySpace.User, "la", "app", new Footprint(9_000, 3_000)));
         yield return new QuotaSetCommand(new(KeySpace.Znodes, "/app", "", Footprint.InMemory(5_000)));
         yield return new RegisterClientCommand(3);

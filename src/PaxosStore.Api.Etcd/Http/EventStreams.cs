@@ -15,6 +15,7 @@ namespace PaxosStore.Api.Etcd.Http;
 /// </summary>
 internal sealed class EventStreams(StreamCancellation streams, TimeProvider time)
 {
+    private const string ContentType = "text/event-stream";
     private const int BatchBytes = 256 << 10;
 
     // The memory of the cursor in the store's index, of the timer and of the signal.
@@ -52,12 +53,27 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
         }
     }
 
-    /// <summary>Ends a stream with the reason. Its status has been sent already.</summary>
+    /// <summary>
+    /// Returns whether a watch that has not begun must get its problem as an event. A browser's <c>EventSource</c>
+    /// reconnects after the end of a stream, but closes for good after any status but 200. That is right only for a
+    /// problem that would come again.
+    /// </summary>
+    internal static bool NeedsEvent(HttpCall call, HttpProblem problem) =>
+        call.Operation == HttpOperation.Watch
+        && problem.Status >= StatusCodes.Status500InternalServerError
+        && call.Headers.Accept.ToString().Contains(ContentType, StringComparison.OrdinalIgnoreCase);
+
+    /// <summary>Ends a stream with the reason.</summary>
     internal static async Task EndAsync(HttpContext http, HttpProblem problem)
     {
+        if (!http.Response.HasStarted)
+        {
+            http.Response.ContentType = ContentType;
+        }
+
         var output = http.Response.BodyWriter;
         output.Write("event: problem\ndata: "u8);
-        output.Write(problem.ToJsonLine().Span);
+        output.Write(problem.ToJsonLine(http.Request).Span);
         await output.WriteAsync("\n"u8.ToArray());
     }
 
@@ -185,10 +201,11 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
         var response = call.Response;
         if (!response.HasStarted)
         {
-            response.ContentType = "text/event-stream";
+            response.ContentType = ContentType;
 
             // Without this header, nginx holds back the events.
             response.Headers["X-Accel-Buffering"] = "no";
+            call.IsStreaming = true;
             call.Record(RequestCounts.Of(bytes: 0, time: null, watches: 1));
             await response.StartAsync(cancellation);
         }

@@ -16,6 +16,8 @@ internal enum HttpOperation
     Get,
     Put,
     Delete,
+    Renew,
+    Txn,
     List,
     Watch,
 }
@@ -23,22 +25,26 @@ internal enum HttpOperation
 /// <summary>One request to the HTTP facade: its operation, its keys, its caller and its reply.</summary>
 internal sealed class HttpCall
 {
-    internal const string KeysPath = "/kv";
-    internal const string WatchPath = "/watch";
+    private const string KeysPath = "/kv";
+    private const string WatchPath = "/watch";
+    private const string RenewPath = "/renew";
+    private const string TxnPath = "/txn";
+
+    internal static readonly string[] Routes = [KeysPath, WatchPath, RenewPath, TxnPath];
 
     // Start at the zero byte, not at the empty key, which cannot exist. As in etcd, a permission for all keys starts
     // there, and would not cover a range that starts earlier.
     private static readonly KeyRange AllKeys = new(new byte[1], ReadOnlyMemory<byte>.Empty);
 
     private readonly HttpContext _http;
-    private readonly bool _isWatchPath;
+    private readonly string _route;
     private readonly string _path;
     private readonly string[][] _query;
 
     internal HttpCall(HttpContext http, Authenticator authenticator)
     {
         _http = http;
-        _isWatchPath = http.Request.Path.StartsWithSegments(WatchPath);
+        _route = Routes.First(route => http.Request.Path.StartsWithSegments(route));
 
         // Request.Path can't name every key: it has lost its dot segments, and it spells "%2F" and "%252F" alike.
         var target = http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget.Split('?', 2);
@@ -75,8 +81,8 @@ internal sealed class HttpCall
     /// <summary>Gets the store, which checks the caller's credentials and permissions at each use.</summary>
     internal CallerStore Store { get; }
 
-    /// <summary>Gets the key or the prefix of the request. <see cref="Validate"/> sets it.</summary>
-    internal KeyRange Keys { get; private set; }
+    /// <summary>Gets or sets the key or the prefix of the request, by which logs and counters name it.</summary>
+    internal KeyRange Keys { get; set; }
 
     internal IHeaderDictionary Headers => _http.Request.Headers;
 
@@ -84,16 +90,14 @@ internal sealed class HttpCall
 
     internal CancellationToken Aborted => _http.RequestAborted;
 
-    /// <summary>Gets whether the request is a watch whose stream has begun.</summary>
-    internal bool IsStreaming => Operation == HttpOperation.Watch && Response.StatusCode == StatusCodes.Status200OK;
+    /// <summary>Gets or sets whether the request is a watch whose stream has begun.</summary>
+    internal bool IsStreaming { get; set; }
 
     /// <summary>Gets the size of the path and of both bodies, as far as their headers tell it.</summary>
     internal long TransferredBytes => _path.Length + (Headers.ContentLength ?? 0) + (Response.ContentLength ?? 0);
 
-    private string Route => _isWatchPath ? WatchPath : KeysPath;
-
     /// <summary>Gets the part of the path after the route and its slash, still percent-encoded.</summary>
-    private string KeyInPath => _path[Math.Min(Route.Length + 1, _path.Length)..];
+    private string KeyInPath => _path[Math.Min(_route.Length + 1, _path.Length)..];
 
     /// <summary>Checks the request's URL, and reads <see cref="Keys"/> from it.</summary>
     /// <exception cref="HttpProblem">The URL is invalid for the operation, or a health check has sent it.</exception>
@@ -106,9 +110,9 @@ internal sealed class HttpCall
             throw new HttpProblem(StatusCodes.Status403Forbidden, "A health check may not use keys. Check /readyz.");
         }
 
-        if (_path != Route && !_path.StartsWith(Route + "/", StringComparison.Ordinal))
+        if (_path != _route && !_path.StartsWith(_route + "/", StringComparison.Ordinal))
         {
-            throw HttpProblem.BadRequest($"The path must begin with {Route}, spelled exactly so.");
+            throw HttpProblem.BadRequest($"The path must begin with {_route}, spelled exactly so.");
         }
 
         if (Operation != HttpOperation.Unknown)
@@ -132,9 +136,16 @@ internal sealed class HttpCall
             : throw HttpProblem.BadRequest($"{name} must be a whole number of at least {min}.");
 
     /// <summary>Reads the whole body. Returns null as soon as it has more than <paramref name="maxBytes"/>.</summary>
-    /// <exception cref="HttpProblem">The body is incomplete or has an invalid framing.</exception>
+    /// <exception cref="HttpProblem">The body is partial, compressed or has an invalid framing.</exception>
     internal async ValueTask<byte[]?> ReadBodyAsync(long maxBytes)
     {
+        // Refuse partial and compressed bodies. The store would keep their bytes as they are, and later return them as
+        // the whole value.
+        if (Headers.ContentRange.Count > 0 || Headers.ContentEncoding is not ([] or ["identity"]))
+        {
+            throw HttpProblem.BadRequest("Send the whole body, without Content-Range and Content-Encoding.");
+        }
+
         if (Headers.ContentLength > maxBytes)
         {
             return null;
@@ -174,6 +185,9 @@ internal sealed class HttpCall
     /// <summary>Tells the client which revision of the store has answered, so that it can watch from there.</summary>
     internal void SetRevision(long revision) => Response.Headers["PaxosStore-Revision"] = $"{revision}";
 
+    /// <summary>Tells the client for how many more seconds the key lives.</summary>
+    internal void SetTtl(long seconds) => Response.Headers["PaxosStore-TTL"] = $"{seconds}";
+
     /// <summary>Sends a complete reply. The web server drops the body if the request is a HEAD.</summary>
     internal async Task SendAsync(string contentType, ReplyBuffer body)
     {
@@ -190,23 +204,29 @@ internal sealed class HttpCall
 
     internal HttpProblem MethodNotAllowed()
     {
-        Response.Headers.Allow = _isWatchPath ? "GET" : "GET, HEAD, PUT, DELETE";
-        return new HttpProblem(
-            StatusCodes.Status405MethodNotAllowed,
-            _isWatchPath
-                ? "A watch needs the method GET."
-                : "Read a key with GET, write it with PUT (curl -X PUT), and delete it with DELETE."
-        );
+        (Response.Headers.Allow, var advice) = _route switch
+        {
+            WatchPath => ("GET", "A watch needs the method GET."),
+            RenewPath or TxnPath => ("POST", $"{_route} needs the method POST (curl -X POST)."),
+            _ => (
+                "GET, HEAD, PUT, DELETE",
+                "Read a key with GET, write it with PUT (curl -X PUT), and delete it with DELETE."
+            ),
+        };
+        return new HttpProblem(StatusCodes.Status405MethodNotAllowed, advice);
     }
 
+    // Only "/kv" lists. A script whose variable is unset asks for "/kv/", and must not get all keys as its value.
     private HttpOperation SelectOperation() =>
-        (_http.Request.Method, _isWatchPath) switch
+        (_http.Request.Method, _route) switch
         {
-            ("GET", true) => HttpOperation.Watch,
-            ("GET" or "HEAD", false) when KeyInPath.Length == 0 && Find("key") is null => HttpOperation.List,
-            ("GET" or "HEAD", false) => HttpOperation.Get,
-            ("PUT", false) => HttpOperation.Put,
-            ("DELETE", false) => HttpOperation.Delete,
+            ("GET", WatchPath) => HttpOperation.Watch,
+            ("GET" or "HEAD", KeysPath) when _path == KeysPath && Find("key") is null => HttpOperation.List,
+            ("GET" or "HEAD", KeysPath) => HttpOperation.Get,
+            ("PUT", KeysPath) => HttpOperation.Put,
+            ("DELETE", KeysPath) => HttpOperation.Delete,
+            ("POST", RenewPath) => HttpOperation.Renew,
+            ("POST", TxnPath) => HttpOperation.Txn,
             _ => HttpOperation.Unknown,
         };
 
@@ -220,14 +240,23 @@ internal sealed class HttpCall
         {
             HttpOperation.List => ["prefix", "limit", "from", "revision"],
             HttpOperation.Watch => ["key", "prefix", "after"],
+            HttpOperation.Put => ["key", "ttl"],
+            HttpOperation.Txn => [],
             _ => ["key"],
         };
         var unused = known.ToHashSet(StringComparer.Ordinal);
         if (_query.FirstOrDefault(parameter => !unused.Remove(parameter[0])) is [var name, ..])
         {
+            var advice = (Operation, name) switch
+            {
+                (HttpOperation.Txn, _) => "A transaction takes everything in its body.",
+                (HttpOperation.Get, "prefix") => "To list keys, leave out the last slash: /kv?prefix=PREFIX.",
+                (HttpOperation.Renew, "ttl") => "A renewal keeps the key's ttl. Put the key again to change it.",
+                _ => $"A {OperationName} takes: {string.Join(", ", known)}. If a key contains \"?\", write it as %3F.",
+            };
             throw HttpProblem.BadRequest(
-                $"The parameter \"{RequestMonitor.Show(Encoding.UTF8.GetBytes(name))}\" is unknown or repeated. A "
-                    + $"{OperationName} takes: {string.Join(", ", known)}. If a key contains \"?\", write it as %3F."
+                $"The parameter \"{RequestMonitor.Show(Encoding.UTF8.GetBytes(name))}\" is unknown or repeated. "
+                    + advice
             );
         }
     }
@@ -236,17 +265,24 @@ internal sealed class HttpCall
     {
         // A plus sign stands for a space only in a query.
         var inPath = KeyInPath.Length > 0 ? Decode(KeyInPath.Replace("+", "%2B", StringComparison.Ordinal)) : null;
-        var isKeyRequired = Operation is not (HttpOperation.List or HttpOperation.Watch);
+        var isKeyRequired = Operation is not (HttpOperation.List or HttpOperation.Watch or HttpOperation.Txn);
         return (inPath, GetBytes("key"), GetBytes("prefix")) switch
         {
-            (not null, _, _) when _isWatchPath => throw HttpProblem.BadRequest(
+            (not null, _, _) when _route == WatchPath => throw HttpProblem.BadRequest(
                 "Name what to watch in the query: /watch?key=KEY or /watch?prefix=PREFIX."
+            ),
+            (not null, _, _) when _route == TxnPath => throw HttpProblem.BadRequest(
+                "Send a transaction to /txn, and name its keys in the body."
             ),
             ({ } key, null, null) => KeyRange.SingleKey(key),
             (null, { Length: > 0 } key, null) => KeyRange.SingleKey(key),
             (null, null, { Length: > 0 } prefix) => KeyRange.Prefix(prefix),
             (null, null, _) when !isKeyRequired => AllKeys,
-            (null, null or [], null) => throw HttpProblem.BadRequest("The key is empty. Name it: /kv/KEY."),
+            (null, null or [], null) => throw HttpProblem.BadRequest(
+                _route == WatchPath
+                    ? "The key is empty. Name it: /watch?key=KEY."
+                    : $"The key is empty. Name it: {_route}/KEY."
+            ),
             _ => throw HttpProblem.BadRequest("The URL names its keys twice. Keep one of the path, key and prefix."),
         };
     }

@@ -28,6 +28,9 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
     /// <summary>Gets the oldest revision that is left after a compaction, or 0.</summary>
     internal long CompactRevision { get; init; }
 
+    /// <summary>Gets the positions of a transaction's conditions that do not hold.</summary>
+    internal IReadOnlyList<int> Failed { get; init; } = [];
+
     internal static HttpProblem BadRequest(string detail) => new(Status400BadRequest, detail);
 
     internal static HttpProblem KeyNotFound(ReadOnlySpan<byte> key) =>
@@ -42,11 +45,17 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
             "The key does not satisfy If-Match or If-None-Match. Get it again for its current value and ETag."
         );
 
+    internal static HttpProblem TooLarge(string what, int maxBytes) =>
+        new(Status413PayloadTooLarge, $"{what} may have {maxBytes} bytes. Store less, or raise --max-request-bytes.")
+        {
+            Code = KvErrorCode.RequestTooLarge,
+        };
+
     internal static HttpProblem Denied(string denial) =>
         new(
             Status403Forbidden,
-            $"Permission denied: {denial}. Ask for a role with that permission. A conditional write also needs the "
-                + "permission to read."
+            $"Permission denied: {denial}. Ask for a role with that permission. A condition or a renewal also needs "
+                + "the permission to read."
         )
         {
             Code = KvErrorCode.PermissionDenied,
@@ -67,7 +76,7 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
         {
             { Outcome: KvOutcome.Unknown } => (
                 Status504GatewayTimeout,
-                $"{error.Message} Get the key to find out, or repeat the write with If-Match."
+                $"{error.Message} Get the key to find out, or repeat the request with a condition."
             ),
             { Code: KvErrorCode.UserEmpty } => (
                 Status401Unauthorized,
@@ -99,7 +108,7 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
     /// <summary>Sends the problem as the reply. It is short, so no account can refuse its memory.</summary>
     internal async Task WriteAsync(HttpContext http)
     {
-        var body = ToJsonLine();
+        var body = ToJsonLine(http.Request);
         var response = http.Response;
         response.StatusCode = status;
         response.ContentType = "application/problem+json";
@@ -119,7 +128,7 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
         await response.BodyWriter.WriteAsync(body);
     }
 
-    internal ReadOnlyMemory<byte> ToJsonLine()
+    internal ReadOnlyMemory<byte> ToJsonLine(HttpRequest request)
     {
         var line = new ArrayBufferWriter<byte>();
         using (var json = EntryJson.CreateWriter(line))
@@ -129,7 +138,7 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
             json.WriteString("title", ReasonPhrases.GetReasonPhrase(status));
             json.WriteNumber("status", status);
             json.WriteString("detail", Message);
-            json.WriteString("outcome", Outcome == KvOutcome.Unknown ? "unknown" : "did-not-happen");
+            json.WriteString("outcome", DescribeOutcome(request.Method));
             if (Code != KvErrorCode.None)
             {
                 json.WriteString("code", Code.ToString());
@@ -140,10 +149,43 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
                 json.WriteNumber("compactRevision", CompactRevision);
             }
 
+            if (Failed.Count > 0)
+            {
+                json.WriteStartArray("failed");
+                foreach (var position in Failed)
+                {
+                    json.WriteNumberValue(position);
+                }
+
+                json.WriteEndArray();
+            }
+
             json.WriteEndObject();
         }
 
         line.Write("\n"u8);
         return line.WrittenMemory;
+    }
+
+    /// <summary>Says what the client may conclude about its request.</summary>
+    /// <remarks>
+    /// Proxies and libraries may repeat a PUT or a DELETE unasked (RFC 9110, section 9.2.2), and leave no trace of it:
+    /// <list type="number">
+    /// <item>A member stores a PUT with <c>If-None-Match: *</c>, and crashes before it answers.</item>
+    /// <item>nginx sends the PUT to the next member, which finds the key and answers 412.</item>
+    /// <item>With "did-not-happen", the client would believe that its write was not stored.</item>
+    /// </list>
+    /// So the member speaks only for its own attempt, unless the request is so malformed that every attempt fails.
+    /// </remarks>
+    private string DescribeOutcome(string method)
+    {
+        if (Outcome == KvOutcome.Unknown)
+        {
+            return "unknown";
+        }
+
+        var mayBeRepeat = HttpMethods.IsPut(method) || HttpMethods.IsDelete(method);
+        var isMalformed = status is Status400BadRequest or Status405MethodNotAllowed;
+        return mayBeRepeat && !isMalformed ? "attempt-refused" : "did-not-happen";
     }
 }

@@ -13,6 +13,7 @@ internal sealed class HttpRouter(
     Authenticator authenticator,
     OutageMonitor outages,
     KeyOperations keys,
+    Transactions transactions,
     EventStreams streams,
     IMeterFactory meters,
     ILogger<HttpRouter> logger
@@ -66,12 +67,13 @@ internal sealed class HttpRouter(
             problem = HttpProblem.Unexpected(call.Account.Outcome.HasWritten);
         }
 
+        var status = problem is null || http.Response.HasStarted ? http.Response.StatusCode : problem.Status;
         if (problem is not null)
         {
-            await (http.Response.HasStarted ? EventStreams.EndAsync(http, problem) : problem.WriteAsync(http));
+            var isEvent = http.Response.HasStarted || EventStreams.NeedsEvent(call, problem);
+            await (isEvent ? EventStreams.EndAsync(http, problem) : problem.WriteAsync(http));
         }
 
-        var status = http.Response.StatusCode;
         _requests.Add(1, new("operation", call.OperationName), new("code", status));
         activity?.SetTag("http.response.status_code", status);
         activity?.SetStatus(status >= 500 ? ActivityStatusCode.Error : ActivityStatusCode.Unset);
@@ -81,9 +83,11 @@ internal sealed class HttpRouter(
     private Task RunAsync(HttpCall call) =>
         call.Operation switch
         {
-            HttpOperation.Get => KeyOperations.GetAsync(call),
+            HttpOperation.Get => keys.GetAsync(call),
             HttpOperation.Put => keys.PutAsync(call),
             HttpOperation.Delete => keys.DeleteAsync(call),
+            HttpOperation.Renew => KeyOperations.RenewAsync(call),
+            HttpOperation.Txn => transactions.RunAsync(call),
             HttpOperation.List => KeyListing.ListAsync(call),
             HttpOperation.Watch => streams.WatchAsync(call),
             _ => throw call.MethodNotAllowed(),

@@ -61,7 +61,9 @@ internal static class KeyListing
         if (nextFrom is { } next)
         {
             var query = $"prefix={Encode(prefix)}&from={Encode(next)}&limit={limit}&revision={revision}";
-            json.WriteString("next", $"{HttpCall.KeysPath}?{query}");
+
+            // The link is relative, because a proxy may serve the facade below a path that the member does not know.
+            json.WriteString("next", $"kv?{query}");
         }
 
         json.WriteEndObject();

@@ -19,6 +19,23 @@ internal readonly record struct Preconditions(ETagSet? IfMatch, ETagSet? IfNoneM
 
     internal static string FormatETag(long revision) => $"\"{revision}\"";
 
+    /// <summary>Returns the revision that an ETag names, or null if the text is no ETag of this store.</summary>
+    /// <remarks>
+    /// A shell easily drops the quotes, so a bare number counts too. So does a weak tag, unlike in RFC 9110: a proxy
+    /// that compresses a value marks its ETag as weak, but the tag still names one exact version of the key.
+    /// </remarks>
+    internal static long? ParseETag(string tag)
+    {
+        var digits = HeaderUtilities.RemoveQuotes(tag.StartsWith("W/", StringComparison.Ordinal) ? tag[2..] : tag);
+        var isNumber = long.TryParse(
+            digits.AsSpan(),
+            NumberStyles.None,
+            CultureInfo.InvariantCulture,
+            out var revision
+        );
+        return isNumber ? revision : null;
+    }
+
     /// <summary>Wraps a write into transactions that run it only if the preconditions hold for its key.</summary>
     internal KvOp Guard(KeyRange key, KvOp write)
     {
@@ -71,21 +88,16 @@ internal sealed record ETagSet(IReadOnlyList<long>? Revisions)
         var revisions = new List<long>();
         foreach (var tag in tags)
         {
-            // A shell easily drops the quotes, so a bare number counts too. A header that can't be read must not count
-            // as absent, because a compare-and-set would then overwrite any value.
-            var isWeak = tag.StartsWith("W/", StringComparison.Ordinal);
-            var digits = HeaderUtilities.RemoveQuotes(tag[(isWeak ? 2 : 0)..]).AsSpan();
-            var isNumber = long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var revision);
-            if (!isNumber || tags.Length > MaxTags)
+            // A header that can't be read must not count as absent, or a compare-and-set would overwrite any value.
+            if (tags.Length > MaxTags || Preconditions.ParseETag(tag) is not { } revision)
             {
                 throw HttpProblem.BadRequest(
                     $"{name} must be * or up to {MaxTags} ETags from earlier replies, such as {name}: \"42\"."
                 );
             }
 
-            // No key has the revision 0, but a missing key would compare as equal to it. A weak tag never satisfies
-            // If-Match (RFC 9110, section 13.1.1).
-            if (revision > 0 && !(isWeak && name == HeaderNames.IfMatch))
+            // No key has the revision 0, but a missing key would compare as equal to it.
+            if (revision > 0)
             {
                 revisions.Add(revision);
             }

@@ -29,6 +29,9 @@ public sealed class KvBackup : IStoreBackup
     /// <summary>The field number of <see cref="KeyLease.Owner"/>.</summary>
     internal const int LeaseOwner = 14;
 
+    /// <summary>The field number of <see cref="KeyLease.EndsWithKeys"/>.</summary>
+    internal const int EndsWithKeys = 13;
+
     /// <summary>The field numbers of a key's <see cref="KeyAttributes"/>.</summary>
     internal const int Flags = 14;
 
@@ -260,6 +263,7 @@ public sealed class KvBackup : IStoreBackup
                 Protobuf.WriteVarintField(writer, 2, lease.TtlSeconds);
                 Protobuf.WriteVarintField(writer, Ending, (long)lease.Ending);
                 Protobuf.WriteVarintField(writer, LeaseOwner, (long)lease.Owner);
+                Protobuf.WriteVarintField(writer, EndsWithKeys, lease.EndsWithKeys ? 1 : 0);
             })
         );
 

@@ -194,8 +194,13 @@ public sealed class KvBackupReader
 
             var ttl = GetNumber(value, 2);
             var deadline = ttl == 0 && ending != LeaseEnding.Delete ? TimeSpan.MaxValue : KeyLeases.After(default, ttl);
-            var owner = (ulong)GetNumber(value, KvBackup.LeaseOwner);
-            leases.Add(new KeyLease(id, ttl, deadline, ending, KeyLeases.NoKeys) { Owner = owner });
+            leases.Add(
+                new KeyLease(id, ttl, deadline, ending, KeyLeases.NoKeys)
+                {
+                    Owner = (ulong)GetNumber(value, KvBackup.LeaseOwner),
+                    EndsWithKeys = GetNumber(value, KvBackup.EndsWithKeys) != 0,
+                }
+            );
         }
 
         return leases;

@@ -27,7 +27,7 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
             return new RefusedResult(KvErrorCode.LeaseExists);
         }
 
-        if (!state.Quota.AdmitsLease())
+        if (!state.Quota.AdmitsLeases(1))
         {
             return new RefusedResult(KvErrorCode.ShareExceeded);
         }

@@ -11,11 +11,19 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
 {
     internal const byte Tag = 2;
 
+    private const int HasTtlFlag = 0x80;
+
     /// <summary>The space of the key.</summary>
     public KeySpace Space { get; init; }
 
     /// <summary>The lease to attach; 0 detaches.</summary>
     public long Lease { get; init; }
+
+    /// <summary>
+    /// If positive, the key gets a new lease with this TTL instead of any other, which ends when the key is deleted or
+    /// written again. The APIs enforce any minimum.
+    /// </summary>
+    public long TtlSeconds { get; init; }
 
     /// <summary>Whether to return the previous key-value.</summary>
     public bool PreviousKv { get; init; }
@@ -36,21 +44,28 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
         var flags = reader.Byte();
         return new PutOp(key, value)
         {
-            Space = ByteReader.Space(flags >> 3),
+            Space = ByteReader.Space((flags & ~HasTtlFlag) >> 3),
             Lease = lease,
+            TtlSeconds = (flags & HasTtlFlag) != 0 ? reader.Signed() : 0,
             PreviousKv = (flags & 1) != 0,
             IgnoreValue = (flags & 2) != 0,
             IgnoreLease = (flags & 4) != 0,
         };
     }
 
-    internal override void Write(ByteWriter writer) =>
-        writer
-            .Byte(Tag)
-            .Bytes(Key.Span)
-            .Bytes(Value.Span)
-            .Signed(Lease)
-            .Byte((byte)(((int)Space << 3) | (PreviousKv ? 1 : 0) | (IgnoreValue ? 2 : 0) | (IgnoreLease ? 4 : 0)));
+    internal override void Write(ByteWriter writer)
+    {
+        var flags = ((int)Space << 3) | (PreviousKv ? 1 : 0) | (IgnoreValue ? 2 : 0) | (IgnoreLease ? 4 : 0);
+        writer.Byte(Tag).Bytes(Key.Span).Bytes(Value.Span).Signed(Lease);
+        if (TtlSeconds == 0)
+        {
+            writer.Byte((byte)flags);
+        }
+        else
+        {
+            writer.Byte((byte)(flags | HasTtlFlag)).Signed(TtlSeconds);
+        }
+    }
 
     internal override KvErrorCode Check(in Authorizer caller)
     {
@@ -84,6 +99,12 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
             transaction.ChargeCopy(stored);
         }
 
+        // A holder may write its key again while the lease table is full, because the old lease ends.
+        if (TtlSeconds > 0 && !ReplacesLease(transaction.Store))
+        {
+            transaction.AddedLeases++;
+        }
+
         // If both are missing, etcd reports the lease for a standalone put, and the key inside a transaction.
         if (lacksLease && !(lacksKey && transaction.HasBranches))
         {
@@ -101,9 +122,18 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
         var current = IgnoreValue || IgnoreLease ? transaction.Store.Find(key) : null;
         var value = IgnoreValue ? current?.Value ?? default : Value;
         var lease = IgnoreLease ? current?.Lease ?? 0 : Lease;
+        if (TtlSeconds > 0)
+        {
+            lease = transaction.GrantLease(TtlSeconds);
+        }
+
         var previous = transaction.Store.Put(key, value, lease, attributes: null, keepsAttributes: true);
         return previous is not null && PreviousKv ? new PutResult(previous.ToKeyValue()) : PutResult.Nothing;
     }
+
+    private bool ReplacesLease(MvccStore store) =>
+        store.Find(KeyRange.InternalKey(Space, Key.Span)) is { } current
+        && store.Leases.Table.GetValueOrDefault(current.Lease) is { EndsWithKeys: true, Keys.Count: 1 };
 }
 
 /// <summary>The result of <see cref="PutOp"/>.</summary>

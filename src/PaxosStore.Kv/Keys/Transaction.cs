@@ -10,20 +10,21 @@ namespace PaxosStore.Kv.Keys;
 /// </summary>
 internal sealed class Transaction
 {
-    private readonly MvccStore? _store;
+    private readonly KvState? _state;
     private readonly WorkBudget _budget;
     private readonly HistoryView _history;
     private Dictionary<TxnOp, bool>? _outcomes;
     private ReadMeter? _reads;
     private long _comparedBytes;
+    private int _grantedLeases;
 
     /// <summary>Creates a transaction that may write.</summary>
-    public Transaction(MvccStore store, WorkBudget budget)
+    public Transaction(KvState state)
     {
-        Before = store.Reader;
-        _history = store.History.View;
-        _store = store;
-        _budget = budget;
+        Before = state.Store.Reader;
+        _history = state.Store.History.View;
+        _state = state;
+        _budget = state.Budget;
     }
 
     /// <summary>Creates a read-only transaction.</summary>
@@ -34,7 +35,7 @@ internal sealed class Transaction
         _budget = new WorkBudget();
     }
 
-    public ReadMeter Reads => _reads ??= new ReadMeter(Before, _history, _budget, isLogged: _store is not null);
+    public ReadMeter Reads => _reads ??= new ReadMeter(Before, _history, _budget, isLogged: _state is not null);
 
     /// <summary>The state before the request. Valid until something is written.</summary>
     public MvccReader Before { get; }
@@ -43,17 +44,30 @@ internal sealed class Transaction
     public bool IsStreamed { get; init; }
 
     /// <summary>The current state.</summary>
-    public MvccReader Now => _store is null ? Before : Before with { Root = _store.Root };
+    public MvccReader Now => _state is null ? Before : Before with { Root = Store.Root };
 
     /// <summary>The store that operations write to.</summary>
-    public MvccStore Store =>
-        _store ?? throw new InvalidOperationException("A transaction that writes must go through the log.");
+    public MvccStore Store => State.Store;
+
+    /// <summary>The number of leases by which the validated operations will grow the lease table.</summary>
+    public int AddedLeases { get; set; }
 
     /// <summary>Whether the request is a transaction with branches, as opposed to a single operation.</summary>
     public bool HasBranches => _outcomes is not null;
 
     /// <summary>Whether a scan found the budget exhausted. The request must then be rejected.</summary>
     public bool IsTooCostly { get; private set; }
+
+    private KvState State =>
+        _state ?? throw new InvalidOperationException("A transaction that writes must go through the log.");
+
+    /// <summary>Creates a lease that ends with its keys, and returns its ID.</summary>
+    public long GrantLease(long ttlSeconds)
+    {
+        var id = State.GenerateLeaseId(_grantedLeases++);
+        Store.Leases.Grant(id, ttlSeconds, State.LogTime, endsWithKeys: true);
+        return id;
+    }
 
     /// <summary>Charges a scan before it runs; false if earlier scans have exhausted the budget.</summary>
     public bool TryCharge(RangeOp scan)
@@ -82,7 +96,7 @@ internal sealed class Transaction
     /// <summary>Charges the large values that a transaction in the log compares or sorts by.</summary>
     private bool TryChargeValues(RangeOp read)
     {
-        if (_store is not null)
+        if (_state is not null)
         {
             var scan = new RangeOp(read.Range) { Revision = read.Revision };
             var bytes = Before.Find(scan).Sum(version => version.Size.LargeBytes);

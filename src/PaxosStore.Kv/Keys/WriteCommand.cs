@@ -37,7 +37,7 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
             return new RefusedResult(KvErrorCode.NoSpace);
         }
 
-        var transaction = new Transaction(state.Store, state.Budget);
+        var transaction = new Transaction(state);
         var error = Op.Validate(transaction);
         transaction.RecordLastRead();
         if (transaction.IsTooCostly)
@@ -48,6 +48,11 @@ public sealed record WriteCommand(KvOp Op) : KvCommand
         if (error != KvErrorCode.None)
         {
             return new RefusedResult(error);
+        }
+
+        if (transaction.AddedLeases > 0 && !state.Quota.AdmitsLeases(transaction.AddedLeases))
+        {
+            return new RefusedResult(KvErrorCode.ShareExceeded);
         }
 
         state.Store.Begin();

@@ -106,12 +106,13 @@ internal readonly struct Quota(KvState state)
     /// <summary>The half of the reserve that a caller may use however much it holds.</summary>
     private Footprint CommonReserve => Reserve.Select(static bytes => bytes / 2);
 
-    /// <summary>Returns whether the current caller may have another lease of etcd's API.</summary>
-    public bool AdmitsLease()
+    /// <summary>Returns whether the current caller may have so many more leases of etcd's API.</summary>
+    public bool AdmitsLeases(int count)
     {
         var leases = state.Store.Leases;
         var held = leases.Holdings.GetValueOrDefault(KeyLeases.OwnerOf(leases.Grantee));
-        return Fairness.Admits(held.ClientLeases, MaxClientLeases - leases.ClientLeases);
+        var beforeLast = count - 1;
+        return Fairness.Admits(held.ClientLeases + beforeLast, MaxClientLeases - leases.ClientLeases - beforeLast);
     }
 
     /// <summary>Returns the reason to roll back a command that has just run, if there is one.</summary>

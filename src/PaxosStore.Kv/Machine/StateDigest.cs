@@ -153,7 +153,7 @@ internal static class StateDigest
             writer.Signed(lease.Id);
             writer.Signed(lease.TtlSeconds);
             writer.Signed(lease.Deadline.Ticks);
-            writer.Byte((byte)lease.Ending);
+            writer.Byte((byte)((int)lease.Ending | (lease.EndsWithKeys ? 0x80 : 0)));
             if (lease.Owner != 0)
             {
                 writer.Fixed64(lease.Owner);

@@ -34,6 +34,12 @@ internal sealed record KeyLease(
     /// <summary>A hash of the user or address that asked for the lease, or 0 if that is unknown.</summary>
     public ulong Owner { get; init; }
 
+    /// <summary>
+    /// Whether the lease also ends when its last key leaves it. A put with a TTL creates such a lease. No client knows
+    /// its ID, so nobody would revoke it, and each released lock would take a place in the table for its whole TTL.
+    /// </summary>
+    public bool EndsWithKeys { get; init; }
+
     /// <summary>The size of <see cref="Keys"/> with their values.</summary>
     public long KeyBytes { get; init; }
 }
@@ -47,6 +53,9 @@ internal readonly record struct LeaseHolding(int ClientLeases, long Bytes);
 internal sealed class KeyLeases
 {
     public static readonly ImmutableSortedSet<byte[]> NoKeys = ImmutableSortedSet.Create<byte[]>(ByteOrder.Instance);
+
+    /// <summary>The leases that <see cref="RemoveEmptied"/> must look at.</summary>
+    private readonly List<long> _emptied = [];
 
     /// <summary>The deadline index of <see cref="Table"/>. Only the apply thread uses it.</summary>
     private ImmutableSortedSet<(TimeSpan Deadline, long Id)> _deadlines = [];
@@ -87,18 +96,23 @@ internal sealed class KeyLeases
         return new Savepoint(Table, _deadlines, Sum, Holdings, ClientLeases);
     }
 
-    public void RollBack(in Savepoint saved) => (Table, _deadlines, Sum, Holdings, ClientLeases) = saved;
+    public void RollBack(in Savepoint saved)
+    {
+        (Table, _deadlines, Sum, Holdings, ClientLeases) = saved;
+        _emptied.Clear();
+    }
 
     public bool Contains(long id) => Table.ContainsKey(id);
 
     /// <summary>Returns whether the ID refers to a client lease, as opposed to an internal lease.</summary>
     public bool IsClientLease(long id) => Table.TryGetValue(id, out var lease) && lease.Ending == LeaseEnding.Delete;
 
-    public void Grant(long id, long ttlSeconds, TimeSpan now) =>
+    public void Grant(long id, long ttlSeconds, TimeSpan now, bool endsWithKeys = false) =>
         Restore(
             new KeyLease(id, ttlSeconds, After(now, ttlSeconds), LeaseEnding.Delete, NoKeys)
             {
                 Owner = OwnerOf(Grantee),
+                EndsWithKeys = endsWithKeys,
             }
         );
 
@@ -193,7 +207,28 @@ internal sealed class KeyLeases
         if (Table.TryGetValue(id, out var lease))
         {
             SetKeys(lease, lease.Keys.Remove(key), -bytes);
+            if (lease is { EndsWithKeys: true, Keys.Count: 1 })
+            {
+                _emptied.Add(id);
+            }
         }
+    }
+
+    /// <summary>
+    /// Removes the leases that end with their keys and have none left. Call it at the end of a request: a transaction
+    /// may delete the last key of a lease and then attach another key, after it has checked that the lease exists.
+    /// </summary>
+    public void RemoveEmptied()
+    {
+        foreach (var id in _emptied)
+        {
+            if (Table.GetValueOrDefault(id) is { Keys.IsEmpty: true })
+            {
+                Remove(id);
+            }
+        }
+
+        _emptied.Clear();
     }
 
     private void SetKeys(KeyLease lease, ImmutableSortedSet<byte[]> keys, long addedBytes)

@@ -165,6 +165,7 @@ internal sealed class MvccStore
     /// <summary>Ends a request. The revision grows by one if the request changed anything.</summary>
     public void Commit()
     {
+        Leases.RemoveEmptied();
         if (Root is not null && Root.MaxModRevision > Revision)
         {
             Revision = Root.MaxModRevision;

@@ -46,7 +46,7 @@ internal struct StateHash
     {
         var hash = new StateHash(2);
         hash.Add((ulong)lease.Id, (ulong)lease.TtlSeconds);
-        hash.Add((ulong)lease.Deadline.Ticks, (ulong)lease.Ending ^ lease.Owner);
+        hash.Add((ulong)lease.Deadline.Ticks, (ulong)lease.Ending ^ (lease.EndsWithKeys ? 0x100UL : 0) ^ lease.Owner);
         return hash.End();
     }
 

@@ -105,6 +105,9 @@ internal static class SnapshotRecord
     // Precedes the owner of a lease. No LeaseEnding has this value.
     private const byte OwnerMark = 0x80;
 
+    // Marks a lease that ends with its keys.
+    private const byte EndsWithKeysMark = 0x81;
+
     public static void WriteCounters(ByteWriter writer, KvView view)
     {
         writer.Signed(view.WallClockUnixMs);
@@ -148,12 +151,18 @@ internal static class SnapshotRecord
         {
             writer.Byte(OwnerMark).Fixed64(lease.Owner);
         }
+
+        if (lease.EndsWithKeys)
+        {
+            writer.Byte(EndsWithKeysMark);
+        }
     }
 
     public static KeyLease ReadLease(ref ByteReader reader) =>
         new(reader.Signed(), reader.Signed(), new TimeSpan(reader.Signed()), ReadEnding(ref reader), KeyLeases.NoKeys)
         {
             Owner = reader.Skip(OwnerMark) ? reader.Fixed64() : 0,
+            EndsWithKeys = reader.Skip(EndsWithKeysMark),
         };
 
     private static LeaseEnding ReadEnding(ref ByteReader reader)

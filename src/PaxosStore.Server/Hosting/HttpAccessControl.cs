@@ -87,7 +87,7 @@ internal sealed class HttpAccessControl(ServerOptions options)
             headers.AccessControlAllowOrigin = origin;
             headers.AccessControlAllowHeaders =
                 "accept, content-type, authorization, if-match, if-none-match, last-event-id";
-            headers.AccessControlExposeHeaders = "etag, paxosstore-revision";
+            headers.AccessControlExposeHeaders = "etag, paxosstore-revision, paxosstore-ttl";
         }
 
         // etcd answers every OPTIONS request with an empty 200.

@@ -21,6 +21,10 @@ public sealed class AccessTests : FacadeTest
         ("GET", "/watch", []),
         ("PUT", "/kv/k/../x", ["writer", "both"]),
         ("DELETE", "/kv/x", []),
+        ("POST", "/renew/k/1", ["both"]),
+        ("POST", "/renew/x", []),
+        ("PUT", "/kv/k/3?ttl=60", ["writer", "both"]),
+        ("PUT", "/kv/x?ttl=60", []),
     ];
 
     [Theory]
@@ -54,6 +58,33 @@ public sealed class AccessTests : FacadeTest
         await AuthTestUsers.CreateAsync(Api.Client);
 
         await AssertRefusedAsync(403, "PUT", "/kv/k/new", Basic("writer"), ("If-None-Match", "*"));
+    }
+
+    [Theory]
+    [InlineData("both", "k/1", "k/2", null)]
+    [InlineData("both", "x", "k/2", "x")]
+    [InlineData("both", "k/1", "y", "y")]
+    [InlineData("writer", "k/1", "k/2", "k/1")]
+    [InlineData("reader", "k/1", "k/2", "k/0")]
+    public async Task A_transaction_needs_the_permissions_for_all_its_keys(
+        string user,
+        string read,
+        string written,
+        string? denied
+    )
+    {
+        await AuthTestUsers.CreateAsync(Api.Client);
+        var before = Api.Store.View.Revision;
+        var txn = $$"""
+            {'if':[{'key':'{{read}}','exists':true}],
+             'then':[{'type':'delete','key':'k/0'},{'type':'put','key':'{{written}}','value':''}]}
+            """;
+
+        Assert.Equal(401, (await TxnAsync(txn)).Status);
+        var reply = await TxnAsync(txn, Basic(user));
+
+        Assert.Equal(denied is null ? (204, before + 1) : (403, before), (reply.Status, Api.Store.View.Revision));
+        Assert.Contains(denied is null ? "" : $"may not txn \\\"{denied}\\\"", reply.Text, StringComparison.Ordinal);
     }
 
     [Theory]

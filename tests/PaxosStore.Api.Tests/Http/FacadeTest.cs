@@ -45,6 +45,13 @@ public abstract class FacadeTest : IAsyncLifetime, IDisposable
     private protected Task<FacadeReply> PutAsync(string target, string value, params (string, string)[] headers) =>
         SendAsync("PUT", target, Encoding.UTF8.GetBytes(value), headers);
 
+    private protected Task<FacadeReply> RenewAsync(string key, params (string, string)[] headers) =>
+        SendAsync("POST", $"/renew/{key}", body: null, headers);
+
+    /// <summary>Sends a transaction. An apostrophe stands for a quotation mark.</summary>
+    private protected Task<FacadeReply> TxnAsync(string json, params (string, string)[] headers) =>
+        SendAsync("POST", "/txn", Encoding.UTF8.GetBytes(json.Replace('\'', '"')), headers);
+
     private protected async Task<FacadeReply> SendAsync(
         string method,
         string target,
@@ -62,7 +69,8 @@ public abstract class FacadeTest : IAsyncLifetime, IDisposable
             );
         }
 
-        if (FindOperation(method, target) is { } operation && reply.Status != 421)
+        // The document omits 304, because Kiota would generate a get that returns no value.
+        if (FindOperation(method, target) is { } operation && reply.Status is not (304 or 421))
         {
             var isDocumented = operation.GetProperty("responses").TryGetProperty($"{reply.Status}", out _);
             Assert.True(isDocumented, $"openapi.json lacks {reply.Status} for {method} {target}: {reply.Text}");
@@ -82,9 +90,10 @@ public abstract class FacadeTest : IAsyncLifetime, IDisposable
     )
     {
         var before = Api.Store.View.Revision;
-        var reply = await SendAsync(method, target, method is "PUT" or "POST" ? [1] : null, headers);
+        var reply = await SendAsync(method, target, method is "PUT" ? [1] : null, headers);
         Assert.True(reply.Status == status, $"{method} {target}: {reply.Status} {reply.Text}");
-        Assert.Equal("did-not-happen", reply.Json.GetProperty("outcome").GetString());
+        var mayBeRepeat = method is "PUT" or "DELETE" && status is not (400 or 405);
+        Assert.Equal(mayBeRepeat ? "attempt-refused" : "did-not-happen", reply.Json.GetProperty("outcome").GetString());
         Assert.Equal(before, Api.Store.View.Revision);
         return reply;
     }
@@ -92,7 +101,7 @@ public abstract class FacadeTest : IAsyncLifetime, IDisposable
     private JsonElement? FindOperation(string method, string target)
     {
         var path = target.Split('?')[0];
-        var template = path.Length > 4 && path.StartsWith("/kv/", StringComparison.Ordinal) ? "/kv/{key}" : path;
+        var template = path.Split('/', 3) is [_, var route, not ""] ? $"/{route}/{{key}}" : path;
         return
             _paths.ValueKind == JsonValueKind.Object
             && _paths.TryGetProperty(template, out var item)

@@ -106,6 +106,23 @@ public sealed class KeyTests : FacadeTest
     }
 
     [Theory]
+    [InlineData(400, "GET", "/kv/")]
+    [InlineData(400, "GET", "/kv/?prefix=k")]
+    [InlineData(400, "GET", "/kv?key=")]
+    [InlineData(400, "PUT", "/kv/k?ttl=")]
+    [InlineData(400, "PUT", "/kv/k?ttl=0")]
+    [InlineData(400, "PUT", "/kv/k?ttl=1")]
+    [InlineData(400, "PUT", "/kv/k?ttl=-5")]
+    [InlineData(400, "PUT", "/kv/k?ttl=15s")]
+    [InlineData(400, "PUT", "/kv/k?ttl=2.5")]
+    [InlineData(400, "PUT", "/kv/k?ttl=9000000001")]
+    [InlineData(400, "DELETE", "/kv/k?ttl=5")]
+    [InlineData(400, "POST", "/renew/")]
+    [InlineData(400, "POST", "/renew/k?ttl=5")]
+    [InlineData(400, "POST", "/txn/k")]
+    [InlineData(400, "POST", "/txn?key=k")]
+    [InlineData(405, "PUT", "/renew/k")]
+    [InlineData(405, "GET", "/txn")]
     [InlineData(400, "PUT", "/kv/")]
     [InlineData(400, "PUT", "/kv/?key=")]
     [InlineData(400, "DELETE", "/kv")]
@@ -149,7 +166,8 @@ public sealed class KeyTests : FacadeTest
     [InlineData("k", "\"2\", \"3\"", null, true)]
     [InlineData("k", "*", null, true)]
     [InlineData("k", "\"2\"", null, false)]
-    [InlineData("k", "W/\"3\"", null, false)]
+    [InlineData("k", "W/\"3\"", null, true)]
+    [InlineData("k", "W/\"2\"", null, false)]
     [InlineData("k", null, "\"2\"", true)]
     [InlineData("k", null, "\"2\", W/\"3\"", false)]
     [InlineData("k", null, "*", false)]
@@ -224,8 +242,8 @@ public sealed class KeyTests : FacadeTest
     [InlineData(KvErrorCode.Timeout, KvOutcome.Unknown, 504, "unknown")]
     [InlineData(KvErrorCode.Overloaded, KvOutcome.Unknown, 504, "unknown")]
     [InlineData(KvErrorCode.Stopped, KvOutcome.Unknown, 504, "unknown")]
-    [InlineData(KvErrorCode.Timeout, KvOutcome.DidNotHappen, 503, "did-not-happen")]
-    [InlineData(KvErrorCode.Overloaded, KvOutcome.DidNotHappen, 503, "did-not-happen")]
+    [InlineData(KvErrorCode.Timeout, KvOutcome.DidNotHappen, 503, "attempt-refused")]
+    [InlineData(KvErrorCode.Overloaded, KvOutcome.DidNotHappen, 503, "attempt-refused")]
     public async Task A_problem_says_whether_the_write_may_have_happened(
         KvErrorCode code,
         KvOutcome outcome,
@@ -255,6 +273,20 @@ public sealed class KeyTests : FacadeTest
     }
 
     [Fact]
+    public async Task An_EventSource_gets_a_passing_problem_as_an_event_and_a_lasting_one_as_a_status()
+    {
+        var accept = ("Accept", "text/event-stream");
+        await AssertRefusedAsync(400, "GET", "/watch?after=99", accept);
+        Api.Store.Fault = new KvException(KvErrorCode.Timeout);
+
+        using var reply = await GetAsync("/watch?key=k", accept);
+
+        Assert.Equal(200, reply.Status);
+        var problem = Assert.Single(await reply.ReadEvents(Limit).ToListAsync(Limit));
+        Assert.Equal(("problem", 503), (problem.EventType, problem.Data.GetProperty("status").GetInt32()));
+    }
+
+    [Fact]
     public async Task A_full_store_refuses_puts_and_takes_deletes()
     {
         await PutAsync("/kv/k", "v");
@@ -275,7 +307,19 @@ public sealed class KeyTests : FacadeTest
         Assert.Empty(findings!.Errors.Concat(findings.Warnings));
         Assert.Empty(document!.Validate(ValidationRuleSet.GetDefaultRuleSet()));
         Assert.Equal(
-            ["delete", "deleteByQuery", "get", "getByQuery", "list", "put", "putByQuery", "watch"],
+            [
+                "delete",
+                "deleteByQuery",
+                "get",
+                "getByQuery",
+                "list",
+                "put",
+                "putByQuery",
+                "renew",
+                "renewByQuery",
+                "txn",
+                "watch",
+            ],
             document!.Paths.Values.SelectMany(path => path.Operations!.Values).Select(op => op.OperationId).Order()
         );
     }

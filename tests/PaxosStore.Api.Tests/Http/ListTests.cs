@@ -78,7 +78,7 @@ public sealed class ListTests : FacadeTest
             new CompactionRequest { Revision = (await Api.Client.PutAsync("b")).Header.Revision }
         );
 
-        await AssertRefusedAsync(410, "GET", next);
+        await AssertRefusedAsync(410, "GET", "/" + next);
     }
 
     private async Task<List<JsonElement[]>> ListAsync(string first, Func<Task> between)
@@ -88,7 +88,7 @@ public sealed class ListTests : FacadeTest
         {
             var page = (await GetAsync(target)).Json;
             pages.Add([.. page.GetProperty("entries").EnumerateArray()]);
-            target = page.TryGetProperty("next", out var next) ? next.GetString() : null;
+            target = page.TryGetProperty("next", out var next) ? "/" + next.GetString() : null;
         }
 
         return pages;

@@ -1,5 +1,6 @@
 using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
+using PaxosStore.Testing.Blackbox.Clients;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
@@ -54,6 +55,8 @@ public class BlackboxTests(ITestOutputHelper output)
 
         var outcome = await RunAsync(plan, $"{first} and {second}");
 
+        Assert.Contains(HttpLockClient.AcceptedWrites, outcome.Faults.Keys);
+        Assert.Contains(HttpLockClient.RefusedWrites, outcome.Faults.Keys);
         Assert.All((string[])[first, second], kind =>
             Assert.Contains(outcome.Faults, f =>
                 f.Key.Contains(Evidence(kind), StringComparison.Ordinal) && f.Value > 0
@@ -137,7 +140,9 @@ public class BlackboxTests(ITestOutputHelper output)
         Measurements.Report(
             output,
             $"black box, {what}: {outcome.Acknowledged} of {outcome.Operations} answered, "
-                + $"{outcome.Rate:F0}/s before, {outcome.WatchEvents} watch events"
+                + $"{outcome.Rate:F0}/s before, {outcome.WatchEvents} watch events, "
+                + $"{outcome.Faults.GetValueOrDefault(HttpLockClient.AcceptedWrites)} fenced writes accepted and "
+                + $"{outcome.Faults.GetValueOrDefault(HttpLockClient.RefusedWrites)} refused"
         );
         Assert.True(
             outcome.Verdict == RunVerdict.Passed,

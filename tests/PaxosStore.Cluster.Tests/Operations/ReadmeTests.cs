@@ -54,7 +54,11 @@ public sealed partial class ReadmeTests : IDisposable
 
     [SkippableFact]
     public Task The_commands_of_the_HTTP_guide_work_as_written() =>
-        RunAsync([ReadCommands("README.md")[0], .. ReadCommands("docs/use/http.md")]);
+        RunAsync([
+            ReadCommands("README.md")[0],
+            .. ReadCommands("docs/use/http.md"),
+            .. ReadCommands("docs/use/http-locks.md"),
+        ]);
 
     /// <summary>Looks for the class, method or trait of <c>dotnet test PROJECT --filter FILTER</c>.</summary>
     private static void AssertFilterNamesTests(PageCommand command)

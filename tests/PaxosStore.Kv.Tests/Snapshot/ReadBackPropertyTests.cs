@@ -167,7 +167,8 @@ public class ReadBackPropertyTests
         foreach (var lease in view.Leases.Values)
         {
             var isEndless = lease.Deadline == TimeSpan.MaxValue;
-            yield return $"lease {lease.TtlSeconds} {isEndless} {lease.Ending} {lease.Id} {lease.Keys.Count}";
+            yield return $"lease {lease.TtlSeconds} {isEndless} {lease.Ending} {lease.Id} {lease.Keys.Count} "
+                + $"{lease.EndsWithKeys}";
         }
 
         foreach (var user in view.Auth.Users.Values)

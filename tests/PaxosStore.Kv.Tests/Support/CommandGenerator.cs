@@ -142,6 +142,7 @@ internal sealed class CommandGenerator
             PutOp put => put with
             {
                 Lease = OneIn(2) ? 0 : NextNumber("Id"),
+                TtlSeconds = OneIn(4) ? NextNumber("TtlSeconds") : 0,
                 PreviousKv = OneIn(2),
                 IgnoreValue = OneIn(8),
                 IgnoreLease = OneIn(8),

@@ -194,7 +194,7 @@ public sealed class BlackboxRun
             load.Add(random => new HttpFacadeClient(access, random));
         }
 
-        await using var locks = new LockWorkload(access, _recorder, _plan);
+        await using var locks = new LockWorkload(access, _recorder, _counts, _plan);
         await WarmUpAsync();
         var before = (Operations: _recorder.Acknowledged, Clock: Stopwatch.StartNew());
         await Task.Delay(TimeSpan.FromSeconds(_plan.Before));

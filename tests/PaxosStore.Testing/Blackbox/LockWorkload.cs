@@ -1,10 +1,11 @@
 using PaxosStore.Testing.Blackbox.Clients;
+using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
 
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// Runs two competitors for each of four locks. etcd's Lock service and the .NET client share their two locks.
+/// Runs two competitors for each of five locks. etcd's Lock service and the .NET client share their two locks.
 /// </summary>
 internal sealed class LockWorkload : IAsyncDisposable
 {
@@ -17,12 +18,17 @@ internal sealed class LockWorkload : IAsyncDisposable
     private readonly List<Task> _workers = [];
 
     /// <summary>Starts the load immediately.</summary>
-    public LockWorkload(ClusterAccess access, HistoryRecorder recorder, RunPlan plan)
+    public LockWorkload(ClusterAccess access, HistoryRecorder recorder, FaultCounts counts, RunPlan plan)
     {
         for (var i = 0; i < 2; i++)
         {
             Start(r => new EtcdLockClient(access, r), $"{KeyPrefix}etcd-{i}", w => w.CompeteAsync(mayAbandon: true));
             Start(r => new DotNetClient(access, r), $"{KeyPrefix}etcd-{i}", w => w.CompeteAsync(mayAbandon: true));
+            Start(
+                r => new HttpLockClient(access, counts, r),
+                TransactionChecker.LockKey,
+                w => w.CompeteAsync(mayAbandon: true)
+            );
             Start(r => new ZooKeeperClient(access, r), "/lock", w => w.CompeteAsync(mayAbandon: true));
             Start(r => new ConsulClient(access, r), $"{KeyPrefix}consul", w => w.CompeteAsync(mayAbandon: false));
         }

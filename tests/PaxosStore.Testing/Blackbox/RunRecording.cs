@@ -139,6 +139,7 @@ internal sealed class RunRecording(
         operations = Interpret(operations, log.Restore);
         return Named("witness", RevisionChecker.Check(operations, registers))
             .Concat(Named("search", LinearizabilityChecker.Check(operations, log.Restore)))
+            .Concat(Named("transaction", TransactionChecker.Check(log)))
             .Concat(Named("watch", WatchChecker.Check(subscriptions, log)))
             .Concat(Named("lease", LeaseChecker.Check(operations, registers, seenAt, allEnded: true)));
     }

@@ -76,7 +76,7 @@ public static class BrowserPolicy
                 http,
                 StatusCodes.Status421MisdirectedRequest,
                 "This host name is unknown, and browsers may not use it, to prevent DNS rebinding. Use an IP address, "
-                    + "or add the name to a member's --host-whitelist."
+                    + "or add the name to a member's --host-whitelist. A proxy must pass on the browser's Host header."
             );
         }
 
