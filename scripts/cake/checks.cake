@@ -14,7 +14,8 @@ var testEnvironment = new Dictionary<string, string>
 // These tests compute and never wait, so they can run at a low priority.
 var computingTests = TestProjects("Kv", "Simulator", "Consensus");
 // These tests start neither paxosstore nor paxosctl.
-var inProcessTests = TestProjects("Node", "Api", "Cli");
+var inProcessTests = TestProjects("Node", "MultiNode", "Api", "Cli");
+var sampleTests = MakeAbsolute(File("./samples/Shop.Scenarios/Shop.Scenarios.csproj"));
 var clusterTests = TestProjects("Cluster").Single();
 var programTests = GetFiles("./tests/**/*.Tests.csproj")
     .Except<FilePath>([.. computingTests, .. inProcessTests, clusterTests], PathComparer.Default)
@@ -27,7 +28,7 @@ FilePath[] TestProjects(params string[] names) =>
 void RunAllTests()
 {
     CleanDirectory(testResults);
-    RunTests([.. inProcessTests, .. computingTests, .. programTests], atATime: 2);
+    RunTests([.. inProcessTests, .. computingTests, .. programTests, sampleTests], atATime: 2);
     RunTests([clusterTests]);
 }
 

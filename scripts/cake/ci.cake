@@ -43,7 +43,7 @@ void RunNativeTests()
 
     // This filter is the complement of those in RunExclusiveTests, so each test runs once, whatever its trait.
     const string NotExclusive = "Load!=Light&Load!=Medium&Load!=Heavy";
-    InParallel<FilePath>([clusterTests, .. programTests], atATime: 2, project =>
+    InParallel<FilePath>([clusterTests, .. programTests, sampleTests], atATime: 2, project =>
         RunProject(project, project == clusterTests ? NotExclusive : BothSuites));
     Parallel.Invoke(() => RunTests(computingTests, atATime: 2, niceness: 15), RunExclusiveTests);
 }

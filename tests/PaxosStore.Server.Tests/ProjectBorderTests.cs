@@ -30,7 +30,7 @@ public class ProjectBorderTests
     [InlineData("Node|Backups|Sql|S3", "Api.*|Client", "the engine knows no API")]
     [InlineData("Api(.Etcd|.Consul|.ZooKeeper)?|Dashboard", "Node|Consensus|Client", "an API sees only IKvStore")]
     [InlineData("Api(.Etcd|.Consul|.ZooKeeper)?", "Api..+", "only hosts compose the protocols")]
-    [InlineData("Embedded", "Api.Consul|Api.ZooKeeper|Dashboard|S3|Sql", "applications would have to ship it")]
+    [InlineData("Embedded|TestKit", "Api.Consul|Api.ZooKeeper|Dashboard|S3|Sql", "applications would have to ship it")]
     [InlineData("Cli", "Api.*", "paxosctl contains no web server")]
     [InlineData("(Consensus|Kv).Tests", "Api.*|Client", "a test of the core must build quickly")]
     [InlineData(".*", ".*Tests", "shared helpers belong in Testing")]

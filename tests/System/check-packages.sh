@@ -12,16 +12,22 @@ work=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$work"' EXIT
 url() { echo "http://127.0.0.1:$((port + $1))"; }
 
+# pinned <package>: the version that the repository builds with.
+pinned() { sed -n "s|.*\"$1\" Version=\"\(.*\)\".*|\1|p" "$root/Directory.Packages.props"; }
+
 # create <guide> <package>...
 create() {
-  local guide=$1 package prerelease
+  local guide=$1 package version
   shift
   dotnet new console --output "$guide" --no-restore >/dev/null
   awk '/^```csharp/ { inside = 1; next } inside && /^```/ { exit } inside' "$root/docs/use/dotnet/$guide.md" |
     sed 's|"http://localhost:2379"|args[0]|' >"$guide/Program.cs"
   for package; do
-    case $package in PaxosStore.*) prerelease=--prerelease ;; *) prerelease= ;; esac
-    dotnet add "$guide" package "$package" $prerelease >add.log || { cat add.log; exit 1; }
+    case $package in
+      PaxosStore.*) version=(--prerelease) ;;
+      *) version=(--version "$(pinned "$package")") ;;
+    esac
+    dotnet add "$guide" package "$package" "${version[@]}" >add.log || { cat add.log; exit 1; }
   done
   dotnet build "$guide" --output "$guide/out" --nologo --verbosity quiet -clp:ErrorsOnly
 }
@@ -64,4 +70,15 @@ for guide in client extensions; do
   run $guide etcd "$(url 2)"
 done
 run embedded "its own member" "PaxosStore:ListenPeerUrl=$(url 4)"
+
+# The scenario of the test kit's guide must pass, and must find the split brain when the singleton has no lease.
+create testkit PaxosStore.TestKit Akka.Cluster.Hosting xunit xunit.runner.visualstudio Microsoft.NET.Test.Sdk
+dotnet test testkit --nologo
+sed -i 's|LeaseImplementation = new PaxosLeaseOption()||' testkit/Program.cs
+if dotnet test testkit --nologo >output.txt || ! grep 'it is not true that one node sends mail' output.txt; then
+  cat output.txt
+  echo "The scenario of testkit.md did not find the split brain." >&2
+  exit 1
+fi
+
 echo "All examples printed what their guides say."

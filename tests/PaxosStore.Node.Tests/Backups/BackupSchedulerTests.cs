@@ -1,5 +1,4 @@
 using PaxosStore.Backups;
-using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Tests.Backups;

@@ -6,7 +6,6 @@ using PaxosStore.Kv;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Tests.Lifecycle.Startup;
-using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Sql;
 using PaxosStore.Testing.Processes;
 

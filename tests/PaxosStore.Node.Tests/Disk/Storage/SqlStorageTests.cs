@@ -151,7 +151,7 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
         await using var member = PaxosMember.Start(Member(first, "a"), log.CreateLogger("a"));
         var identity = Path.Combine(_path, "a", DataDirectory.IdentityName);
         await using (
-            PaxosMember.Start(MultiNode.InProcessCluster.ListenUntilCalled(Member(second, "b")), NullLogger.Instance)
+            PaxosMember.Start(InProcessCluster.ListenUntilCalled(Member(second, "b")), NullLogger.Instance)
         )
         {
             await UntilAsync(() =>

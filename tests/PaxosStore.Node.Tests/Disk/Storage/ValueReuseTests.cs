@@ -1,5 +1,4 @@
 using PaxosStore.Node.Disk.Values;
-using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Disk.Storage;
 

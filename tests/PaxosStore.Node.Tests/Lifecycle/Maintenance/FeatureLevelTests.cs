@@ -3,7 +3,6 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Lifecycle.Startup;
-using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Lifecycle.Maintenance;
 

@@ -1,4 +1,3 @@
-using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Sql;
 
 namespace PaxosStore.Node.Tests.Lifecycle.Startup;

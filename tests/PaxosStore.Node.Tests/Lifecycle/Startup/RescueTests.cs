@@ -3,7 +3,6 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Restore;
 using PaxosStore.Node.Lifecycle.Startup;
-using PaxosStore.Node.Tests.MultiNode;
 
 namespace PaxosStore.Node.Tests.Lifecycle.Startup;
 

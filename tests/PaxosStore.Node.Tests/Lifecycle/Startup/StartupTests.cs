@@ -4,7 +4,6 @@ using PaxosStore.Kv;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Lifecycle.Startup;
-using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Sql;
 
 namespace PaxosStore.Node.Tests.Lifecycle.Startup;

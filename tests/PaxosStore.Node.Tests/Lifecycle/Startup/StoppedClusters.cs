@@ -1,5 +1,3 @@
-using PaxosStore.Node.Tests.MultiNode;
-
 namespace PaxosStore.Node.Tests.Lifecycle.Startup;
 
 /// <summary>

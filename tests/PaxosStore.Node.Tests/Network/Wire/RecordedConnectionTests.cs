@@ -12,7 +12,6 @@ using PaxosStore.Node.Network.Transport;
 using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Runtime;
 using PaxosStore.Node.Tests.Actors;
-using PaxosStore.Node.Tests.MultiNode;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.Network.Wire;

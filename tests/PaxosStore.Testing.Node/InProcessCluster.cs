@@ -6,15 +6,15 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node;
 using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Tests.Lifecycle.Startup;
 using PaxosStore.Testing.Processes;
 
-namespace PaxosStore.Node.Tests.MultiNode;
+namespace PaxosStore.Testing;
 
 /// <summary>
 /// A cluster in this process. Each member is an ActorSystem with real remoting and a real disk. A test drives it
-/// directly, or through the roles of a <see cref="Specs.StoreSpec"/>.
+/// directly, or through the roles of a multi-node scenario.
 /// </summary>
 internal sealed class InProcessCluster : IAsyncDisposable
 {
@@ -61,6 +61,9 @@ internal sealed class InProcessCluster : IAsyncDisposable
         await EventuallyAsync("every member votes", () => Members.All(n => !n.Store.Status.LacksVote));
         return this;
     }
+
+    /// <summary>Returns a member, or null if it does not run.</summary>
+    public PaxosMember? Find(string name) => _members.GetValueOrDefault(name);
 
     public string NameOf(PaxosMember member) => _members.Single(entry => entry.Value == member).Key;
 
@@ -191,14 +194,6 @@ internal sealed class InProcessCluster : IAsyncDisposable
         using var backup = this[name].Admin.OpenBackup();
         return [.. backup.Chunks().SelectMany(chunk => chunk.ToArray())];
     }
-
-    /// <summary>Prepares a recovery of a stopped member, and returns the path of its old directory.</summary>
-    public Task<string> RequestRecoveryAsync(string name, IJournalDatabase? sql = null, long? revisionBump = null) =>
-        DiskDamage.RecoverAsync(DirectoryOf(name), sql, revisionBump);
-
-    /// <summary>Prepares a directory as <c>paxosctl offline restore</c> does, by default with --replace.</summary>
-    public Task RequestRestoreAsync(string name, byte[] backup, RestoreRequest? request = null) =>
-        DiskDamage.RestoreAsync(DirectoryOf(name), backup, request ?? new(RevisionBump: 1000) { Replaces = true });
 
     /// <summary>Waits until the condition holds.</summary>
     public async Task EventuallyAsync(string what, Func<bool> holds, TimeSpan? maxWait = null)

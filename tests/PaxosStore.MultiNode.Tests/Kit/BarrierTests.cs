@@ -4,14 +4,14 @@ using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
-namespace PaxosStore.Node.Tests.Specs.Kit;
+namespace PaxosStore.MultiNode.Tests.Kit;
 
 /// <summary>Tests the roles and barriers without any node, and the page about them.</summary>
-public sealed class KitTests(ITestOutputHelper output) : MultiNodeSpec(output)
+public sealed class BarrierTests(ITestOutputHelper output) : MultiNodeSpec(output.WriteLine)
 {
     private readonly FakeTimeProvider _time = new();
 
-    protected override RoleName[] Roles => [First, Second];
+    protected override IReadOnlyList<RoleName> Roles => [First, Second];
 
     protected override TimeProvider Time => _time;
 
@@ -76,7 +76,7 @@ public sealed class KitTests(ITestOutputHelper output) : MultiNodeSpec(output)
             await barrier;
         });
 
-        Assert.Equal("role 'second' did not reach barrier 'written' within 90 s", failure);
+        Assert.Equal("role 'second' did not reach barrier 'written' within 180 s", failure);
     }
 
     [Fact]
@@ -89,17 +89,39 @@ public sealed class KitTests(ITestOutputHelper output) : MultiNodeSpec(output)
     }
 
     [Fact]
+    public async Task A_condition_that_must_always_hold_fails_the_scenario_when_it_is_false_once()
+    {
+        var checks = 0;
+        var failure = await FailureOfAsync(() =>
+            RunOnAsync(() => ExpectAlwaysAsync("one node bills", MaxWait, () => ++checks != 3), Second)
+        );
+
+        Assert.StartsWith("role 'second' failed before the first barrier", failure, StringComparison.Ordinal);
+        Assert.EndsWith("it is not true that one node bills", failure, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void The_page_shows_a_real_scenario()
     {
-        var source = Path.Combine(Repository.Root, "tests/PaxosStore.Node.Tests/Specs/LeaderCrashSpec.cs");
+        var source = Path.Combine(Repository.Root, "tests/PaxosStore.MultiNode.Tests/LeaderCrashSpec.cs");
         var code = File.ReadAllText(source).ReplaceLineEndings("\n");
         var example = code[code.IndexOf("public sealed class", StringComparison.Ordinal)..];
         GeneratedSection.Verify("docs/internals/scenarios.md", "example", $"```csharp\n{example}```\n");
     }
 
-    protected internal override ActorSystem SystemOf(RoleName node) => throw new NotSupportedException();
+    protected override Task SetUpAsync() => Task.CompletedTask;
 
-    protected internal override Task StopAsync(RoleName node) => throw new NotSupportedException();
+    protected override Task TearDownAsync() => Task.CompletedTask;
+
+    protected override ActorSystem? FindSystem(RoleName node) => null;
+
+    protected override Address AddressOf(RoleName node) => throw new NotSupportedException();
+
+    protected override Task StartNodeAsync(RoleName node) => throw new NotSupportedException();
+
+    protected override Task StopNodeAsync(RoleName node) => throw new NotSupportedException();
+
+    protected override Task CrashNodeAsync(RoleName node, Func<Task> killActors) => throw new NotSupportedException();
 
     private async Task<string> FailureOfAsync(Func<Task> script) =>
         (await Assert.ThrowsAsync<ScenarioException>(() => RunAsync(script))).Message;

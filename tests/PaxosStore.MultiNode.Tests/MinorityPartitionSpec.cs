@@ -1,7 +1,7 @@
 using Xunit.Abstractions;
 using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 
-namespace PaxosStore.Node.Tests.Specs;
+namespace PaxosStore.MultiNode.Tests;
 
 public sealed class MinorityPartitionSpec(ITestOutputHelper output) : StoreSpec(output, "request-timeout = 2s")
 {

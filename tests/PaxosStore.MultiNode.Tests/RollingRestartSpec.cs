@@ -1,7 +1,7 @@
 using PaxosStore.Kv.Keys;
 using Xunit.Abstractions;
 
-namespace PaxosStore.Node.Tests.Specs;
+namespace PaxosStore.MultiNode.Tests;
 
 /// <summary>The members take a snapshot every few dozen writes, so each restarts from a truncated log.</summary>
 public sealed class RollingRestartSpec(ITestOutputHelper output) : StoreSpec(output, "snapshot-count = 40")
@@ -26,7 +26,7 @@ public sealed class RollingRestartSpec(ITestOutputHelper output) : StoreSpec(out
                 await RunOnAsync(() => WriteAsync($"without-{role}"), others[0]);
                 await EnterBarrierAsync($"{role} is behind");
 
-                await RunOnAsync(StartNewSystemAsync, role);
+                await RunOnAsync(StartAgainAsync, role);
                 await EnterBarrierAsync($"{role} is back");
             }
 
@@ -49,7 +49,7 @@ public sealed class RollingRestartSpec(ITestOutputHelper output) : StoreSpec(out
     private async Task ExpectAllWritesAsync()
     {
         // In each round, two members write during the stop and one after it.
-        var expected = Roles.Length * 3 * Writes;
+        var expected = Roles.Count * 3 * Writes;
         await Cluster.GetAsync(Myself.Name, "k0");
         Assert.Equal(expected, Member.Store.View.Range(new RangeOp(Commands.Prefix("round/"))).Count);
         Assert.Contains(Cluster.LogOf(Myself.Name), line =>

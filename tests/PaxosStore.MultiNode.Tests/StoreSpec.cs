@@ -1,27 +1,20 @@
+using System.Diagnostics.CodeAnalysis;
 using Akka.Actor;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Node.Tests.MultiNode;
-using PaxosStore.Node.Tests.Specs.Kit;
+using PaxosStore.Node;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
-namespace PaxosStore.Node.Tests.Specs;
+namespace PaxosStore.MultiNode.Tests;
 
 /// <summary>
 /// A scenario in which each role has a member of the store. Each step acts on the member of the calling role.
 /// </summary>
 /// <param name="output">Gets the story.</param>
 /// <param name="commonConfig">The <c>paxosstore</c> HOCON section for every member.</param>
-// A trait on a derived class would hide this one, so a scenario marks its method as long.
-[Trait("Kind", "Scenario")]
-public abstract class StoreSpec(ITestOutputHelper output, string commonConfig = "")
-    : MultiNodeSpec(output),
-        IAsyncLifetime,
-        IAsyncDisposable
+[SuppressMessage("Design", "CA1001", Justification = "RunAsync ends the cluster.")]
+public abstract class StoreSpec(ITestOutputHelper output, string commonConfig = "") : MultiNodeSpec(output.WriteLine)
 {
-    /// <summary>The roles whose members form the cluster before the script begins.</summary>
-    protected virtual RoleName[] InitialParticipants => Roles;
-
     private protected InProcessCluster Cluster { get; } = new(commonConfig) { HasThrottler = true };
 
     /// <summary>The member of the calling role.</summary>
@@ -29,26 +22,32 @@ public abstract class StoreSpec(ITestOutputHelper output, string commonConfig = 
 
     private string[] InitialNames => [.. InitialParticipants.Select(role => role.Name)];
 
-    public Task InitializeAsync() => Cluster.BootstrapAsync(InitialNames);
+    protected override Task SetUpAsync() => Cluster.BootstrapAsync(InitialNames);
 
-    public async ValueTask DisposeAsync()
+    protected override Task TearDownAsync() => Cluster.DisposeAsync().AsTask();
+
+    protected override ActorSystem? FindSystem(RoleName node) => Cluster.Find(node.Name)?.System;
+
+    // The throttler compares only the host and the port.
+    protected override Address AddressOf(RoleName node) =>
+        new("akka", "paxosstore", "127.0.0.1", new Uri(Cluster.PeerUrl(node.Name)).Port);
+
+    protected override Task StartNodeAsync(RoleName node) => Task.FromResult(Cluster.Start(node.Name, InitialNames));
+
+    protected override Task StopNodeAsync(RoleName node) => Cluster.StopAsync(node.Name);
+
+    protected override async Task CrashNodeAsync(RoleName node, Func<Task> killActors)
     {
-        await Cluster.DisposeAsync();
-        GC.SuppressFinalize(this);
+        await killActors();
+        await StopNodeAsync(node);
     }
-
-    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
-
-    protected internal override ActorSystem SystemOf(RoleName node) => Cluster[node.Name].System;
-
-    protected internal override Task StopAsync(RoleName node) => Cluster.StopAsync(node.Name);
 
     protected override string CollectLogs() => Cluster.CollectLogs();
 
     /// <summary>Starts the member again, with its old address and directory, and waits until it serves.</summary>
-    protected async Task StartNewSystemAsync()
+    protected async Task StartAgainAsync()
     {
-        Cluster.Start(Myself.Name, InitialNames);
+        await TestConductor.StartAsync(Myself);
         await Cluster.ReadyAsync(Myself.Name);
         Log("has restarted from its directory, and serves again");
     }

@@ -1,4 +1,4 @@
-namespace PaxosStore.Node.Tests.Specs.Kit;
+namespace PaxosStore.TestKit;
 
 /// <summary>
 /// Holds the roles of one scenario at each barrier until all have arrived. The first failure ends the scenario.
@@ -92,6 +92,3 @@ internal sealed class BarrierCoordinator(RoleName[] roles, TimeSpan timeout, Tim
     private void End(string reason, Exception? cause = null) =>
         _failure.TrySetResult(new ScenarioException(reason, cause));
 }
-
-/// <summary>A scenario has failed. The message names the role and the barrier.</summary>
-internal sealed class ScenarioException(string message, Exception? cause) : Exception(message, cause);

@@ -1,6 +1,6 @@
 using Xunit.Abstractions;
 
-namespace PaxosStore.Node.Tests.Specs;
+namespace PaxosStore.MultiNode.Tests;
 
 public sealed class LeaderCrashSpec(ITestOutputHelper output) : StoreSpec(output)
 {
@@ -12,14 +12,14 @@ public sealed class LeaderCrashSpec(ITestOutputHelper output) : StoreSpec(output
             await RunOnAsync(() => PutAsync("color", "red"), First);
             await EnterBarrierAsync("written");
 
-            await RunOnAsync(() => TestConductor.ExitAsync(First), Second);
+            await RunOnAsync(() => TestConductor.CrashAsync(First), Second);
             await EnterBarrierAsync("leader crashed");
 
             await RunOnAsync(() => ExpectValueAsync("color", "red"), Second, Third);
             await RunOnAsync(() => PutAsync("size", "large"), Third);
             await EnterBarrierAsync("the majority serves");
 
-            await RunOnAsync(StartNewSystemAsync, First);
+            await RunOnAsync(StartAgainAsync, First);
             await RunOnAsync(() => ExpectValueAsync("size", "large"), First);
             await RunOnAsync(() => PutAsync("color", "green"), First);
             await EnterBarrierAsync("caught up");

@@ -1,6 +1,6 @@
 using Xunit.Abstractions;
 
-namespace PaxosStore.Node.Tests.Specs;
+namespace PaxosStore.MultiNode.Tests;
 
 public sealed class LostMajoritySpec(ITestOutputHelper output) : StoreSpec(output, "request-timeout = 2s")
 {
@@ -12,14 +12,14 @@ public sealed class LostMajoritySpec(ITestOutputHelper output) : StoreSpec(outpu
             await RunOnAsync(() => PutAsync("color", "red"), First);
             await EnterBarrierAsync("written");
 
-            await RunOnAsync(() => TestConductor.ExitAsync(Myself), Second, Third);
+            await RunOnAsync(() => TestConductor.CrashAsync(Myself), Second, Third);
             await EnterBarrierAsync("majority crashed");
 
             await RunOnAsync(() => ExpectUnavailableAsync("color"), First);
             await RunOnAsync(ExpectStaleReadAsync, First);
             await EnterBarrierAsync("refused");
 
-            await RunOnAsync(StartNewSystemAsync, Second);
+            await RunOnAsync(StartAgainAsync, Second);
             await EnterBarrierAsync("quorum restored");
 
             await RunOnAsync(() => PutAsync("color", "green"), First);

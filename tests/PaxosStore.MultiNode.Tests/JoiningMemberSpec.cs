@@ -1,7 +1,6 @@
-using PaxosStore.Node.Tests.Specs.Kit;
 using Xunit.Abstractions;
 
-namespace PaxosStore.Node.Tests.Specs;
+namespace PaxosStore.MultiNode.Tests;
 
 /// <summary>The members take a snapshot every few dozen writes, so a new member needs one to catch up.</summary>
 public sealed class JoiningMemberSpec(ITestOutputHelper output) : StoreSpec(output, "snapshot-count = 40")
@@ -9,7 +8,7 @@ public sealed class JoiningMemberSpec(ITestOutputHelper output) : StoreSpec(outp
     private int _written;
     private volatile bool _isDone;
 
-    protected override RoleName[] InitialParticipants => [First];
+    protected override IReadOnlyList<RoleName> InitialParticipants => [First];
 
     [Fact]
     [Trait("Suite", "Long")]
@@ -76,7 +75,7 @@ public sealed class JoiningMemberSpec(ITestOutputHelper output) : StoreSpec(outp
             await Cluster.FailureAsync(role.Name),
             StringComparison.Ordinal
         );
-        await StopAsync(role);
+        await StopNodeAsync(role);
         Log($"removes {role}, which stops by itself");
     }
 

@@ -1,0 +1,54 @@
+using System.Diagnostics.CodeAnalysis;
+using Akka.Actor;
+
+namespace PaxosStore.TestKit;
+
+/// <summary>The node of one role. It keeps its port across restarts, and gets a new host each time.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The log holds no resource.")]
+public sealed class ApplicationNode
+{
+    private volatile NodeHost? _host;
+
+    internal ApplicationNode(RoleName role, int port)
+    {
+        Role = role;
+        Port = port;
+    }
+
+    /// <summary>The node's role.</summary>
+    public RoleName Role { get; }
+
+    /// <summary>The port of Akka.Remote on 127.0.0.1.</summary>
+    public int Port { get; }
+
+    /// <summary>False before the start, after a crash or a shutdown, and when the node has downed itself.</summary>
+    public bool IsRunning => _host?.RunningSystem is not null;
+
+    /// <summary>The node's ActorSystem.</summary>
+    /// <exception cref="InvalidOperationException">The node does not run.</exception>
+    public ActorSystem System => _host?.RunningSystem ?? throw NotRunning();
+
+    /// <summary>The services of the node's host, such as the <c>ActorRegistry</c>.</summary>
+    /// <exception cref="InvalidOperationException">The node does not run.</exception>
+    public IServiceProvider Services => _host is { RunningSystem: not null } host ? host.Services : throw NotRunning();
+
+    /// <summary>
+    /// The store's URL for a client that the application creates itself. The conductor can cut this link. The URL
+    /// changes with each start of the node.
+    /// </summary>
+    public string StoreEndpoint => _host?.StoreEndpoint ?? throw NotRunning();
+
+    internal Gate StoreGate { get; } = new();
+
+    internal NodeLog Log { get; } = new();
+
+    /// <summary>The node's latest life; null before the first.</summary>
+    internal NodeHost? Host
+    {
+        get => _host;
+        set => _host = value;
+    }
+
+    private InvalidOperationException NotRunning() =>
+        new($"The node '{Role}' does not run. Check IsRunning, or start it with TestConductor.StartAsync.");
+}
