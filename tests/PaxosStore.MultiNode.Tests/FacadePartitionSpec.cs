@@ -16,6 +16,7 @@ namespace PaxosStore.MultiNode.Tests;
 /// Each role is a node of an application's Akka cluster, and has a facade actor. The store is outside of that cluster.
 /// Nobody is downed here; the scenarios of <c>samples/Shop.Scenarios</c> and <c>Akka.Tests</c> cover that.
 /// </summary>
+[Trait("Kind", "Scenario")]
 public sealed class FacadePartitionSpec(ITestOutputHelper output) : ApplicationSpec(output.WriteLine)
 {
     private const string Hocon = """

@@ -13,6 +13,8 @@ namespace PaxosStore.MultiNode.Tests;
 /// <param name="output">Gets the story.</param>
 /// <param name="commonConfig">The <c>paxosstore</c> HOCON section for every member.</param>
 [SuppressMessage("Design", "CA1001", Justification = "RunAsync ends the cluster.")]
+// A trait on a derived class would hide this one, so a scenario marks its method as long.
+[Trait("Kind", "Scenario")]
 public abstract class StoreSpec(ITestOutputHelper output, string commonConfig = "") : MultiNodeSpec(output.WriteLine)
 {
     private protected InProcessCluster Cluster { get; } = new(commonConfig) { HasThrottler = true };
