@@ -103,7 +103,9 @@ public sealed class RecoverTests : IDisposable
         (await RestoreAsync("copy", "--copy")).AssertSuccess();
         (await RestoreAsync("forced", "--replace", "--force")).AssertSuccess();
         Assert.Equal(new(RevisionBump: null), ReadRequest("copy"));
-        Assert.Equal(new(RevisionBump: null) { Replaces = true, IsForced = true }, ReadRequest("forced"));
+        var forced = ReadRequest("forced");
+        Assert.Equal(new(RevisionBump: null) { Replaces = true, IsForced = true }, forced with { ExpiresAt = null });
+        Assert.InRange((forced.ExpiresAt - DateTimeOffset.UtcNow)!.Value.TotalHours, 23, 24);
 
         Task<Run> RestoreAsync(string directory, params string[] options) =>
             Run.Async([

@@ -229,7 +229,7 @@ public partial class ApplyCostTests
 
     [Theory]
     [Trait("Suite", "Long")]
-    [InlineData(1_000, KvErrorCode.NoSpace)]
+    [InlineData(1_000, KvErrorCode.ShareExceeded)]
     [InlineData(100_000, KvErrorCode.TooCostly)]
     public void A_rename_that_multiplies_the_service_name_is_refused(int nameLength, KvErrorCode expected)
     {

@@ -110,8 +110,8 @@ public sealed class DeployTests
             [ "$(ps -o user:20= -p "$(systemctl show --property MainPID --value paxosstore)")" = paxosstore ]
             systemctl is-enabled paxosstore
             cd /etc/paxosstore
-            [ "$(runuser -u paxosstore -- find * -name '*.key' -readable)" = tls/n1.key ]
-            [ -z "$(runuser -u nobody -- find tls/*.key paxosstore.* cluster.conf -readable)" ]
+            [ "$(runuser -u paxosstore -- find * -name '*.key' -readable | xargs)" = "backup.signing.key tls/n1.key" ]
+            [ -z "$(runuser -u nobody -- find *.key tls/*.key paxosstore.* cluster.conf -readable)" ]
             """,
             N1
         );
