@@ -73,7 +73,12 @@ internal sealed partial class FileChecks(Simulation sim, Plan plan, SimMember[] 
     {
         var disk = node.Disk!;
         ref var keeps = ref _keepsHistory[node.Index];
-        if (disk.History.DeletableBytes <= 2 * FileBytes || disk.FreeBytes >= 5 * FileBytes)
+
+        // Only the files with the newest half of a file's size may stay, and only up to the size of two.
+        var bytes = disk.History.DeletableBytes;
+        var largest = disk.History.Deletable.Select(file => file.Value.Length).DefaultIfEmpty().Max();
+        var isNewest = bytes - largest < FileBytes / 2 && bytes <= 2 * FileBytes;
+        if (isNewest || disk.FreeBytes >= 5 * FileBytes)
         {
             keeps = null;
             return;

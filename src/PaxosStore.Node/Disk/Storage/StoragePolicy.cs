@@ -119,10 +119,12 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     /// <summary>Step 1: returns whether the oldest history file stays although the disk is short of space.</summary>
     /// <remarks>
     /// The newest history holds the mistake that an operator will want to undo, and deleting it frees almost nothing. A
-    /// nightly job that fills all disks for a few seconds would otherwise delete every copy of it.
+    /// nightly job that fills all disks for a few seconds would otherwise delete every copy of it. A mass
+    /// delete makes one large file, which therefore stays too, until the member would have to refuse data for it.
     /// </remarks>
     public static bool KeepsHistoryFile(DiskUsage disk, long bytes) =>
-        disk.HistoryBytes - bytes < disk.FileBytes / 2 && disk.HistoryBytes <= 2 * disk.FileBytes;
+        disk.HistoryBytes - bytes < disk.FileBytes / 2
+        && (disk.HistoryBytes <= 2 * disk.FileBytes || MayWriteHistory(disk));
 
     /// <summary>Step 1: returns whether new history may be written. It never takes the reserve.</summary>
     public static bool MayWriteHistory(DiskUsage disk) => GetFree(disk) > GetReserve(disk);

@@ -98,6 +98,16 @@ public sealed partial class StoragePolicyTests
     public void A_full_disk_keeps_the_newest_few_megabytes_of_history(long allMB, long oldestMB, bool keeps) =>
         Assert.Equal(keeps, StoragePolicy.KeepsHistoryFile(new(0, 0) { HistoryBytes = allMB * MB }, oldestMB * MB));
 
+    [Theory]
+    [InlineData(60, true)]
+    [InlineData(30, false)]
+    public void The_large_file_of_a_mass_delete_stays_while_the_reserve_is_free(long freeMB, bool keeps)
+    {
+        var disk = new DiskUsage(0, 0) { FreeBytes = freeMB * MB, HistoryBytes = 101 * MB };
+
+        Assert.Equal(keeps, StoragePolicy.KeepsHistoryFile(disk, 100 * MB));
+    }
+
     [Fact]
     public void A_snapshot_that_uses_the_reserve_refuses_no_data()
     {
