@@ -25,6 +25,21 @@ public sealed class DataDirectoryTests : IDisposable
     }
 
     [Fact]
+    public void A_member_takes_a_deleted_lock_again()
+    {
+        using var directory = DataDirectory.Open(_path);
+        directory.Claim();
+        File.WriteAllText(directory.PathOf(DataDirectory.IdentityName), "");
+        File.Delete(directory.PathOf(DataFileNames.Lock));
+
+        Assert.Equal([DataFileNames.Lock], directory.FindMissingFiles());
+        Assert.True(directory.TryMend());
+
+        Assert.Empty(directory.FindMissingFiles());
+        Assert.Throws<MemberStartupException>(() => DataDirectory.Open(_path));
+    }
+
+    [Fact]
     public void Only_one_of_two_members_can_claim_an_empty_directory()
     {
         using var late = DataDirectory.Open(_path);

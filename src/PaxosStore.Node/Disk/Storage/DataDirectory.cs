@@ -117,7 +117,7 @@ internal sealed class DataDirectory : IDisposable
         }
     }
 
-    /// <summary>Returns the relative paths of the identity, journal and value files that are gone.</summary>
+    /// <summary>Returns the relative paths of the lock, identity, journal and value files that are gone.</summary>
     public List<string> FindMissingFiles()
     {
         // The member forgets a file before it deletes it, so only a file that is still listed afterwards is lost.
@@ -126,9 +126,10 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>
-    /// Writes a deleted identity file again, and makes the next garbage collection empty the deleted value files.
-    /// Returns false if the directory itself is gone: an operator may have moved it away to replace the member.
+    /// Writes a deleted lock or identity file again, and makes the next garbage collection empty the deleted value
+    /// files. Returns false if the directory itself is gone: an operator may have moved it away to replace the member.
     /// </summary>
+    /// <exception cref="IOException">The disk has failed, or another process has claimed the directory.</exception>
     public bool TryMend()
     {
         lock (_gate)
@@ -136,6 +137,14 @@ internal sealed class DataDirectory : IDisposable
             if (_lock is null || !Directory.Exists(Path))
             {
                 return false;
+            }
+
+            // The lock of a deleted file stops nobody. A second member could start here, and write to the same journal.
+            if (!Has(DataFileNames.Lock))
+            {
+                var taken = Durable.OpenPrivate(PathOf(DataFileNames.Lock), FileMode.CreateNew, FileShare.None);
+                _lock.Dispose();
+                _lock = taken;
             }
 
             foreach (var name in FindMissingFiles())
@@ -364,7 +373,7 @@ internal sealed class DataDirectory : IDisposable
         ListJournalFiles()
             .Select(name => $"{Journal}/{name}")
             .Concat(ListValueFiles().Select(file => $"{ValuesName}/{file.Name}"))
-            .Append(IdentityName);
+            .Concat([IdentityName, DataFileNames.Lock]);
 
     private string FindFreePath(string prefix)
     {
