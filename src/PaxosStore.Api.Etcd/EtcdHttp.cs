@@ -26,7 +26,7 @@ internal static class EtcdHttp
     }
 
     /// <summary>
-    /// Handles <c>GET /health</c>. The member is healthy if no alarm is active (except those in <c>?exclude=</c>), it
+    /// Handles <c>GET /health</c>. The member is healthy if no alarm is raised (except those in <c>?exclude=</c>), it
     /// has a leader, and a linearizable read succeeds. With <c>?serializable=true</c>, a serializable read is enough.
     /// </summary>
     internal static async Task HandleHealthAsync(HttpContext http, IKvStore store, EtcdApiOptions options)
@@ -68,7 +68,7 @@ internal static class EtcdHttp
             return Probes.NoState;
         }
 
-        foreach (var alarm in store.View.Alarms)
+        foreach (var alarm in store.View.RaisedAlarms)
         {
             var name = alarm.Kind == AlarmKind.NoSpace ? "NOSPACE" : "CORRUPT";
             if (!http.Request.Query["exclude"].Contains(name))

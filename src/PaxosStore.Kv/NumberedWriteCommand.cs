@@ -17,8 +17,6 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
 {
     internal const byte Tag = 9;
 
-    private const int MaxResultBytes = 64 << 10;
-
     private WriteCommand Inner => new(Op) { Caller = Caller };
 
     /// <summary>
@@ -61,7 +59,7 @@ public sealed record NumberedWriteCommand(long ClientId, long Number, long Ackno
         }
 
         var result = state.Run(Inner);
-        var isTooLarge = result is WriteResult written && Size(written.Op) > MaxResultBytes;
+        var isTooLarge = result is WriteResult written && Size(written.Op) > Costs.MaxRetryResultBytes;
         client = client.ForgetThrough(Math.Clamp(AcknowledgedBelow, 1, Number) - 1);
         client = client.Remember(Number, isTooLarge ? null : result);
         state.Budget.Record(Costs.UnitsPerRetryChange);

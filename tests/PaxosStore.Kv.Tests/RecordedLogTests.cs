@@ -101,7 +101,7 @@ public class RecordedLogTests
         }
     }
 
-    /// <summary>Reaches a prefix quota, both shares, the store's quota and both halves of its reserve.</summary>
+    /// <summary>Reaches a prefix quota, both shares, the store's quota and all parts of its reserve.</summary>
     private static List<LogBatch> RecordFullStore()
     {
         var log = new List<LogBatch>();
@@ -112,7 +112,10 @@ public class RecordedLogTests
         Fill(KvErrorCode.ShareExceeded, i => From(1, new LeaseGrantCommand(2 + i, 60)));
         Fill(KvErrorCode.ShareExceeded, _ => new FireEventCommand(new CatalogEvent("e", new byte[7_000], "", "", "")));
         Fill(KvErrorCode.NoSpace, i => Put($"b{i}"));
+        store.Run(From(3, new LeaseGrantCommand(100_000, 3_600)));
+        Fill(KvErrorCode.NoSpace, i => Put($"e{i}", lease: 100_000));
         Fill(KvErrorCode.NoSpace, i => Put($"c{i}", lease: 2));
+        Fill(KvErrorCode.NoSpace, i => Put($"b{i / 5}", bytes: 7_128 + (i % 5 * 129)));
         store.Run(From(2, new LeaseGrantCommand(1, 60)));
         Fill(KvErrorCode.NoSpace, i => Put($"d{i}", lease: 1));
         Assert.All(Enumerable.Range(0, 40), _ => Assert.IsType<WriteResult>(store.Run(Put("b0"))));
@@ -120,8 +123,8 @@ public class RecordedLogTests
 
         void Fill(KvErrorCode error, Func<int, KvCommand> next) => Assert.Equal(error, store.RunUntilRefused(next));
 
-        static WriteCommand Put(string key, long lease = 0) =>
-            new(new PutOp(Bytes.Of(key), new byte[7_000]) { Lease = lease });
+        static WriteCommand Put(string key, long lease = 0, int bytes = 7_000) =>
+            new(new PutOp(Bytes.Of(key), new byte[bytes]) { Lease = lease });
     }
 
     private static KvCommand From(int host, KvCommand command) =>

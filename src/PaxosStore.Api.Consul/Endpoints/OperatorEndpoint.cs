@@ -65,7 +65,7 @@ internal sealed class OperatorEndpoint(ConsulStore store, ConsulOptions options,
         var catalog = await store.ReadLocalCatalogAsync(call);
         catalog.Demand(AclResource.Operator);
         var hasQuorum = await HasQuorumAsync(call);
-        var acceptsWrites = hasQuorum && store.View.Alarms.Count == 0;
+        var acceptsWrites = hasQuorum && store.View.RaisedAlarms.Count == 0;
         var status = store.Status;
         return new ClusterHealth(
             Healthy: acceptsWrites && status.Members.All(member => member.IsHealthy || member.IsReplica),

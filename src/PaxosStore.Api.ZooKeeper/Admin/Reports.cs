@@ -75,7 +75,7 @@ internal sealed class Reports(
             return new Report("null", new() { ["read_only"] = false });
         }
 
-        var isReadOnly = store.View.Alarms.Count > 0 || store.Status.DiskProblem is not null;
+        var isReadOnly = store.View.RaisedAlarms.Count > 0 || store.Status.DiskProblem is not null;
         return new Report(isReadOnly ? "ro" : "rw", new() { ["read_only"] = isReadOnly });
     }
 

@@ -61,9 +61,6 @@ public sealed record AclAuthMethodDeleteCommand(string Name) : AclCommand
 {
     internal const byte Tag = 61;
 
-    /// <summary>The rules and tokens that one command deletes.</summary>
-    internal const int MaxRecords = 100;
-
     /// <summary>The command may use the quota's reserve, so that it also works in a full store.</summary>
     internal override QuotaRule QuotaRule => QuotaRule.Reserve;
 
@@ -75,11 +72,11 @@ public sealed record AclAuthMethodDeleteCommand(string Name) : AclCommand
     {
         // Each round deletes rules as well as tokens. A login needs a rule, so once the rules are gone no new tokens
         // arrive, and the sender's repeats come to an end.
-        var rules = acl.FindLinked(Name, CatalogKeys.BindingRules, AclBindingRule.Read, MaxRecords);
-        var tokens = acl.FindLinked(Name, CatalogKeys.Tokens, AclToken.Read, MaxRecords);
+        var rules = acl.FindLinked(Name, CatalogKeys.BindingRules, AclBindingRule.Read, Costs.MaxAclDeletesPerCommand);
+        var tokens = acl.FindLinked(Name, CatalogKeys.Tokens, AclToken.Read, Costs.MaxAclDeletesPerCommand);
         rules.ForEach(rule => acl.Replace(rule, after: null));
         tokens.ForEach(acl.Remove);
-        if (rules.Count < MaxRecords && tokens.Count < MaxRecords)
+        if (rules.Count < Costs.MaxAclDeletesPerCommand && tokens.Count < Costs.MaxAclDeletesPerCommand)
         {
             acl.Replace(acl.AuthMethod(Name), after: null);
         }

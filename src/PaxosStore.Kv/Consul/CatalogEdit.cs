@@ -13,9 +13,8 @@ namespace PaxosStore.Kv.Consul;
 /// </summary>
 internal sealed class CatalogEdit
 {
-    private const int MaxEvents = 256;
     private const long MaxLifetimeTicks = 1_000 * 365 * TimeSpan.TicksPerDay;
-    private const long MaxLockDelayTicks = 60 * TimeSpan.TicksPerSecond;
+    private const long MaxLockDelayTicks = Costs.MaxLockDelaySeconds * TimeSpan.TicksPerSecond;
 
     // The staged deadlines by lease ID. Null removes the lease.
     private readonly SortedDictionary<long, TimeSpan?> _leases = [];
@@ -442,7 +441,7 @@ internal sealed class CatalogEdit
     public void Add(CatalogEvent userEvent)
     {
         var known = Keys.KeysUnder(CatalogKeys.Of(CatalogKeys.Events));
-        foreach (var old in known.Take(known.Count + 1 - MaxEvents))
+        foreach (var old in known.Take(known.Count + 1 - Costs.MaxEvents))
         {
             Keys.Delete(old);
         }

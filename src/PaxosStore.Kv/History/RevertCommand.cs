@@ -36,7 +36,7 @@ public sealed record RevertStep(ReadOnlyMemory<byte> Name, long SeenRevision, En
 public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> Steps) : KvCommand
 {
     /// <summary>The number of entries that one command may change, which bounds its work.</summary>
-    public const int MaxSteps = 500;
+    public const int MaxSteps = Costs.MaxRevertSteps;
 
     internal const byte Tag = 58;
 

@@ -9,14 +9,6 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 internal sealed class ClientSession
 {
-    /// <summary>The maximum span of cached request numbers. Older results are evicted.</summary>
-    public const int MaxResults = 65_536;
-
-    /// <summary>The maximum total size of the cached results that are not small.</summary>
-    public const int MaxLargeBytes = 4 << 20;
-
-    // Small results are always cached, because MaxResults bounds their sum.
-    private const int MaxSmallBytes = 256;
     private const int ChunkBits = 6;
     private const int ChunkSize = 1 << ChunkBits;
 
@@ -77,17 +69,17 @@ internal sealed class ClientSession
     /// </summary>
     public void CacheResult(long number, KvResult result, long bytes)
     {
-        Acknowledge(number - MaxResults + 1);
+        Acknowledge(number - Costs.MaxSessionResults + 1);
         if (number < AcknowledgedBelow)
         {
             return;
         }
 
-        if (bytes > MaxSmallBytes && _largeBytes + bytes > MaxLargeBytes)
+        if (bytes > Costs.MaxSmallResultBytes && _largeBytes + bytes > Costs.MaxLargeResultBytes)
         {
             result = new RefusedResult(KvErrorCode.RequestForgotten) { Revision = result.Revision, Term = result.Term };
         }
-        else if (bytes > MaxSmallBytes)
+        else if (bytes > Costs.MaxSmallResultBytes)
         {
             _large = _large.Add((number, bytes));
             _largeBytes += bytes;
@@ -198,9 +190,7 @@ internal sealed class ClientSession
 /// </summary>
 internal sealed class ClientSessions
 {
-    public const int MaxSessions = 100_000;
-
-    public static readonly TimeSpan IdleTime = TimeSpan.FromHours(1);
+    public static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(Costs.SessionIdleSeconds);
 
     private readonly Dictionary<ulong, ClientSession> _byId = [];
     private readonly SortedSet<(TimeSpan LastUsed, ulong Id)> _byUse = [];
@@ -239,7 +229,7 @@ internal sealed class ClientSessions
 
     public ClientSession Open(ulong id, long acknowledgedBelow, TimeSpan now, long edit)
     {
-        if (_byId.Count >= MaxSessions)
+        if (_byId.Count >= Costs.MaxSessions)
         {
             Remove(_byUse.Min.Id);
         }

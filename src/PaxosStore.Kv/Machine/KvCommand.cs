@@ -84,6 +84,13 @@ public abstract record KvCommand
     /// <summary>Returns whether a key that the command has created is data that no lease will free.</summary>
     internal virtual bool IsPermanent(KeyVersion created) => created.Lease == 0;
 
+    /// <summary>Returns whether the command has just created a leased key that stays when its lease ends.</summary>
+    /// <remarks>
+    /// Such a key leaves its owner's holding without freeing its space. A client that locks and releases ever new keys
+    /// would always hold little, and would so be allowed to fill the whole reserve.
+    /// </remarks>
+    internal virtual bool LeavesKeysBehind(KvState state) => false;
+
     /// <summary>Authorizes the caller. By default, the <c>root</c> role is required.</summary>
     internal virtual KvErrorCode Check(in Authorizer caller) => caller.CheckAdmin();
 

@@ -146,8 +146,11 @@ public sealed class KvView
     /// <summary>The leader's wall clock at the last batch.</summary>
     internal long WallClockUnixMs { get; }
 
-    /// <inheritdoc cref="KvState.Alarms"/>
-    internal ImmutableSortedSet<AlarmInfo> RaisedAlarms { get; }
+    /// <summary>
+    /// The alarms that stop writes. The automatic alarm of a full store is not among them, and must fail no probe:
+    /// all members are full at once, so a load balancer would drop them all, and end every election.
+    /// </summary>
+    public ImmutableSortedSet<AlarmInfo> RaisedAlarms { get; }
 
     /// <inheritdoc cref="KvState.Restore"/>
     internal StagedRestore? Restore { get; }

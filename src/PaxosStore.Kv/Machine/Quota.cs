@@ -14,8 +14,8 @@ internal enum QuotaRule
     Limited,
 
     /// <summary>
-    /// Like <see cref="Limited"/>, but any write may use the reserve, and an operator's alarm does not refuse it. For
-    /// example, a client must be able to sign in to a full store in order to delete data.
+    /// Like <see cref="Limited"/>, but permanent data may use the reserve too, and an operator's alarm does not refuse
+    /// it. For example, a client must be able to sign in to a full store in order to delete data.
     /// </summary>
     Reserve,
 
@@ -103,8 +103,8 @@ internal readonly struct Quota(KvState state)
     private Footprint Reserve =>
         Limit.Select(static limit => Math.Max(limit / Costs.ReserveDivisor, Costs.MinReserveBytes));
 
-    /// <summary>The half of the reserve that a caller may use however much it holds.</summary>
-    private Footprint CommonReserve => Reserve.Select(static bytes => bytes / 2);
+    /// <summary>The part of the reserve that any small write may use.</summary>
+    private Footprint CommonReserve => GetQuarters(1);
 
     /// <summary>Returns whether the current caller may have so many more leases of etcd's API.</summary>
     public bool AdmitsLeases(int count)
@@ -186,35 +186,48 @@ internal readonly struct Quota(KvState state)
 
     /// <summary>Returns whether a command may keep a growth, after which a limit is exceeded by so much.</summary>
     private bool Admits(KvCommand command, Footprint growth, Footprint excess) =>
-        growth.Fits(default(Footprint) - excess) || growth.Fits(GetAllowance(command) - Footprint.Max(excess, default));
+        growth.Fits(default(Footprint) - excess)
+        || growth.Fits(GetAllowance(command, growth) - Footprint.Max(excess, default));
 
     /// <summary>Returns how much of the reserve may be in use after a command that has just run.</summary>
     /// <remarks>
-    /// Suppose that every small leased key could use the whole reserve:
+    /// Suppose that every small write could use the whole reserve:
     /// <list type="number">
     /// <item>Kubernetes fills the store, and goes on writing events, which are small leased keys.</item>
     /// <item>The events use up the reserve.</item>
     /// <item>Patroni's primary dies, the next event takes the space of its lock, and no replica can take over.</item>
     /// </list>
-    /// So in the second half of the reserve, the owner of a lease must leave as much free as it holds.
+    /// So the more a write looks like an election, the deeper it may go. Events have a TTL of an hour, and locks one of
+    /// seconds. Long leases therefore share only the first half of the reserve, and short ones all of it. In the second
+    /// half of either part, the owner of a lease must leave as much free as it holds.
     /// </remarks>
-    private Footprint GetAllowance(KvCommand command)
+    private Footprint GetAllowance(KvCommand command, Footprint growth)
     {
         var store = state.Store;
-        var heldBytes = store.Leases.GrownHoldingBytes;
+        var heldBytes = command.IsRenewal() ? 0 : store.Leases.GrownHoldingBytes;
         var isLimited = command.QuotaRule == QuotaRule.Limited;
-        if (isLimited && (store.PutBytes > Costs.MaxReserveWriteBytes || store.FindCreated().Any(command.IsPermanent)))
+        if (!isLimited && heldBytes == 0)
+        {
+            return Reserve;
+        }
+
+        if (store.PutBytes > Costs.MaxReserveWriteBytes || (isLimited && store.FindCreated().Any(command.IsPermanent)))
         {
             return default;
         }
 
-        if (heldBytes > 0 && !command.IsRenewal())
+        if (heldBytes == 0)
         {
-            return Footprint.Max(CommonReserve, Reserve - Footprint.InMemory(heldBytes));
+            // Kubernetes elects through a key without a lease, and the next leader's name may be a few bytes longer.
+            return growth.Bytes <= Costs.MaxElectionGrowthBytes ? GetQuarters(3) : CommonReserve;
         }
 
-        // A small overwrite may grow. Kubernetes elects through a key without a lease, and the name of the next leader
-        // may be a few bytes longer.
-        return isLimited ? CommonReserve : Reserve;
+        var quarters = store.Leases.GrownTtlSeconds <= Costs.MaxElectionTtlSeconds ? 4 : 2;
+        var shared = GetQuarters(quarters / 2);
+        return command.LeavesKeysBehind(state)
+            ? shared
+            : Footprint.Max(shared, GetQuarters(quarters) - Footprint.InMemory(heldBytes));
     }
+
+    private Footprint GetQuarters(int count) => Reserve.Select(bytes => bytes / 4 * count);
 }

@@ -9,9 +9,6 @@ namespace PaxosStore.Kv.Machine;
 /// <param name="LastUsed">The log time of the last write.</param>
 internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
 {
-    /// <summary>The maximum size of one client's results. Above this limit, the oldest results are discarded.</summary>
-    public const int MaxResultBytes = 1 << 20;
-
     /// <summary>The caller that the client's memory counts for; see <see cref="KvCommand.GetCallerName"/>.</summary>
     public string Caller { get; init; } = "";
 
@@ -80,7 +77,7 @@ internal sealed record RetryClient(long Id, string User, TimeSpan LastUsed)
             Results = Results.Add(number, result),
             ResultBytes = ResultBytes + Costs.RetryResultBytes + Measure(result),
         };
-        while (client.ResultBytes > MaxResultBytes)
+        while (client.ResultBytes > Costs.MaxRetryClientBytes)
         {
             client = client.ForgetThrough(client.Results.Keys.First());
         }

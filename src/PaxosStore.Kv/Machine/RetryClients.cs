@@ -9,7 +9,7 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 internal sealed class RetryClients
 {
-    private static readonly TimeSpan IdleTime = TimeSpan.FromHours(1);
+    private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(Costs.RetryIdleSeconds);
 
     private readonly SortedSet<(TimeSpan LastUsed, long Id)> _byUse = [];
     private FairIndex<long> _byCaller = new(Comparer<long>.Default);

@@ -22,7 +22,7 @@ public readonly record struct RestoreOffer(
 )
 {
     /// <summary>The longest list in a catalog record or a znode.</summary>
-    internal const int MaxItems = 1 << 18;
+    internal const int MaxItems = Costs.MaxRestoreItems;
 
     /// <summary>The highest version or revision in a restore. No store counts from here to an overflow.</summary>
     public const long MaxCounter = 1L << 62;
@@ -61,7 +61,7 @@ public readonly record struct RestoreOffer(
 internal sealed record StagedRestore(RestoreOffer Offer, TimeSpan Deadline)
 {
     /// <summary>The time that a sender may stay silent.</summary>
-    public static readonly TimeSpan IdleTime = TimeSpan.FromMinutes(1);
+    public static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(Costs.RestoreIdleSeconds);
 
     public ImmutableList<StoredValue> Pieces { get; private init; } = [];
 

@@ -86,6 +86,9 @@ internal sealed class KeyLeases
     /// <summary>The bytes of the largest holding that has grown since <see cref="Save"/>, or 0.</summary>
     public long GrownHoldingBytes { get; private set; }
 
+    /// <summary>The longest TTL of a lease that has grown since <see cref="Save"/>, or 0.</summary>
+    public long GrownTtlSeconds { get; private set; }
+
     /// <summary>Returns the <see cref="KeyLease.Owner"/> for a name. A hash gives every lease the same size.</summary>
     public static ulong OwnerOf(string? name) =>
         name is null ? 0 : LargeValue.ComputeHash(Encoding.UTF8.GetBytes(name)) | 1;
@@ -93,6 +96,7 @@ internal sealed class KeyLeases
     public Savepoint Save()
     {
         GrownHoldingBytes = 0;
+        GrownTtlSeconds = 0;
         return new Savepoint(Table, _deadlines, Sum, Holdings, ClientLeases);
     }
 
@@ -247,6 +251,7 @@ internal sealed class KeyLeases
         if (bytes > 0)
         {
             GrownHoldingBytes = Math.Max(GrownHoldingBytes, after.Bytes);
+            GrownTtlSeconds = Math.Max(GrownTtlSeconds, lease.TtlSeconds);
         }
     }
 

@@ -109,6 +109,21 @@ internal static class Costs
     /// <summary>The sum of the records that a command keeps decoded.</summary>
     public const int CatalogCacheBytes = 512 << 10;
 
+    /// <summary>The rules, and the tokens, that one command deletes with their auth method.</summary>
+    public const int MaxAclDeletesPerCommand = 100;
+
+    /// <summary>The entries that one command of a revert may change.</summary>
+    public const int MaxRevertSteps = 500;
+
+    /// <summary>The longest ACL of a znode, as it is stored.</summary>
+    public const int MaxZnodeAclBytes = 8 << 10;
+
+    /// <summary>The deepest znode that can have a quota of ZooKeeper.</summary>
+    public const int MaxZnodeQuotaDepth = 32;
+
+    /// <summary>The longest list in a catalog record or a znode that a restore may bring.</summary>
+    public const int MaxRestoreItems = 1 << 18;
+
     // The limits of a batch.
 
     /// <summary>One caller's share: the work of visiting 262,144 records, or of writing 4 MiB.</summary>
@@ -132,7 +147,59 @@ internal static class Costs
     /// <summary>The most tokens that expire in one batch.</summary>
     public const int MaxTokenExpiriesPerBatch = 1_000;
 
+    // The limits of tables.
+
+    /// <summary>The sessions of members. A new one evicts the one that has been idle longest.</summary>
+    public const int MaxSessions = 100_000;
+
+    /// <summary>The span of request numbers whose results a session caches. Older results are evicted.</summary>
+    public const int MaxSessionResults = 65_536;
+
+    /// <summary>The largest result that a session always caches. The span of numbers bounds their sum.</summary>
+    public const int MaxSmallResultBytes = 256;
+
+    /// <summary>The sum of the larger results that a session caches.</summary>
+    public const int MaxLargeResultBytes = 4 << 20;
+
+    /// <summary>The largest result that the store remembers for an application's client.</summary>
+    public const int MaxRetryResultBytes = 64 << 10;
+
+    /// <summary>The sum of one such client's results. Above it, the oldest results are discarded.</summary>
+    public const int MaxRetryClientBytes = 1 << 20;
+
+    /// <summary>The user events of Consul that the store keeps.</summary>
+    public const int MaxEvents = 256;
+
+    /// <summary>The prefixes that can have a quota.</summary>
+    public const int MaxQuotas = 1_000;
+
+    /// <summary>The longest prefix of a quota, and the longest name.</summary>
+    public const int MaxQuotaTextBytes = 256;
+
+    // Periods of log time.
+
+    /// <summary>The time after which an unused session of a member expires.</summary>
+    public const int SessionIdleSeconds = 3_600;
+
+    /// <summary>The time after which the remembered results of an idle client expire.</summary>
+    public const int RetryIdleSeconds = 3_600;
+
+    /// <summary>The time after which a restore without a new piece is dropped.</summary>
+    public const int RestoreIdleSeconds = 60;
+
+    /// <summary>The time that the switch of a migration adds to each lease.</summary>
+    public const int LeaseGraceSeconds = 15;
+
+    /// <summary>The time for which a container or an expired TTL node outlives its last child.</summary>
+    public const int ZnodeLingerSeconds = 60;
+
+    /// <summary>The longest lock delay of a Consul session.</summary>
+    public const int MaxLockDelaySeconds = 60;
+
     // The sizes of records, in bytes.
+
+    /// <summary>The smallest value that lies in a file, and so takes no memory.</summary>
+    public const int MinLargeValueBytes = 257;
 
     /// <summary>
     /// The memory of a version beside its key and value: three objects, and its entries in tree and history.
@@ -199,6 +266,12 @@ internal static class Costs
 
     /// <summary>The most bytes that an ordinary command may put and still use the reserve.</summary>
     public const int MaxReserveWriteBytes = 8 << 10;
+
+    /// <summary>The longest TTL of a lease that counts as one of an election, and may use the whole reserve.</summary>
+    public const int MaxElectionTtlSeconds = 600;
+
+    /// <summary>The most by which an overwrite may grow and count as one of an election.</summary>
+    public const int MaxElectionGrowthBytes = 128;
 
     /// <summary>The leases of etcd's API get a quarter of the memory.</summary>
     public const int LeaseShareDivisor = 4;

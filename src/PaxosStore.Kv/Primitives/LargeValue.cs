@@ -53,7 +53,7 @@ public sealed class LargeValue(int length, ulong hash)
     /// The length from which the value of a user key is large. It is part of the format, because the limit of memory
     /// counts by it. A smaller value takes about as much memory as the rest of its version.
     /// </summary>
-    public const int MinBytes = 257;
+    public const int MinBytes = Costs.MinLargeValueBytes;
 
     private IValueSource? _source;
     private long _location;

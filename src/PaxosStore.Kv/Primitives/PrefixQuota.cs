@@ -10,10 +10,10 @@ namespace PaxosStore.Kv.Primitives;
 public sealed record PrefixQuota(KeySpace Space, string Prefix, string Application, Footprint Limit)
 {
     /// <summary>The most quotas in one store.</summary>
-    public const int MaxCount = 1_000;
+    public const int MaxCount = Costs.MaxQuotas;
 
     /// <summary>The most bytes of a prefix, and of the name of an application, in UTF-8.</summary>
-    public const int MaxTextBytes = 256;
+    public const int MaxTextBytes = Costs.MaxQuotaTextBytes;
 
     internal bool HasValidSizes =>
         Limit is { Bytes: >= 0, MemoryBytes: >= 0 }

@@ -54,7 +54,7 @@ public sealed record SwitchCommand(ulong RestoreId) : KvCommand
 
     // A stopping etcd closes its ports at once, but confirms keep-alives on open streams for about seven more seconds.
     // Without this extra time, a lease could expire here while its holder still trusts such a confirmation.
-    private static readonly TimeSpan LeaseGrace = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan LeaseGrace = TimeSpan.FromSeconds(Costs.LeaseGraceSeconds);
 
     internal override bool RunsWhenSuspended => true;
 

@@ -305,7 +305,7 @@ internal sealed class StateBuilder(
             session.LastUsed >= TimeSpan.Zero && session.LastUsed <= header.LogTime,
             "a client session was used in the future"
         );
-        Require(++_sessions <= ClientSessions.MaxSessions, "there are too many client sessions");
+        Require(++_sessions <= Costs.MaxSessions, "there are too many client sessions");
         _session = session;
         _number = -1;
         _state.Sessions.Restore(session);
@@ -317,7 +317,7 @@ internal sealed class StateBuilder(
         Require(_session is not null, "a result belongs to no client session");
         Require(number > _number && number >= _session!.AcknowledgedBelow, "results are not in order");
         Require(
-            number - _session.AcknowledgedBelow < ClientSession.MaxResults,
+            number - _session.AcknowledgedBelow < Costs.MaxSessionResults,
             "a client session has too many cached results"
         );
         _number = number;

@@ -68,7 +68,7 @@ public static class ZnodeAcl
     /// The maximum size of a stored ACL. Every write to a znode copies its ACL, and a multi can contain thousands of
     /// writes.
     /// </summary>
-    private const int MaxBytes = 8 << 10;
+    private const int MaxBytes = Costs.MaxZnodeAclBytes;
 
     /// <summary>The ACL that grants all permissions to anyone.</summary>
     public static ImmutableArray<AclEntry> Open { get; } = [new(ZnodeRights.All, AclId.Anyone)];

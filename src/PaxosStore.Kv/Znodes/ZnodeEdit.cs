@@ -20,7 +20,7 @@ internal sealed class ZnodeEdit
     /// How long a container or an expired TTL node is kept after its last child is deleted. The delay lets client
     /// recipes reuse the znode.
     /// </summary>
-    private static readonly TimeSpan Linger = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Linger = TimeSpan.FromSeconds(Costs.ZnodeLingerSeconds);
 
     private readonly KvState? _state;
     private readonly WorkBudget _budget;

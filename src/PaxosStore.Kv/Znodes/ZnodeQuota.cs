@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Znodes;
 
@@ -15,7 +16,7 @@ internal static class ZnodeQuota
     private const int MaxTextBytes = 256;
 
     // Every write looks up a quota at each level of its path, so the depth bounds the cost of a write.
-    private const int MaxDepth = 32;
+    private const int MaxDepth = Costs.MaxZnodeQuotaDepth;
 
     /// <summary>Returns whether a path would set a quota on a znode below the maximum depth.</summary>
     public static bool IsTooDeep(string path) =>

@@ -43,7 +43,7 @@ public sealed class FullStoreTests
         });
 
     [Fact]
-    public Task A_full_store_accepts_check_results_and_sessions_reports_its_state_and_recovers() =>
+    public Task A_full_store_accepts_check_results_and_sessions_and_fails_probes_only_under_a_raised_alarm() =>
         AllApisCluster.RunAsync(1, ["--quota-backend-bytes=2000000"], async member =>
         {
             await member.PutAsync("agent/service/register", Service);
@@ -56,14 +56,20 @@ public sealed class FullStoreTests
             await member.PutAsync("agent/check/pass/ttl?note=alive");
             Assert.Contains("alive", await member.Consul.GetStringAsync("health/checks/web"), StringComparison.Ordinal);
             await member.PutAsync($"session/renew/{await CreateSessionAsync(member)}");
+            Assert.Single((await member.Grpc.Maintenance.AlarmAsync(new AlarmRequest())).Alarms);
+            Assert.Equal(("rw", HttpStatusCode.OK, HttpStatusCode.OK), await ProbeAsync(member));
+
+            using var cleaner = await ZkClient.ConnectAsync(member.ZooKeeperPort);
+            await cleaner.DoAsync(ZkRequest.Delete("/0"), ZkRequest.Create("/small", "x"));
+            Assert.Empty((await member.Grpc.Maintenance.AlarmAsync(new AlarmRequest())).Alarms);
+
+            await member.Grpc.Maintenance.AlarmAsync(
+                new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace }
+            );
             Assert.Equal(
                 ("ro", HttpStatusCode.TooManyRequests, HttpStatusCode.ServiceUnavailable),
                 await ProbeAsync(member)
             );
-
-            using var cleaner = await ZkClient.ConnectAsync(member.ZooKeeperPort);
-            await cleaner.DoAsync(ZkRequest.Delete("/0"), ZkRequest.Create("/small", "x"));
-            Assert.Equal(("rw", HttpStatusCode.OK, HttpStatusCode.OK), await ProbeAsync(member));
         });
 
     [Fact]

@@ -108,7 +108,7 @@ public class BatchBudgetTests
         }
 
         var snapshot = Bytes.Snapshot(_machine.View);
-        Assert.InRange(snapshot.Length, 0, MiB + ClientSession.MaxLargeBytes);
+        Assert.InRange(snapshot.Length, 0, MiB + Costs.MaxLargeResultBytes);
 
         var restored = _machine.On(Bytes.Restore(snapshot));
         Assert.All([_machine, restored], machine =>

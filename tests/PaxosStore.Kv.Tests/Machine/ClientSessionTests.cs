@@ -166,7 +166,7 @@ public class ClientSessionTests
         var machine = new StateMachineHarness();
         machine.Apply(OpenSession(99));
         machine.Apply(Put(99, 1, 0));
-        for (var number = 2; number <= ClientSession.MaxResults + 100; number += 100)
+        for (var number = 2; number <= Costs.MaxSessionResults + 100; number += 100)
         {
             var commands = new ReadOnlyMemory<byte>[100];
             for (var i = 0; i < 100; i++)
@@ -180,8 +180,8 @@ public class ClientSessionTests
         Assert.True(machine.Apply(Put(99, 1, 0))[0] is { Repeat: true, Result: RefusedResult });
         Assert.InRange(
             machine.View.Sessions[99].Results().Count(),
-            ClientSession.MaxResults - 1,
-            ClientSession.MaxResults
+            Costs.MaxSessionResults - 1,
+            Costs.MaxSessionResults
         );
         machine.Apply(Put(99, 1L << 60, 0));
         Assert.Single(machine.View.Sessions[99].Results());
@@ -192,7 +192,7 @@ public class ClientSessionTests
     public void The_oldest_session_is_evicted_at_the_limit()
     {
         var machine = new StateMachineHarness();
-        for (var client = 100UL; client < 100 + ClientSessions.MaxSessions; client += 1000)
+        for (var client = 100UL; client < 100 + Costs.MaxSessions; client += 1000)
         {
             var commands = new ReadOnlyMemory<byte>[1000];
             for (var i = 0; i < commands.Length; i++)
@@ -204,7 +204,7 @@ public class ClientSessionTests
             machine.Apply(commands);
         }
 
-        Assert.Equal(ClientSessions.MaxSessions, machine.View.Sessions.Count);
+        Assert.Equal(Costs.MaxSessions, machine.View.Sessions.Count);
         Assert.False(machine.View.Sessions.ContainsKey(StateMachineHarness.Client));
         Assert.True(machine.View.Sessions.ContainsKey(100));
     }

@@ -71,9 +71,58 @@ public sealed class SharingTests
     }
 
     [Fact]
-    public void One_writer_of_small_leased_keys_leaves_half_of_the_reserve_also_after_a_snapshot()
+    public void The_events_of_several_writers_leave_space_for_the_locks_of_a_large_holder()
     {
-        Accept(new LeaseGrantCommand(1, 3_600) { Origin = Greedy });
+        Accept(new LeaseGrantCommand(1, 30) { Origin = Greedy }, Put("large", 700_000, lease: 1));
+        Fill();
+        for (var id = 2; id < 6; id++)
+        {
+            Accept(new LeaseGrantCommand(id, 3_600) { Origin = new Author(ChangeSource.Etcd, address: $"{id}") });
+            Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"event/{id}/{i}", 700, lease: id)));
+        }
+
+        Accept(new LeaseGrantCommand(9, 30) { Origin = Greedy }, Put("leader", 3, lease: 9));
+    }
+
+    [Theory]
+    [InlineData(15)]
+    [InlineData(3_600)]
+    public void A_Lease_of_Kubernetes_may_grow_after_a_flood_of_leased_keys_and_of_growing_objects(int ttl)
+    {
+        Accept([.. Enumerable.Range(0, 100).Select(i => Put($"object/{i}", 0))]);
+        Accept(Put("kubernetes/lease", 500), new LeaseGrantCommand(1, ttl) { Origin = Greedy });
+        Fill();
+        Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"object/{i}", 7_000)));
+        Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"event/{i}", 0, lease: 1)));
+
+        Accept(Put("kubernetes/lease", 600), Put("kubernetes/lease", 700), Put("kubernetes/lease", 800));
+    }
+
+    [Fact]
+    public void Sessions_and_released_locks_of_Consul_leave_half_of_the_reserve()
+    {
+        Accept(ExtremeCommandTests.RegisterNode);
+        Fill();
+        var session = Assert.IsType<SessionResult>(_store.Run(CreateSession with { Origin = Greedy })).Session.Id;
+        var large = ExtremeCommandTests.RegisterNode.Node with { Name = "b", Address = new string('n', 9_000) };
+
+        Assert.Equal(
+            NoSpace,
+            _store.Try(new SessionCreateCommand(CreateSession.Session with { Node = large.Name }, large))
+        );
+        Assert.Equal(NoSpace, _store.RunUntilRefused(i => Lock(i, i % 2 == 0 ? ConsulVerb.Lock : ConsulVerb.Unlock)));
+        Assert.InRange(_store.View.Charged.Bytes, MiB, MiB + (MiB / 2));
+
+        ConsulTxnCommand Lock(int step, ConsulVerb verb) =>
+            new([new ConsulKvOp(verb, Bytes.Of($"lock/{step / 2}")) { Session = session, Value = new byte[7_000] }]);
+    }
+
+    [Theory]
+    [InlineData(15)]
+    [InlineData(3_600)]
+    public void One_writer_of_small_leased_keys_leaves_half_of_the_reserve_also_after_a_snapshot(int ttl)
+    {
+        Accept(new LeaseGrantCommand(1, ttl) { Origin = Greedy });
         _store.RunUntilRefused(i => Put($"event/{i}", 7_000, lease: 1));
         _store = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
 

@@ -157,7 +157,7 @@ public class SnapshotRefusalTests
             "results are not in order"
         ),
         ["too many results"] = (
-            d => d.Records.Insert(d.Find(SnapshotTag.Member), Result(6 + ClientSession.MaxResults)),
+            d => d.Records.Insert(d.Find(SnapshotTag.Member), Result(6 + Costs.MaxSessionResults)),
             "has too many cached results"
         ),
         ["a member twice"] = (d => d.Repeat(SnapshotTag.Member), "members are not in order"),
@@ -255,11 +255,11 @@ public class SnapshotRefusalTests
     {
         var draft = Draft();
         draft.Replace(SnapshotTag.Session, w => Session(w, 0, TimeSpan.FromSeconds(10).Ticks));
-        draft.Records.Insert(draft.Find(SnapshotTag.Member), Result(ClientSession.MaxResults - 1));
+        draft.Records.Insert(draft.Find(SnapshotTag.Member), Result(Costs.MaxSessionResults - 1));
         var session = Bytes.Restore(draft.ToBytes()).View.Sessions[StateMachineHarness.Client];
         Assert.Equal(
             (TimeSpan.FromSeconds(10), Refusal),
-            (session.LastUsed, session.Find(ClientSession.MaxResults - 1))
+            (session.LastUsed, session.Find(Costs.MaxSessionResults - 1))
         );
         var empty = new KvSnapshotHeader(
             Slot: 0,
