@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using PaxosStore.Formats.Age;
 using PaxosStore.Formats.Etcd;
+using PaxosStore.Formats.S3;
 using PaxosStore.Kv;
 
 namespace PaxosStore.Backups;
@@ -26,8 +27,8 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
     private readonly string _prefix = $"{Uri.EscapeDataString(memberName)}-";
     private readonly string _suffix = $"-{directoryId:x16}.snapshot";
 
-    /// <summary>Gets the keys to which new backups are encrypted.</summary>
-    public IReadOnlyList<AgeRecipient> Recipients { get; init; } = [];
+    /// <summary>Gets the keys that sign new backups, and to whose recipients those are encrypted.</summary>
+    public IReadOnlyList<BackupSigningKey> Keys { get; init; } = [];
 
     /// <summary>Lists this member's backups, newest first.</summary>
     public List<BackupFile> List() => Find("");
@@ -42,7 +43,7 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
         RequireFreeSpace(backup.Length);
         var stamp = time.UtcDateTime.ToString(TimeFormat, CultureInfo.InvariantCulture);
         var name = $"{_prefix}{stamp}-r{revision}{_suffix}";
-        var encryption = Recipients.Count > 0 ? new AgeWriter(Recipients) : null;
+        var encryption = Keys.Count > 0 ? BackupSignature.CreateWriter(Keys, time) : null;
         var target = Path.Combine(path, encryption is null ? name : name + Encrypted);
         try
         {

@@ -40,7 +40,7 @@ internal sealed partial class BackupScheduler
             _member.Local.GetSpareBytes(_settings.Directory)
         )
         {
-            Recipients = _settings.Recipients,
+            Keys = _settings.SigningKeys,
         };
 
     /// <summary>Runs the schedule, and the uploads if there is a bucket, until the member stops.</summary>

@@ -21,7 +21,7 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
     /// <summary>Gets which older backups stay in the bucket.</summary>
     public BackupRetention Retention { get; init; }
 
-    /// <summary>Gets the keys that sign the backups in the <see cref="Bucket"/>, one for each recipient.</summary>
+    /// <summary>Gets the keys that sign the encrypted backups, one for each recipient.</summary>
     internal IReadOnlyList<BackupSigningKey> SigningKeys { get; private init; } = [];
 
     /// <summary>Gets the source of clients for <see cref="Bucket"/>. It is set whenever the bucket is.</summary>
@@ -68,7 +68,7 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
                 "backup-bucket needs a client for S3: add the package PaxosStore.S3, and call "
                     + "services.AddPaxosStoreS3()"
             ),
-            { Bucket: not null } => settings with
+            { Recipients: not [] } => settings with
             {
                 SigningKeys = ReadSigningKeys(values.Get<string>("backup-signing-key-file"), settings.Recipients),
             },
@@ -89,7 +89,9 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
             [
                 .. recipients.Select(recipient =>
                     keys.FirstOrDefault(key => key.BelongsTo(recipient))
-                    ?? throw new MemberStartupException($"backup-bucket needs the signing key of {recipient}: {Advice}")
+                    ?? throw new MemberStartupException(
+                        $"backup-recipients needs the signing key of {recipient}: {Advice}"
+                    )
                 ),
             ];
         }

@@ -141,13 +141,82 @@ public sealed class EncryptionTests : IDisposable
         (await Run.PipeAsync(saved, api, [.. withKey, "--allow-plaintext", "--dry-run"])).AssertSuccess();
         await AssertRefusedAsync("truncated", saved[..^32], restore);
         await AssertRefusedAsync("standard input can't be used", [], restore);
+        await AssertRefusedAsync("is not signed", encrypted, withKey);
         Assert.Equal(["mistake"], (await Run.Async(api, "get", "key")).Lines);
 
-        (await Run.PipeAsync(encrypted, api, withKey)).AssertSuccess();
+        (await Run.PipeAsync(encrypted, api, [.. withKey, "--allow-unsigned"])).AssertSuccess();
         Assert.Equal(["value"], (await Run.Async(api, "get", "key")).Lines);
 
         async Task AssertRefusedAsync(string message, byte[] input, string[] arguments) =>
             (await Run.PipeAsync(input, api, arguments)).AssertFailure(Ctl.Failure, message);
+    }
+
+    /// <summary>The forger knows the public key and a real backup, and the operator downloads what it stores.</summary>
+    [Fact]
+    public async Task No_command_accepts_a_downloaded_backup_that_no_member_has_signed()
+    {
+        await using var api = await ApiHost.StartAsync();
+        var key = AgeIdentity.Generate();
+        await File.WriteAllTextAsync(_folder.At("key"), key.FormatFile());
+        (await Run.Async("init", "n1=10.0.0.1", "--dir", _folder.At("cluster"))).AssertSuccess();
+        var real = Encrypt(
+            BackupSignature.CreateWriter([BackupSigningKey.Of(key)], DateTimeOffset.UnixEpoch),
+            await SaveAsync("real")
+        );
+        var content = await SaveAsync("forged");
+        (await Run.Async(api, "put", "key", "present")).AssertSuccess();
+
+        // The forger copies the real signature into a header that is valid for its own file key.
+        var stanza = Encoding.Latin1.GetString(real).Split('\n')[3..5];
+        Assert.Equal("-> paxosstore-signature 19700101T000000", stanza[0]);
+        var copied = new AgeStanza(stanza[0].Split(' ')[1..], Convert.FromBase64String(stanza[1] + "="));
+        (string Name, byte[] Bytes, string Error)[] forgeries =
+        [
+            ("unsigned.age", Encrypt(content, key.Recipient), "is not signed"),
+            ("copied.age", Encrypt(new AgeWriter([key.Recipient], _ => [copied]), content), "is not signed"),
+            ("plaintext.age", content, "is not encrypted"),
+            ("29990101T000000.000Z-r9-ab-cd.snapshot.age", real, "holds the backup of 19700101T000000Z"),
+        ];
+        string[] identity = ["--identity", _folder.At("key")];
+        foreach (var (name, bytes, error) in forgeries)
+        {
+            var file = _folder.At(name);
+            await File.WriteAllBytesAsync(file, bytes);
+            string[][] online =
+            [
+                ["restore", file, "--yes", "--no-save"],
+                ["revert", "key", "--to", file, "--yes"],
+            ];
+            string[][] offline =
+            [
+                ["offline", "restore", file, "--copy", "--data-dir", _folder.At("data")],
+                ["deploy", "--restore", file, "--copy", "--yes", "--dir", _folder.At("cluster")],
+                ["snapshot", "fetch", file, _folder.At("fetched")],
+            ];
+            foreach (var command in online)
+            {
+                (await Run.Async(api, [.. command, .. identity])).AssertFailure(Ctl.Failure, error);
+            }
+
+            foreach (var command in offline)
+            {
+                (await Run.Async([.. command, .. identity])).AssertFailure(Ctl.Failure, error);
+            }
+        }
+
+        string[] restore = ["restore", "-", "--yes", "--no-save", .. identity];
+        (await Run.PipeAsync(forgeries[1].Bytes, api, restore)).AssertFailure(Ctl.Failure, "is not signed");
+        (await Run.Async(api, "restore", _folder.At("plaintext.age"))).AssertFailure(Ctl.Failure, "is not encrypted");
+        Assert.Equal(["present"], (await Run.Async(api, "get", "key")).Lines);
+
+        (await Run.PipeAsync(real, api, restore)).AssertSuccess();
+        Assert.Equal(["real"], (await Run.Async(api, "get", "key")).Lines);
+
+        async Task<byte[]> SaveAsync(string value)
+        {
+            (await Run.Async(api, "put", "key", value)).AssertSuccess();
+            return (await Run.Async(api, "snapshot", "save", "-")).AssertSuccess().OutputBytes;
+        }
     }
 
     [SkippableFact]
@@ -203,10 +272,13 @@ public sealed class EncryptionTests : IDisposable
         Assert.All(names, name => Assert.Contains(name, late.Error, StringComparison.Ordinal));
     }
 
-    private static byte[] Encrypt(byte[] content, params AgeRecipient[] recipients)
+    private static byte[] Encrypt(byte[] content, params AgeRecipient[] recipients) =>
+        Encrypt(new AgeWriter(recipients), content);
+
+    private static byte[] Encrypt(AgeWriter writer, byte[] content)
     {
         var pieces = content.Chunk(10_000).Select(piece => (ReadOnlyMemory<byte>)piece);
-        return [.. new AgeWriter(recipients).Encrypt(pieces).SelectMany(piece => piece.ToArray())];
+        return [.. writer.Encrypt(pieces).SelectMany(piece => piece.ToArray())];
     }
 
     private static byte[] Decrypt(byte[] file, AgeIdentity key)

@@ -170,6 +170,17 @@ public sealed class InitTests : IDisposable
         run.AssertFailure(Ctl.Failure, "n1.crt is not valid for 10.0.0.1");
     }
 
+    [Theory]
+    [InlineData("true")]
+    [InlineData("false")]
+    public async Task A_certificate_names_a_user_only_if_it_did_in_etcd(string clientCertAuth)
+    {
+        await InitBesideEtcdAsync(clientCertAuth);
+
+        Assert.Equal(clientCertAuth, ReadConfig("n1").Get("client-cert-auth"));
+        Assert.Equal("/etc/paxosstore/tls/etcd-ca.crt", ReadConfig("n1").Get("trusted-ca-file"));
+    }
+
     [Fact]
     public async Task A_member_keeps_the_names_in_the_certificate_of_etcd()
     {
@@ -259,12 +270,14 @@ public sealed class InitTests : IDisposable
     }
 
     /// <summary>Prepares n1 beside an etcd that requires certificates, and returns the directory of those.</summary>
-    private async Task<string> InitBesideEtcdAsync()
+    private async Task<string> InitBesideEtcdAsync(string clientCertAuth = "true")
     {
         var etcd = _folder.At("etcd/tls");
         string[] members = ["n1=10.0.0.1,etcd.example.com", "n2=10.0.0.2", "client=10.0.0.9"];
         (await Run.Async(["init", .. members, "--dir", _folder.At("etcd")])).AssertSuccess();
-        (await InitAsync("n1=10.0.0.1", "--from-etcd", "--etcd-tls", etcd)).AssertSuccess();
+        string[] init = ["n1=10.0.0.1", "--from-etcd", "--etcd-tls", etcd];
+        (await InitAsync(init)).AssertFailure(Ctl.Usage, "add '--etcd-client-cert-auth true' if");
+        (await InitAsync([.. init, $"--etcd-client-cert-auth={clientCertAuth}"])).AssertSuccess();
         return etcd;
     }
 

@@ -31,7 +31,7 @@ backups:
   # The backups on each pod's volume. A bucket keeps older ones.
   keep: 6
   # A Secret whose key "recipients" has what "paxosctl snapshot keygen" prints (age1...); separate several with commas.
-  # The backups are encrypted to these keys. For a bucket, its key "backup.signing.key" has that file of keygen.
+  # The backups are encrypted to these keys. Its key "backup.signing.key" has that file of keygen, which signs them.
   recipientsSecret: ""
   # Such as s3://backups/production?endpoint=https://s3.example.com. It needs recipientsSecret.
   bucket: ""

@@ -68,12 +68,12 @@ internal static class SnapshotCommands
                 "Create a key for encrypted backups, and print its public part.",
                 GenerateKey,
                 [KeyFile],
-                "Give the public key to the members as backup-recipients. For a bucket they also need the secret "
+                "Give the public key to the members as backup-recipients. They also need the secret "
                     + "NAME.signing.key, which the command writes beside the key. The key has the format of age-keygen."
             ),
             CtlCommand.Offline(
                 "signing-key",
-                "Derive the secret that signs backups in a bucket from an existing private key.",
+                "Derive the secret that signs backups from an existing private key.",
                 DeriveSigningKey,
                 [KeyFile],
                 "The command writes NAME.signing.key beside the key. Give it to the members as "

@@ -49,7 +49,7 @@ internal sealed record ClusterTemplate(
               backup-dir = "{{Installation.BackupDirectory}}"
               backup-bucket = "{{Bucket}}"
               backup-recipients = "{{Recipient}}"
-              backup-signing-key-file = "{{(Bucket is null ? "" : SigningKey)}}"
+              backup-signing-key-file = "{{(Recipient is null ? "" : SigningKey)}}"
 
               listen-peer-urls = "https://{listen}:{{PeerPort}}"
               initial-advertise-peer-urls = "https://{host}:{{PeerPort}}"
@@ -94,7 +94,7 @@ internal sealed record ClusterTemplate(
             yield return "# Every client needs a certificate. Without these three keys, clients use passwords.";
             yield return $"trusted-ca-file = \"{Tls}/{authorities}\"";
             yield return $"client-crl-file = \"{Tls}/{PemDirectory.Revocations}\"";
-            yield return "client-cert-auth = true";
+            yield return $"client-cert-auth = {(Etcd?.SignsInByCertificate ?? true ? "true" : "false")}";
         }
     }
 }

@@ -45,29 +45,63 @@ internal sealed record EtcdSite(int Port, string? TlsDirectory)
             + "if it requires certificates of its clients."
     );
 
-    internal static Option[] Options => [FromEtcd, EtcdPort, EtcdTls];
+    private static readonly Option<string> EtcdCertAuth = new Option<string>("--etcd-client-cert-auth")
+    {
+        Description =
+            "With a client.crt: the value of etcd's --client-cert-auth, which lets a certificate name a user.",
+    }.AcceptOnlyFromAmong("true", "false");
+
+    internal static Option[] Options => [FromEtcd, EtcdPort, EtcdTls, EtcdCertAuth];
 
     /// <summary>Gets whether etcd's clients show certificates.</summary>
     internal bool HasClientCertificates { get; } =
         TlsDirectory is not null && File.Exists(Path.Combine(TlsDirectory, "client.crt"));
+
+    /// <summary>Gets whether a certificate signs in the user that it names, or null if that is unknown.</summary>
+    internal bool? SignsInByCertificate { get; private init; }
 
     /// <summary>Reads the options and checks the files. Returns null without <c>--from-etcd</c>.</summary>
     internal static EtcdSite? Read(CommandContext context, IEnumerable<Subject> members)
     {
         if (!context.Get(FromEtcd))
         {
-            return context.Get(EtcdPort) is null && context.Get(EtcdTls) is null
+            return context.Get(EtcdPort) is null && (context.Get(EtcdTls) ?? context.Get(EtcdCertAuth)) is null
                 ? null
-                : throw new UsageException($"{EtcdPort.Name} and {EtcdTls.Name} need {FromEtcd.Name}");
+                : throw new UsageException(
+                    $"{EtcdPort.Name}, {EtcdTls.Name} and {EtcdCertAuth.Name} need {FromEtcd.Name}"
+                );
         }
 
-        var site = new EtcdSite((int)(context.Get(EtcdPort) ?? DefaultPort), context.Get(EtcdTls));
+        var site = new EtcdSite((int)(context.Get(EtcdPort) ?? DefaultPort), context.Get(EtcdTls))
+        {
+            SignsInByCertificate = context.Get(EtcdCertAuth) is { } value ? bool.Parse(value) : null,
+        };
         if (site.TlsDirectory is not null)
         {
             site.CheckFiles(members);
         }
 
         return site;
+    }
+
+    /// <summary>
+    /// Requires that the operator has said how etcd treats certificates. No guess is safe: "true" would make root of a
+    /// certificate with that name, for which etcd asks a password, and "false" would lock out users without one.
+    /// </summary>
+    internal void RequireSignInKnown()
+    {
+        if (HasClientCertificates && SignsInByCertificate is null)
+        {
+            throw new UsageException(
+                $"etcd requires client certificates: add '{EtcdCertAuth.Name} true' if it runs with "
+                    + $"--client-cert-auth, and '{EtcdCertAuth.Name} false' if it has only --trusted-ca-file"
+            );
+        }
+
+        if (!HasClientCertificates && SignsInByCertificate == true)
+        {
+            throw new UsageException($"{EtcdCertAuth.Name} needs client.crt and client.key in {EtcdTls.Name}");
+        }
     }
 
     /// <summary>Writes the files that paxosctl needs into the CA's directory.</summary>

@@ -91,6 +91,7 @@ internal static class InitCommand
 
     private static ClusterTemplate ReadTemplate(CommandContext context, EtcdSite? etcd)
     {
+        etcd?.RequireSignInKnown();
         var offset = etcd is null ? 0 : PortOffsetBesideEtcd;
         var client = context.Get(ClientPort) ?? DefaultClientPort + offset;
         var peer = context.Get(PeerPort) ?? DefaultPeerPort + offset;
@@ -128,10 +129,10 @@ internal static class InitCommand
             template = template with { Recipient = ProvideBackupKey(context, directory) };
         }
 
-        if (template.Bucket is not null && !File.Exists(directory.PathOf(ClusterDirectory.SigningKeyName)))
+        if (template.Recipient is not null && !File.Exists(directory.PathOf(ClusterDirectory.SigningKeyName)))
         {
             throw new CtlException(
-                "a bucket needs the recipient's signing key: run 'paxosctl snapshot signing-key' on the private key, "
+                "the members need the recipient's signing key: run 'paxosctl snapshot signing-key' on the private key, "
                     + $"and copy the result to {directory.PathOf(ClusterDirectory.SigningKeyName)}"
             );
         }

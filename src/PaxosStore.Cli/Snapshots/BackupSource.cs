@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.RegularExpressions;
 using PaxosStore.Cli.History;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
@@ -10,7 +11,7 @@ using PaxosStore.S3;
 namespace PaxosStore.Cli.Snapshots;
 
 /// <summary>Opens the backup that an argument names: a file, a pipe, or an object in a bucket.</summary>
-internal static class BackupSource
+internal static partial class BackupSource
 {
     /// <summary>The name of standard input and standard output.</summary>
     internal const string Pipe = "-";
@@ -37,7 +38,7 @@ internal static class BackupSource
 
     private static readonly Option<bool> AllowUnsigned = Symbols.Switch(
         "--allow-unsigned",
-        "Accept an encrypted object that no member has uploaded. Anybody with the public key may have made it."
+        "Accept an encrypted backup that no member has signed. Anybody with the public key may have made it."
     );
 
     /// <summary>Gets the options of every command that reads a backup.</summary>
@@ -62,17 +63,55 @@ internal static class BackupSource
         var identities = ReadIdentities(context);
         var file = await OpenGenuineAsync(context, source, identities);
         var expectsEncryption = identities.Count > 0 || BucketAddress.HasScheme(source);
-        if (expectsEncryption && !file.IsEncrypted && !context.Get(AllowPlaintext))
+        if (FindDoubt(context, file, expectsEncryption) is { } doubt)
         {
             file.Dispose();
-            throw new CtlException(
-                $"{file.Path} is not encrypted, so anybody may have made it: add {AllowPlaintext.Name} only if you "
-                    + "know where it is from"
-            );
+            throw new CtlException($"{file.Path} {doubt}");
         }
 
         return file;
     }
+
+    /// <summary>
+    /// Returns why somebody else than a member may have made a backup, or null. Every source gets the same checks,
+    /// because a file or a pipe may carry what the operator has downloaded from the bucket.
+    /// </summary>
+    private static string? FindDoubt(CommandContext context, SnapshotFile file, bool expectsEncryption)
+    {
+        var name = BucketAddress.TryParse(file.Path)?.Name ?? Path.GetFileName(file.Path);
+        if (!file.IsEncrypted)
+        {
+            return (expectsEncryption || Path.GetExtension(name) == ".age") && !context.Get(AllowPlaintext)
+                ? $"is not encrypted, so anybody may have made it: add {AllowPlaintext.Name} only if you know where it "
+                    + "is from"
+                : null;
+        }
+
+        if (file.SignedTime is not { } signed)
+        {
+            return context.Get(AllowUnsigned)
+                ? null
+                : $"is not signed, so anybody who knows the public key may have made it: add {AllowUnsigned.Name} only "
+                    + "if you have encrypted it yourself, and nobody else could replace it";
+        }
+
+        // An old backup keeps its valid signature when somebody stores it under the name of a new one.
+        if (TimeRegex().Match(name) is { Success: true } claimed && claimed.Value != signed)
+        {
+            return $"holds the backup of {signed}Z, and not the one that its name states: find out who has renamed it. "
+                + "To use it anyway, take the time out of its name";
+        }
+
+        if (BackupName.TryParse(name) is null)
+        {
+            context.Output.Warn($"note: a member has signed this backup at {signed}Z");
+        }
+
+        return null;
+    }
+
+    [GeneratedRegex(@"\d{8}T\d{6}", RegexOptions.RightToLeft)]
+    private static partial Regex TimeRegex();
 
     /// <summary>
     /// The name of an expired backup keeps its valid MAC, so anybody can store junk under it, and only a download shows
@@ -109,18 +148,7 @@ internal static class BackupSource
     {
         if (BucketAddress.HasScheme(source))
         {
-            var file = await ReceiveAsync(source, identities, copy => DownloadAsync(context, source, copy, identities));
-            var hasSignature = BackupName.TryParse(BackupListing.ParseAddress(source).Name) is not null;
-            if (file.IsEncrypted && !hasSignature && !context.Get(AllowUnsigned))
-            {
-                file.Dispose();
-                throw new CtlException(
-                    $"{source} is not signed, so anybody who knows the public key may have made it: add "
-                        + $"{AllowUnsigned.Name} only if nobody else can write to the bucket"
-                );
-            }
-
-            return file;
+            return await ReceiveAsync(source, identities, copy => DownloadAsync(context, source, copy, identities));
         }
 
         if (source == Pipe)
@@ -254,7 +282,7 @@ internal static class BackupSource
         );
 
         // An attacker could store an older backup under this name, and it would decrypt too. So check the content
-        // against the signature in the name. OpenAsync judges an object whose name has no signature.
+        // against the signature in the name. FindDoubt judges an object whose name has no signature.
         if (identities.Count == 0 || BackupName.TryParse(address.Name) is not { } claimed)
         {
             return;

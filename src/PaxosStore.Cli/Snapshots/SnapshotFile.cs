@@ -3,6 +3,7 @@ using Microsoft.Win32.SafeHandles;
 using PaxosStore.Formats;
 using PaxosStore.Formats.Age;
 using PaxosStore.Formats.Etcd;
+using PaxosStore.Formats.S3;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Snapshot;
@@ -36,6 +37,9 @@ internal sealed class SnapshotFile : IDisposable
 
     /// <summary>Whether the file is encrypted.</summary>
     internal bool IsEncrypted => _decrypted is not null;
+
+    /// <summary>The time that a member has signed into the file, or null.</summary>
+    internal string? SignedTime { get; private set; }
 
     /// <summary>Whether the file ends with a hash. Without one, damage to values goes unnoticed.</summary>
     internal bool HasHash => KvBackupReader.HasHash(Bytes);
@@ -235,6 +239,7 @@ internal sealed class SnapshotFile : IDisposable
                     ? $"{Path} is encrypted: specify the file with its private key, such as --identity backup.key"
                     : $"{Path} is not encrypted to this key: specify the key of its backup-recipients with --identity"
             );
+        SignedTime = BackupSignature.Verify(_decrypted, identities);
     }
 
     private void TranslateErrors(Action read)

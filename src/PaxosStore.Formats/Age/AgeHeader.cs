@@ -11,20 +11,25 @@ internal static class AgeHeader
     public const string Version = "age-encryption.org/v1";
 
     private const int BodyColumns = 64;
-    private const string Stanza = "-> X25519 ";
+    private const string X25519 = "X25519";
     private const string End = "\n---";
 
-    public static byte[] Write(byte[] fileKey, IEnumerable<AgeRecipient> recipients)
+    public static byte[] Write(byte[] fileKey, IEnumerable<AgeRecipient> recipients, IEnumerable<AgeStanza> others)
     {
-        var text = Version + string.Concat(recipients.Select(recipient => Wrap(fileKey, recipient))) + End;
+        var stanzas = recipients.Select(recipient => Wrap(fileKey, recipient)).Concat(others);
+        var lines = stanzas.Select(stanza => $"\n-> {string.Join(' ', stanza.Words)}\n{Encode(stanza.Body)}");
+        var text = Version + string.Concat(lines) + End;
         return Encoding.ASCII.GetBytes($"{text} {Encode(Sign(fileKey, Encoding.ASCII.GetBytes(text)))}\n");
     }
 
     /// <param name="start">The beginning of a file, up to <see cref="MaxBytes"/>.</param>
     /// <param name="identities">The keys to try.</param>
-    /// <returns>The file key, or null if no identity is a recipient; and the length of the header.</returns>
+    /// <returns>The file key, or null if no identity is a recipient; the length of the header; its stanzas.</returns>
     /// <exception cref="FormatException">The header is malformed or altered.</exception>
-    public static (byte[]? FileKey, int Length) Read(byte[] start, IReadOnlyList<AgeIdentity> identities)
+    public static (byte[]? FileKey, int Length, List<AgeStanza> Stanzas) Read(
+        byte[] start,
+        IReadOnlyList<AgeIdentity> identities
+    )
     {
         var text = Encoding.Latin1.GetString(start);
         var end = text.IndexOf(End + " ", StringComparison.Ordinal);
@@ -34,47 +39,46 @@ internal static class AgeHeader
             throw Damaged();
         }
 
+        var stanzas = ReadStanzas(text[..end]);
+        var wrapped = stanzas
+            .FindAll(stanza => stanza.Words[0] == X25519)
+            .ConvertAll(stanza =>
+                stanza is { Words: [_, var share], Body.Length: 32 }
+                    ? (Share: Decode(share), stanza.Body)
+                    : throw Damaged()
+            );
         var fileKeys =
-            from stanza in ReadStanzas(text[..end])
+            from stanza in wrapped
             from identity in identities
             select Unwrap(identity, stanza.Share, stanza.Body);
         if (fileKeys.FirstOrDefault(key => key is not null) is not { } fileKey)
         {
-            return (null, length);
+            return (null, length, stanzas);
         }
 
         var signed = end + End.Length;
         var mac = Decode(text[(signed + 1)..(length - 1)]);
         return CryptographicOperations.FixedTimeEquals(mac, Sign(fileKey, start.AsSpan(0, signed)))
-            ? (fileKey, length)
+            ? (fileKey, length, stanzas)
             : throw Damaged();
     }
 
     public static byte[] Derive(byte[] secret, byte[] salt, string label) =>
         HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, 32, salt, Encoding.ASCII.GetBytes(label));
 
-    /// <summary>Returns the X25519 stanzas. Those of other types must be well-formed too.</summary>
-    private static List<(byte[] Share, byte[] Body)> ReadStanzas(string header)
+    private static List<AgeStanza> ReadStanzas(string header)
     {
-        List<(byte[], byte[])> stanzas = [];
+        List<AgeStanza> stanzas = [];
         var lines = new Queue<string>(header.Split('\n').Skip(1));
         while (lines.TryDequeue(out var line))
         {
             var words = line.Split(' ');
-            if (
-                words is not ["->", var type, ..]
-                || words.Contains("")
-                || line.AsSpan().ContainsAnyExceptInRange(' ', '~')
-            )
+            if (words is not ["->", _, ..] || words.Contains("") || line.AsSpan().ContainsAnyExceptInRange(' ', '~'))
             {
                 throw Damaged();
             }
 
-            var body = ReadBody(lines);
-            if (type == "X25519")
-            {
-                stanzas.Add(words is [_, _, var share] ? (Decode(share), Decode(body)) : throw Damaged());
-            }
+            stanzas.Add(new AgeStanza(words[1..], TryDecode(ReadBody(lines)) ?? throw Damaged()));
         }
 
         return stanzas;
@@ -96,14 +100,14 @@ internal static class AgeHeader
         throw Damaged();
     }
 
-    private static string Wrap(byte[] fileKey, AgeRecipient recipient)
+    private static AgeStanza Wrap(byte[] fileKey, AgeRecipient recipient)
     {
         var ephemeral = AgeIdentity.Generate();
         var share = ephemeral.Recipient.Key;
         using var cipher = CreateCipher(ephemeral.Agree(recipient.Key)!, share, recipient);
         var body = new byte[FileKeyBytes + AgePayload.TagBytes];
         cipher.Encrypt(new byte[12], fileKey, body.AsSpan(0, FileKeyBytes), body.AsSpan(FileKeyBytes));
-        return $"\n{Stanza}{Encode(share)}\n{Encode(body)}";
+        return new AgeStanza([X25519, Encode(share)], body);
     }
 
     private static byte[]? Unwrap(AgeIdentity identity, byte[] share, byte[] body)
@@ -130,7 +134,7 @@ internal static class AgeHeader
 
     private static string Encode(byte[] bytes) => Convert.ToBase64String(bytes).TrimEnd('=');
 
-    /// <summary>Decodes 32 bytes, which is the size of a share, a wrapped key and the MAC.</summary>
+    /// <summary>Decodes 32 bytes, which is the size of a share and of the MAC.</summary>
     private static byte[] Decode(string text) => TryDecode(text) is { Length: 32 } bytes ? bytes : throw Damaged();
 
     private static byte[]? TryDecode(string text)

@@ -19,6 +19,7 @@ public sealed class AgeReader : IDisposable
     internal AgeReader(ReadAt read, long length, byte[] fileKey, int headerBytes)
     {
         _read = read;
+        FileKey = fileKey;
         _start = headerBytes + AgePayload.SaltBytes;
         _chunks = (length - _start + AgePayload.SealedBytes - 1) / AgePayload.SealedBytes;
         Length = length - _start - (_chunks * AgePayload.TagBytes);
@@ -40,6 +41,10 @@ public sealed class AgeReader : IDisposable
     /// <summary>Gets the size of the content in bytes.</summary>
     public long Length { get; }
 
+    internal byte[] FileKey { get; }
+
+    internal IReadOnlyList<AgeStanza> Stanzas { get; private init; } = [];
+
     /// <summary>Returns whether a file of <paramref name="length"/> bytes begins like an encrypted one.</summary>
     /// <exception cref="FormatException">The file is encrypted, but in age's ASCII armor.</exception>
     public static bool IsEncrypted(ReadAt read, long length)
@@ -54,8 +59,8 @@ public sealed class AgeReader : IDisposable
     /// <exception cref="FormatException">The file is truncated or altered.</exception>
     public static AgeReader? TryOpen(ReadAt read, long length, IReadOnlyList<AgeIdentity> identities)
     {
-        var (fileKey, headerBytes) = AgeHeader.Read(ReadStart(read, length, AgeHeader.MaxBytes), identities);
-        return fileKey is null ? null : new AgeReader(read, length, fileKey, headerBytes);
+        var (fileKey, headerBytes, stanzas) = AgeHeader.Read(ReadStart(read, length, AgeHeader.MaxBytes), identities);
+        return fileKey is null ? null : new AgeReader(read, length, fileKey, headerBytes) { Stanzas = stanzas };
     }
 
     /// <summary>Fills a span from the content.</summary>

@@ -10,7 +10,13 @@ public sealed class AgeWriter
     private readonly byte[] _header;
 
     /// <param name="recipients">At least one key.</param>
-    public AgeWriter(IEnumerable<AgeRecipient> recipients) => _header = AgeHeader.Write(_fileKey, recipients);
+    public AgeWriter(IEnumerable<AgeRecipient> recipients)
+        : this(recipients, static _ => []) { }
+
+    /// <param name="recipients">At least one key.</param>
+    /// <param name="annotate">Returns further stanzas for the file key.</param>
+    internal AgeWriter(IEnumerable<AgeRecipient> recipients, Func<byte[], IEnumerable<AgeStanza>> annotate) =>
+        _header = AgeHeader.Write(_fileKey, recipients, annotate(_fileKey));
 
     /// <summary>Returns the pieces of the encrypted file. Each is valid until the next is requested.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Encrypt(IEnumerable<ReadOnlyMemory<byte>> content)

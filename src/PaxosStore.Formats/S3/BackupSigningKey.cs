@@ -4,8 +4,9 @@ using PaxosStore.Formats.Age;
 namespace PaxosStore.Formats.S3;
 
 /// <summary>
-/// The secret with which members sign a <see cref="BackupName"/>. It is derived from a private key, so that key alone
-/// suffices for a restore. It decrypts nothing, and the public key does not reveal it.
+/// The secret with which members make a <see cref="BackupSignature"/> and sign a <see cref="BackupName"/>. It is
+/// derived from a private key, so that key alone suffices for a restore. It decrypts nothing, and the public key does
+/// not reveal it.
 /// </summary>
 public sealed class BackupSigningKey
 {
@@ -15,6 +16,8 @@ public sealed class BackupSigningKey
     private readonly byte[] _bytes;
 
     private BackupSigningKey(byte[] bytes) => _bytes = bytes;
+
+    internal AgeRecipient Recipient => new(_bytes[..AgeIdentity.KeyBytes]);
 
     /// <summary>Derives the signing key of a private key.</summary>
     public static BackupSigningKey Of(AgeIdentity identity) =>

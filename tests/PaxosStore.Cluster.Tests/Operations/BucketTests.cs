@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text.Json;
 using Google.Protobuf;
+using PaxosStore.Formats.Age;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
@@ -145,8 +146,16 @@ public sealed class BucketTests : IDisposable
             Assert.Contains("ignoring 1 object", status.Error, StringComparison.Ordinal);
 
             // Encryption to the right key proves nothing, because that key is public.
-            (await _s3.CallAsync("/latest.snapshot.age", "-T", replayed)).EnsureSuccess();
+            var (clear, own) = (Path.Combine(_folder, "clear"), Path.Combine(_folder, "own.age"));
+            var recipient = AgeIdentity.ParseFile(await File.ReadAllTextAsync(Key))[0].Recipient;
+            await RunAsync("snapshot", "save", clear);
+            (await Programs.RunAsync("age", ["-r", $"{recipient}", "-o", own, clear])).EnsureSuccess();
+            (await _s3.CallAsync("/latest.snapshot.age", "-T", own)).EnsureSuccess();
             await AssertRefusedAsync("is not signed", "admin", $"s3://backups/latest.snapshot.age?endpoint={_s3.Url}");
+
+            // A downloaded object is verified too.
+            await AssertRefusedAsync("is not signed", "admin", own);
+            (await CtlAsync("admin", "snapshot", "status", replayed, "--identity", Key)).EnsureSuccess();
 
             await RunAsync("user", "add", "root", "--no-password");
             await RunAsync("snapshot", "take");

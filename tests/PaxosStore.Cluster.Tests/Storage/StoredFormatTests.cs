@@ -105,10 +105,12 @@ public sealed class StoredFormatTests
     {
         var key = AgeIdentity.Generate();
         await File.WriteAllTextAsync(Path.Combine(directory, "backup.key"), key.FormatFile());
-        var pieces = new AgeWriter([key.Recipient]).Encrypt([await File.ReadAllBytesAsync(backup)]);
+        var time = DateTimeOffset.UtcNow;
+        var writer = BackupSignature.CreateWriter([BackupSigningKey.Of(key)], time);
+        var pieces = writer.Encrypt([await File.ReadAllBytesAsync(backup)]);
         byte[] encrypted = [.. pieces.SelectMany(piece => piece.ToArray())];
         var digest = await BackupName.ComputeDigestAsync(new MemoryStream(encrypted), default);
-        var name = new BackupName(DateTimeOffset.UtcNow, revision, digest);
+        var name = new BackupName(time, revision, digest);
         var address = name.Sign(BucketFolder, encrypted.Length, [BackupSigningKey.Of(key)]);
         await File.WriteAllBytesAsync(Path.Combine(directory, address.Name), encrypted);
     }
