@@ -165,7 +165,7 @@ spec:
       volumes:
         {{- if and .Values.backups.enabled .Values.backups.recipientsSecret }}
         - name: backup-keys
-          secret: { secretName: {{ .Values.backups.recipientsSecret | quote }} }
+          secret: { secretName: {{ .Values.backups.recipientsSecret | quote }}, defaultMode: 0440 }
         {{- end }}
         {{- include "paxosstore.memberVolumes" . | nindent 8 }}
         - name: peer-tls
