@@ -122,6 +122,10 @@ remove_quotas() {
     admin quota remove vault/ --api consul && admin quota remove /jobs --api zookeeper
 }
 
+count_alarms() {
+  admin alarm list -w json | jq length
+}
+
 run_scenario() {
   export PYTHONPATH=$tools/patroni/usr/lib/python3/dist-packages VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN=
   PATH=$tools/patroni/usr/bin:$tools/vault/bin:$tools/kubernetes/bin:$postgres_bin:$PATH
@@ -150,7 +154,7 @@ run_scenario() {
   check "dev writes until its quota refuses it" dev_writes_until_refused
   admin quota list | note
   check "doctor names the prefix" is_refused 'the prefix /dev/ of the application dev' admin doctor
-  check "no alarm is raised" http c m1:2379/health
+  check "no alarm is raised" prints 0 count_alarms
   check "the others work" throughout 10 others_work
   check "kill -9 of Patroni's primary" kill_host a
   check "b takes over" eventually sql b 'insert into t values (1)'
@@ -162,6 +166,8 @@ run_scenario() {
   check "paxosctl removes all quotas" remove_quotas
   check "dev writes until the store is full" dev_writes_until_refused
   check "doctor names the largest prefix" is_refused 'The largest parts are /dev/' admin doctor
+  check "the alarm is raised" prints 1 count_alarms
+  check "the full store passes its health check" http c m1:2379/health
   check "prod elects another leader" prod_elects second-with-a-longer-name
   check "Vault changes a secret" write_secrets 1 1
   check "kill -9 of Patroni's primary" kill_host b
@@ -173,5 +179,5 @@ run_scenario() {
   check "paxosctl restores dev alone" eventually admin revert /dev/ --to backup.snapshot --yes
   check "dev has lost its new objects" eventually prints 0 count_config_maps dev
   check "prod has kept its own" prints "$objects" count_config_maps prod
-  check "the alarm has ended" http c m1:2379/health
+  check "the alarm has ended" prints 0 count_alarms
 }
