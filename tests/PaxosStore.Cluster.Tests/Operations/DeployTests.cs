@@ -147,7 +147,7 @@ public sealed class DeployTests
     {
         await RecordRestartsAsync(runner);
         await OnAllAsync(runner, "touch /opt/paxosstore/old-release");
-        await runner.ShellAsync("mkdir spare; cp -r cluster.conf deploy.history paxosstore.env tls *.tar.gz spare");
+        await runner.ShellAsync("mkdir spare; cp -r cluster.conf deploy.history *.env *.key tls *.tar.gz spare");
         await runner.ShellAsync("mv paxosstore-{test,next}.tar.gz; gzip </dev/null >>paxosstore-next.tar.gz");
 
         var output = await runner.FollowAsync("upgrade", prelude: Killer);
@@ -196,7 +196,7 @@ public sealed class DeployTests
         await runner.AssertFailsAsync("paxosctl deploy --yes", "a cluster is bootstrapped only once");
 
         // Only the key and the release outlive the site.
-        await runner.ShellAsync("rm -r tls cluster.conf deploy.history paxosctl.conf paxosstore.env");
+        await runner.ShellAsync("rm -r tls cluster.conf deploy.history paxosctl.conf *.env backup.signing.key");
         await runner.ShellAsync(runner.TextOf("install").Split("paxosctl deploy")[0]);
         await runner.FollowAsync("bucket-restore");
 
