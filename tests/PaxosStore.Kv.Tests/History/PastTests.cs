@@ -57,6 +57,25 @@ public class PastTests
         Assert.True(seed % 3 > 0 || _history.Runs.Exists(run => run.ReadBlocks().Count > 1));
     }
 
+    /// <summary>XXH3 ignores eight bytes that follow the start of its public secret.</summary>
+    [Theory]
+    [InlineData(32)]
+    [InlineData(128)]
+    public void A_change_with_a_forged_hash_is_no_heartbeat(int length)
+    {
+        byte[] real = [0xb8, 0xfe, 0x6c, 0x39, 0x23, 0xa4, 0x4b, 0xbe, .. new byte[length - 8]];
+        byte[] forged = [.. real[..8], 1, .. real[9..]];
+        Assert.Equal(LargeValue.ComputeHash(real), LargeValue.ComputeHash(forged));
+        foreach (var value in (byte[][])[real, real, forged])
+        {
+            _machine.Run(new WriteCommand(new PutOp(Bytes.Of("key"), value)));
+        }
+
+        var changes = Reader.Newest(Keys with { OmitsHeartbeats = true });
+
+        Assert.Equal([4, 2], changes.Select(change => change.Revision));
+    }
+
     [Fact]
     public void A_gap_is_reported_and_never_passed_over()
     {
