@@ -31,6 +31,7 @@ internal sealed class Connection(
     private const int MaxBatchCalls = 1_000;
     private const int FlushBytes = 64 << 10;
     private const int MaxWriteBytes = 2 * FlushBytes;
+    private const int PingXid = -2;
 
     private readonly SaslExchange _sasl = new(client, options, refusals);
     private readonly RequestRecorder _recorder = new(store, output);
@@ -50,6 +51,7 @@ internal sealed class Connection(
     /// <exception cref="KvException">A request failed in the store, or the session has expired or moved.</exception>
     public async Task RunAsync()
     {
+        account.KeepAliveUntil = KeepAliveUntilAsync;
         await FlushAsync();
         while (!_isClosing)
         {
@@ -247,6 +249,22 @@ internal sealed class Connection(
             responder.CatchUp(account);
             account.Memory.EndRead();
         }
+    }
+
+    /// <summary>
+    /// Renews the session and sends the replies to pings, which clients accept at any time. The client's own pings
+    /// wait behind its read, so it would otherwise take the member for dead, and its session would expire.
+    /// </summary>
+    private async Task KeepAliveUntilAsync(Task admitted)
+    {
+        while (await Task.WhenAny(admitted, Task.Delay(client.Lease.TimeoutMs / 6, cancellation)) != admitted)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            output.Reply(PingXid, 0).End();
+            await FlushAsync();
+        }
+
+        await admitted;
     }
 
     private static bool NeedsUser(Request request) =>

@@ -51,9 +51,19 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
     /// <summary>Gets the facts after the last tick.</summary>
     public ServiceFacts Facts { get; private set; } = new();
 
-    /// <summary>Notes that the process of a peer has ended.</summary>
+    /// <summary>Notes that the connection to a peer has ended, and that a new one has failed.</summary>
     public void OnPeerDown(MemberId peer, TimeSpan now)
     {
+        // A process that ends closes its connections at once. A peer that fell silent first may well be alive:
+        // 1. A firewall begins to reject this member's packets, or its route disappears.
+        // 2. Open connections get no error. The member closes them after six seconds of silence.
+        // 3. New connections fail at once, as if the peers had stopped.
+        // 4. If the member believed that, it would take its clients back, while the majority serves without it.
+        if (now - member.GetPeer(peer).HeardAt > 2 * GracePeriod)
+        {
+            return;
+        }
+
         foreach (var former in _downAt.Keys.Except(member.Newest.MemberIds).ToList())
         {
             _downAt.Remove(former);

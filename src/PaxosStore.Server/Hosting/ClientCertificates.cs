@@ -81,7 +81,10 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
 
         tls.ClientCertificateRequired = true;
         tls.CertificateChainPolicy = CertificateCheck.CreatePolicy(material, null, CertificateUse.Client);
-        tls.RemoteCertificateValidationCallback = (_, certificate, chain, _) => Accepts(connection, certificate, chain);
+        tls.RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
+            certificate is X509Certificate2 presented
+            && chain is not null
+            && Accepts(connection, presented, Verify(material, presented, chain, errors));
     }
 
     /// <summary>Logs a rate-limited warning.</summary>
@@ -93,23 +96,36 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         }
     }
 
-    private bool Accepts(ConnectionContext connection, X509Certificate? certificate, X509Chain? chain)
+    /// <summary>
+    /// Judges the chain that the runtime has built, because that costs more than the rest of the handshake. Only files
+    /// that have changed during the handshake need a new chain.
+    /// </summary>
+    private (AcceptedChain? Chain, string? Refusal) Verify(
+        TlsMaterial material,
+        X509Certificate2 presented,
+        X509Chain chain,
+        SslPolicyErrors errors
+    )
     {
-        if (certificate is not X509Certificate2 presented)
-        {
-            return false;
-        }
+        var settings = _files!.Settings;
+        var current = _files.Current;
+        return ReferenceEquals(current, material)
+            ? CertificateCheck.Judge(settings, material, chain, isValid: errors == SslPolicyErrors.None)
+            : CertificateCheck.Verify(
+                settings,
+                current,
+                presented,
+                chain.ChainPolicy.ExtraStore,
+                CertificateUse.Client
+            );
+    }
 
-        var (accepted, reason) = CertificateCheck.Verify(
-            _files!.Settings,
-            _files.Current,
-            presented,
-            chain?.ChainPolicy.ExtraStore,
-            CertificateUse.Client
-        );
+    private bool Accepts(ConnectionContext connection, X509Certificate2 presented, (AcceptedChain?, string?) verdict)
+    {
+        var (accepted, reason) = verdict;
         if (accepted is not null)
         {
-            DisposeWith(connection, _files.Watch(accepted, connection.Abort));
+            DisposeWith(connection, _files!.Watch(accepted, connection.Abort));
             return true;
         }
 

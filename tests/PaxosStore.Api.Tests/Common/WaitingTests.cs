@@ -83,6 +83,42 @@ public sealed class WaitingTests : IDisposable
     }
 
     [Fact]
+    public async Task The_many_streams_of_one_connection_take_turns_with_another_connection()
+    {
+        var unread = Reply(host: 1, 60 * MiB);
+        using var leaves = new CancellationTokenSource();
+        var streams = Enumerable
+            .Range(0, 500)
+            .Select(_ => Request(unread.Connection).WaitToReadAsync(leaves.Token).AsTask())
+            .ToList();
+
+        var other = WaitAsync(Request(host: 1));
+
+        Assert.Equal(2, _accounts.Replies.WaitingCount);
+        await leaves.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(streams));
+        unread.Memory.EndReply();
+        await other;
+    }
+
+    [Fact]
+    public async Task Large_replies_wait_while_a_crowd_connects()
+    {
+        Reply(host: 1, 2 * MiB);
+        var crowd = Enumerable.Range(0, 50).Select(_ => new HandshakeQueue.Entry("crowd", () => false, () => { }));
+        var handshakes = crowd.ToList();
+        await Task.WhenAll(handshakes.Select(_accounts.Handshakes.EnterAsync));
+
+        var list = WaitAsync(Request(host: 1));
+        await WaitAsync(Request(host: 1, "get"));
+        await WaitAsync(Request(host: 2));
+
+        Assert.Equal(1, _accounts.Replies.WaitingCount);
+        handshakes.ForEach(_accounts.Handshakes.Leave);
+        await list;
+    }
+
+    [Fact]
     public async Task A_client_that_leaves_gives_up_its_place()
     {
         Reply(host: 1, 60 * MiB);
@@ -175,10 +211,12 @@ public sealed class WaitingTests : IDisposable
     private static Task WaitAsync(RequestAccount request) =>
         request.WaitToReadAsync(default).AsTask().WaitAsync(Timeout);
 
-    private RequestAccount Request(int host, string operation = "list")
+    private RequestAccount Request(int host, string operation = "list") =>
+        Request(new ConnectionAccount(_accounts, new IPEndPoint(host, 1), () => { }), operation);
+
+    private RequestAccount Request(ConnectionAccount connection, string operation = "list")
     {
         // In the test's own execution context, the allocation meter would count the whole test against the request.
-        var connection = new ConnectionAccount(_accounts, new IPEndPoint(host, 1), () => { });
         RequestAccount request = null!;
         ExecutionContext.Run(ExecutionContext.Capture()!, _ => request = new RequestAccount(connection), null);
         request.Clock.Operation = operation;

@@ -1,5 +1,9 @@
+using System.Buffers.Binary;
+using System.Net;
 using Etcdserverpb;
 using Grpc.Core;
+using Microsoft.Extensions.DependencyInjection;
+using PaxosStore.Api.Common;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
@@ -68,6 +72,37 @@ public sealed class ZooKeeperSessionTests : ZooKeeperTest
             [Ok],
             await PipelineAsync(await ConnectAsync(resume: writer.Session), SetData("/lock", "x", version: 0))
         );
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_session_outlasts_a_read_that_waits_for_memory()
+    {
+        const int PingXid = -2;
+        Store.Memory.LimitBytes = 384 << 20;
+        var host = await AddHostAsync(options => options.TickTime = TimeSpan.FromMilliseconds(500));
+        var client = await ConnectAsync(host, timeoutMs: 3_000);
+        await client.DoAsync(Create("/lock", mode: ZkMode.Ephemeral));
+        var accounts = host.Services.GetRequiredService<ClientAccounts>();
+        using var neighbour = new ConnectionAccount(accounts, new IPEndPoint(IPAddress.Loopback, 1), () => { });
+        RequestAccount unread = null!;
+        ExecutionContext.Run(ExecutionContext.Capture()!, _ => unread = new RequestAccount(neighbour), null);
+        unread.Clock.Operation = "Read";
+        unread.Memory.ChargeReply(60 << 20);
+
+        // Eight pings take four seconds, which is longer than the session's timeout and its tick.
+        await client.SendAsync(GetChildren("/"));
+        for (var pings = 0; pings < 8; pings++)
+        {
+            Assert.Equal(PingXid, BinaryPrimitives.ReadInt32BigEndian(await client.ReceiveFrameAsync()));
+        }
+
+        unread.Dispose();
+        Assert.Equal("lock zookeeper", await ChildrenAsync(await ConnectAsync(), "/"));
+        while (BinaryPrimitives.ReadInt32BigEndian(await client.ReceiveFrameAsync()) is PingXid)
+        {
+            // More pings may precede the reply. A closed connection fails the test.
+        }
     }
 
     [Fact]

@@ -101,6 +101,18 @@ public class OutageRulesTests
     }
 
     [Fact]
+    public void A_member_stays_partitioned_when_the_network_rejects_its_connections_to_silent_peers()
+    {
+        _writers.Leadership.Publish(new LeaderFacts());
+        Assert.Equal(Outage.Partitioned, Run(seconds: 6));
+
+        _rules.OnPeerDown(new MemberId(2), _now);
+        _rules.OnPeerDown(new MemberId(3), _now);
+
+        Assert.Equal(Outage.Partitioned, Run(seconds: 60));
+    }
+
+    [Fact]
     public void Many_damaged_values_are_an_outage_and_a_few_are_not()
     {
         _writers.PendingRepairs.Publish(5000);

@@ -102,8 +102,10 @@ internal sealed class ClientRun(string server, Row row)
                 Signals.Send(process.Id, Signals.Stop);
                 return await HoldAsync(() => Signals.Send(process.Id, Signals.Continue));
             case Trouble.Partition:
-                await victim.FilterAsync($"-A INPUT -s {others[0].Address},{others[1].Address} -j DROP");
-                await victim.FilterAsync($"-A OUTPUT -d {others[0].Address},{others[1].Address} -j DROP");
+                // A rejected dial fails at once, as if the peer had stopped, which a member must not believe.
+                var action = row.HitsLeader ? "DROP" : "REJECT";
+                await victim.FilterAsync($"-A INPUT -s {others[0].Address},{others[1].Address} -j {action}");
+                await victim.FilterAsync($"-A OUTPUT -d {others[0].Address},{others[1].Address} -j {action}");
                 var healed = await HoldAsync();
                 await victim.FilterAsync("-F");
                 return healed;

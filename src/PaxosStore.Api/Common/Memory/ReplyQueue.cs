@@ -13,8 +13,14 @@ namespace PaxosStore.Api.Common;
 /// It evicts nobody. A reply that nobody reads counts as free memory, which the account takes when it needs it.
 /// </summary>
 /// <remarks>It is thread-safe. Each waiting request is charged to the memory account, which bounds the queue.</remarks>
-internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
+internal sealed class ReplyQueue(MemoryAccount memory, HandshakeQueue handshakes, TimeProvider time)
 {
+    // The unfinished replies that a flow may have while a crowd connects. Without this limit:
+    // 1. 500 clients reconnect, and each lists its keys as soon as its handshake is done.
+    // 2. The lists of the first take most of the CPU time from the handshakes of the last.
+    // 3. Those can't renew their leases before they are connected, and give them up.
+    private const long BytesBesideCrowd = 1 << 20;
+
     // A client can leave one stream unread while its connection stays busy. Nobody waits longer for such a reply.
     private static readonly TimeSpan MaxStandstill = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
@@ -38,36 +44,34 @@ internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
     // A sixteenth stays for new connections, and for the reads that have begun but are not charged yet.
     private long FreeBytes => (memory.CapacityBytes / 16 * 15) - memory.HeldBytes - _reservedBytes + _stalledBytes;
 
-    /// <summary>
-    /// Returns null if a read may begin now. Otherwise await <see cref="Reply.Admitted"/>, and call
-    /// <see cref="Remove"/> when the read begins or its client has left.
-    /// </summary>
-    public Reply? Enqueue(Flow flow, ConnectionAccount connection)
+    /// <summary>Returns whether a read may begin without <see cref="WaitAsync"/>.</summary>
+    public bool HasMemoryFor(Flow flow)
     {
-        if (Volatile.Read(ref _activeBytes) < MinOperationBytes)
+        if (Volatile.Read(ref _activeBytes) < MinOperationBytes && !handshakes.HasCrowd)
         {
-            return null;
+            return true;
         }
 
         lock (_gate)
         {
-            if (Admits(flow))
-            {
-                return null;
-            }
+            return Admits(flow);
+        }
+    }
 
-            var reply = new Reply(flow, connection)
-            {
-                Admitted = new(TaskCreationOptions.RunContinuationsAsynchronously),
-            };
-            reply.Place = _waiting.Add(flow, reply);
-            if (!_isChecking)
-            {
-                _isChecking = true;
-                ThreadPool.UnsafeQueueUserWorkItem(static queue => _ = queue.CheckAsync(), this, preferLocal: false);
-            }
-
-            return reply;
+    /// <summary>Completes when a read may begin. Call <see cref="Remove"/> in any case.</summary>
+    /// <exception cref="OperationCanceledException">The client has left.</exception>
+    public async Task WaitAsync(Reply reply, CancellationToken disconnected)
+    {
+        // A connection has one place in the queue at a time. Otherwise one that opens 500 streams and reads none would
+        // put them all ahead of its caller's other connections, which would wait for several standstills.
+        await reply.Connection.ReplyTurn.WaitAsync(disconnected);
+        try
+        {
+            await Enqueue(reply).WaitAsync(disconnected);
+        }
+        finally
+        {
+            reply.Connection.ReplyTurn.Release();
         }
     }
 
@@ -106,9 +110,30 @@ internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
         }
     }
 
-    private bool Admits(Flow flow) =>
-        _byOperation.GetValueOrDefault(flow.Operation).Bytes < MinOperationBytes
-        || Fairness.Admits(_byFlow.GetValueOrDefault(flow).Bytes, FreeBytes);
+    private Task Enqueue(Reply reply)
+    {
+        lock (_gate)
+        {
+            reply.Admitted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            reply.Place = _waiting.Add(reply.Flow, reply);
+            AdmitWaiting();
+            if (!_isChecking)
+            {
+                _isChecking = true;
+                ThreadPool.UnsafeQueueUserWorkItem(static queue => _ = queue.CheckAsync(), this, preferLocal: false);
+            }
+
+            return reply.Admitted.Task;
+        }
+    }
+
+    private bool Admits(Flow flow)
+    {
+        var heldBytes = _byFlow.GetValueOrDefault(flow).Bytes;
+        var isSmall = _byOperation.GetValueOrDefault(flow.Operation).Bytes < MinOperationBytes;
+        var delaysCrowd = handshakes.HasCrowd && heldBytes >= BytesBesideCrowd;
+        return !delaysCrowd && (isSmall || Fairness.Admits(heldBytes, FreeBytes));
+    }
 
     private void AdmitWaiting()
     {
@@ -189,7 +214,7 @@ internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
         public ConnectionAccount Connection => connection;
 
         /// <summary>Gets the end of the wait, or null for a reply that has begun.</summary>
-        public TaskCompletionSource? Admitted { get; init; }
+        public TaskCompletionSource? Admitted { get; set; }
 
         public LinkedListNode<Reply>? Place { get; set; }
 

@@ -39,6 +39,12 @@ internal sealed class RequestAccount : IReadBudget, IDisposable
     /// </summary>
     public bool IsHandler { get; private set; }
 
+    /// <summary>
+    /// Gets or sets what keeps a session alive until a wait for memory has ended. Only a protocol whose heartbeats
+    /// queue behind its requests needs it.
+    /// </summary>
+    public Func<Task, Task>? KeepAliveUntil { get; set; }
+
     /// <summary>Returns the account of an HTTP request.</summary>
     public static RequestAccount Of(HttpContext http) => http.Features.GetRequiredFeature<RequestAccount>();
 
@@ -96,15 +102,17 @@ internal sealed class RequestAccount : IReadBudget, IDisposable
 
         // A request that holds memory goes on, because two such requests could wait for each other.
         var replies = Connection.Member.Replies;
-        if (_memory.HasBegunReply || replies.Enqueue(Clock.Flow, Connection) is not { } waiting)
+        if (_memory.HasBegunReply || replies.HasMemoryFor(Clock.Flow))
         {
             return;
         }
 
+        var waiting = new ReplyQueue.Reply(Clock.Flow, Connection);
         Connection.OnWaiting(true);
         try
         {
-            await waiting.Admitted!.Task.WaitAsync(disconnected);
+            var admitted = replies.WaitAsync(waiting, disconnected);
+            await (KeepAliveUntil?.Invoke(admitted) ?? admitted);
             await Clock.TakeTurnAsync(disconnected);
         }
         finally

@@ -28,23 +28,10 @@ public static class CertificateCheck
         CertificateUse use
     )
     {
-        ArgumentNullException.ThrowIfNull(settings);
-        ArgumentNullException.ThrowIfNull(material);
-        ArgumentNullException.ThrowIfNull(certificate);
         using var chain = new X509Chain { ChainPolicy = CreatePolicy(material, presented, use) };
-        var built = chain.Build(certificate);
         try
         {
-            if (!built && !EndsAtAuthority(chain, material))
-            {
-                return (null, GetReason(chain));
-            }
-
-            X509Certificate2[] path = [.. chain.ChainElements.Select(element => element.Certificate)];
-            var refusal = Array.Find(path, link => material.Revoked.Contains(RevocationList.KeyOf(link))) is { } revoked
-                ? $"certificate {revoked.SerialNumber} is in the revocation list"
-                : FindNameMismatch(settings, certificate);
-            return (refusal is null ? new AcceptedChain(path) : null, refusal);
+            return Judge(settings, material, chain, isValid: chain.Build(certificate));
         }
         finally
         {
@@ -53,6 +40,33 @@ public static class CertificateCheck
                 element.Certificate.Dispose();
             }
         }
+    }
+
+    /// <summary>Like <see cref="Verify"/>, for a chain that is already built.</summary>
+    /// <param name="settings">The names that are allowed.</param>
+    /// <param name="material">The files from which <see cref="CreatePolicy"/> has made the chain's policy.</param>
+    /// <param name="chain">The chain of the remote certificate.</param>
+    /// <param name="isValid">Whether the chain was built without an error.</param>
+    public static (AcceptedChain? Chain, string? Refusal) Judge(
+        TlsSettings settings,
+        TlsMaterial material,
+        X509Chain chain,
+        bool isValid
+    )
+    {
+        ArgumentNullException.ThrowIfNull(settings);
+        ArgumentNullException.ThrowIfNull(material);
+        ArgumentNullException.ThrowIfNull(chain);
+        if (!isValid && !EndsAtAuthority(chain, material))
+        {
+            return (null, GetReason(chain));
+        }
+
+        X509Certificate2[] path = [.. chain.ChainElements.Select(element => element.Certificate)];
+        var refusal = Array.Find(path, link => material.Revoked.Contains(RevocationList.KeyOf(link))) is { } revoked
+            ? $"certificate {revoked.SerialNumber} is in the revocation list"
+            : FindNameMismatch(settings, path[0]);
+        return (refusal is null ? new AcceptedChain(path) : null, refusal);
     }
 
     /// <summary>Creates the chain validation policy, which never uses the network.</summary>
