@@ -124,6 +124,12 @@ internal static class EtcdErrors
     internal static RpcException PasswordTooLong =>
         CreateError(StatusCode.InvalidArgument, "password is longer than 72 bytes");
 
+    internal static RpcException PasswordNotAllowed =>
+        CreateError(
+            StatusCode.FailedPrecondition,
+            "the user was added without a password, and can't get one; add another user with a password"
+        );
+
     // This error is missing from etcd's error table, so etcd sends it with the code Unknown and no prefix.
     internal static RpcException NoPasswordUser =>
         new(new Status(StatusCode.Unknown, "auth: authentication failed, password was given for no password user"));

@@ -46,7 +46,7 @@ internal sealed class RequestRecorder(CallerStore store, JuteWriter output)
         }
         else if (error is ZnodeError.AuthFailed or ZnodeError.SaslRequired)
         {
-            store.Monitor.Audit.RecordRefusal(client, operation, key, "no valid credentials");
+            store.Monitor.RecordMissingCredentials(client, operation, key);
         }
     }
 

@@ -14,6 +14,7 @@ internal sealed class CommandContext : IDisposable
     private readonly IReadOnlyDictionary<string, string> _environment;
     private readonly Lazy<Dictionary<Option, string>> _config;
     private Dictionary<Option, string>? _ownCluster;
+    private string? _ownDirectory;
 
     internal CommandContext(
         ParseResult parsed,
@@ -24,7 +25,7 @@ internal sealed class CommandContext : IDisposable
     {
         _parsed = parsed;
         _environment = environment;
-        _config = new(() => ClientConfig.Read(GetVariable(Installation.ClientFileVariable)));
+        _config = new(ReadClientConfig);
         Terminal = terminal;
         Cancellation = cancellation;
         Output = new Printer(terminal, parsed.GetResult(CommonOptions.WriteOut)?.Tokens is [{ Value: "json" }]);
@@ -36,6 +37,9 @@ internal sealed class CommandContext : IDisposable
 
     internal CancellationToken Cancellation { get; }
 
+    /// <summary>Gets the directory of <c>init</c> in which the command runs, or null.</summary>
+    internal ClusterDirectory? Directory => ClusterDirectory.TryFind(_ownDirectory ?? Terminal.WorkingDirectory);
+
     internal Printer Output { get; }
 
     internal Prompts Prompts { get; }
@@ -44,6 +48,10 @@ internal sealed class CommandContext : IDisposable
 
     /// <summary>Gets the client for all endpoints.</summary>
     internal PaxosStoreClient Client => Cluster.Client;
+
+    /// <summary>Gets the configuration file that the user has named. That of the host is only a default.</summary>
+    private string? ChosenClientFile =>
+        GetVariable(Installation.ClientFileVariable) is { } path and not Installation.ClientFile ? path : null;
 
     internal T? Get<T>(Option<T> option) => _parsed.GetValue(option);
 
@@ -63,11 +71,47 @@ internal sealed class CommandContext : IDisposable
     internal string? GetVariable(string name) =>
         _environment.GetValueOrDefault(name) is { Length: > 0 } value ? value : null;
 
-    /// <summary>Prefers a file to the variables, which may be left from work on another cluster.</summary>
-    internal void UseClientFile(string path) => _ownCluster = ClientConfig.Read(path);
+    /// <summary>Prefers a directory to the variables, which may be left from work on another cluster.</summary>
+    internal void UseDirectory(ClusterDirectory directory, List<HostSpec> hosts)
+    {
+        _ownDirectory = directory.Path;
+        _ownCluster = directory.DeriveClientConfig(hosts);
+    }
+
+    /// <summary>
+    /// Refuses to guess between two clusters. An operator who runs a restore drill in a second directory, with the
+    /// variables of production, would otherwise delete keys in the wrong one.
+    /// </summary>
+    /// <exception cref="CtlException">The environment names another cluster than the working directory.</exception>
+    internal void RequireOneCluster()
+    {
+        const string EndpointsVariable = "PAXOSCTL_ENDPOINTS";
+        var variable = GetVariable(EndpointsVariable) is not null ? EndpointsVariable : Installation.ClientFileVariable;
+        var isNamed = variable == EndpointsVariable || ChosenClientFile is not null;
+        if (!isNamed || Get(CommonOptions.Endpoints) is not null || Directory is not { } directory)
+        {
+            return;
+        }
+
+        var own = directory.ReadClientConfig().GetValueOrDefault(CommonOptions.Endpoints, "");
+        var hosts = Cluster.ParseEndpoints(Installation.ClientFileName, own).Select(url => url.Authority);
+        if (!Cluster.Endpoints.Select(url => url.Authority).Intersect(hosts).Any())
+        {
+            throw new CtlException(
+                $"nothing was done, because {directory.Path} describes the cluster at {own}, but {variable} names "
+                    + $"{Cluster.Describe()}: unset {variable}, or leave the directory"
+            );
+        }
+    }
 
     /// <summary>Returns a context with the same settings and connections of its own, which do not sign in.</summary>
-    internal CommandContext Fork() => new(_parsed, _environment, Terminal, Cancellation) { _ownCluster = _ownCluster };
+    internal CommandContext Fork() =>
+        new(_parsed, _environment, Terminal, Cancellation) { _ownCluster = _ownCluster, _ownDirectory = _ownDirectory };
 
     public void Dispose() => Cluster.Dispose();
+
+    private Dictionary<Option, string> ReadClientConfig() =>
+        ChosenClientFile is null && Directory is { } directory
+            ? directory.ReadClientConfig()
+            : ClientConfig.Read(GetVariable(Installation.ClientFileVariable));
 }

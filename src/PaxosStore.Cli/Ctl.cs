@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Client;
 
 namespace PaxosStore.Cli;
@@ -79,6 +80,12 @@ public static class Ctl
         var command = (CtlCommand)parsed.CommandResult.Command;
         if (command.IsOnline)
         {
+            // A command with --dir is about that directory by definition, and ignores the variables.
+            if (!command.Options.Contains(ClusterDirectory.Option))
+            {
+                context.RequireOneCluster();
+            }
+
             await context.Cluster.ReadCredentialsAsync();
         }
 

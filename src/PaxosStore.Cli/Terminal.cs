@@ -17,6 +17,9 @@ public sealed record Terminal(Stream Input, Stream Output, TextWriter Error)
     /// <summary>The console for prompts and progress; null if no user can answer.</summary>
     public IAnsiConsole? Interactive { get; init; }
 
+    /// <summary>The directory in which the user runs the command.</summary>
+    public string WorkingDirectory { get; init; } = ".";
+
     /// <summary>Opens the streams of this process.</summary>
     public static Terminal Open() =>
         new(Console.OpenStandardInput(), OpenOutput(), Console.Error)

@@ -36,6 +36,9 @@ public sealed record Finding(Verdict Verdict, string Message)
     /// <summary>Gets whether it follows from the cluster's settings, and not from a fault.</summary>
     public bool IsSetup { get; init; }
 
+    /// <summary>Gets whether the members' certificates or access differ, as during a rolling change.</summary>
+    public bool IsDisagreement { get; init; }
+
     /// <summary>Gets whether it is normal for some seconds after a start or an election.</summary>
     public bool MayPass { get; init; }
 

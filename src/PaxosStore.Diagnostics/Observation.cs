@@ -31,6 +31,9 @@ public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Mem
     /// <summary>Gets the member's recent TLS clients, if the reader may learn names.</summary>
     public IReadOnlyList<TlsCaller>? Callers { get; init; }
 
+    /// <summary>Gets the member's active clients, if the reader may learn names.</summary>
+    public IReadOnlyList<ActiveClient>? ActiveClients { get; init; }
+
     /// <summary>Reads what <see cref="Encode"/> has written. Returns null if the bytes are malformed.</summary>
     public static Observation? TryDecode(ReadOnlySpan<byte> bytes) =>
         StatusJson.TryDecode(bytes, StatusJson.Default.Observation) is { Own: not null } found ? found : null;
@@ -57,7 +60,7 @@ public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Mem
         MemberStatus Hide(MemberStatus status) =>
             status with
             {
-                Apis = status.Apis is { } apis ? apis with { Clients = null, LastSeen = null } : null,
+                Apis = status.Apis is { } apis ? HideClients(apis) : null,
                 Backups = status.Backups is { } backups ? backups with { Error = HideError(backups.Error) } : null,
                 Bucket = status.Bucket is { } bucket
                     ? bucket with
@@ -67,6 +70,14 @@ public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Mem
                     }
                     : null,
                 Certificates = [.. status.Certificates.Select(HideCaller)],
+            };
+
+        static ServingStatus HideClients(ServingStatus apis) =>
+            apis with
+            {
+                Clients = null,
+                LastSeen = null,
+                Lockouts = apis.Lockouts?.Select(lockout => lockout with { Client = null }).ToArray(),
             };
 
         static string? HideError(string? error) => error is null ? null : "its log has the reason";

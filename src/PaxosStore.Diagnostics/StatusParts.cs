@@ -321,6 +321,9 @@ public sealed record ServingStatus(
     /// <summary>Gets the recent refusals for lack of resources, or null if the member does not tell.</summary>
     public IReadOnlyList<Refusals>? Refusals { get; init; }
 
+    /// <summary>Gets the clients that were working and can no longer sign in, or null if there is none.</summary>
+    public IReadOnlyList<Lockout>? Lockouts { get; init; }
+
     /// <summary>Gets the rate of requests in the last seconds.</summary>
     public double RequestsPerSecond { get; init; }
 

@@ -17,6 +17,7 @@ public sealed class DeployPlannerTests
     private readonly Dictionary<string, string> _files = new() { ["paxosstore.conf"] = "ui = 1", ["tls/a"] = "a" };
     private readonly Dictionary<ulong, HostState> _hosts;
     private Release _release = Installed;
+    private ulong _lost;
 
     public DeployPlannerTests()
     {
@@ -146,6 +147,25 @@ public sealed class DeployPlannerTests
     }
 
     [Fact]
+    public void An_empty_host_at_a_new_address_replaces_a_member_only_if_that_is_lost()
+    {
+        var successor = new HostDifference(Describe(4) with { Name = "n3" }, new HostState(), _release);
+        AssertRefused(
+            "stop the member on the old host first",
+            Planner with
+            {
+                Hosts = [successor],
+                SkipsBackup = true,
+            }
+        );
+
+        _hosts[3] = _hosts[3] with { IsRunning = false };
+        _lost = 3;
+
+        Assert.Equal("Move n3, Join n3", Show(Planner with { Hosts = [successor], SkipsBackup = true }));
+    }
+
+    [Fact]
     public void A_directory_with_another_CA_or_without_a_secret_changes_no_host()
     {
         _files["paxosstore.env"] = "";
@@ -217,7 +237,7 @@ public sealed class DeployPlannerTests
             [],
             IsNonVoting: false
         ));
-        var peers = Array.ConvertAll(Ids, id => new AgedStatus(GetStatus(id), TimeSpan.FromSeconds(1)));
+        var peers = Ids.Except([_lost]).Select(id => new AgedStatus(GetStatus(id), TimeSpan.FromSeconds(1))).ToList();
         var answers = Array.ConvertAll(running, id => new Observation(GetStatus(id), members, peers));
         return answers.Length > 0 ? new Diagnosis(answers, ports: [], DateTimeOffset.UnixEpoch) : null;
 
@@ -228,7 +248,11 @@ public sealed class DeployPlannerTests
                 Name = $"n{id}",
                 Version = "1",
                 LeaderId = running.Length > 1 ? 1UL : 0,
-                Links = [.. Ids.Except([id]).Select(peer => new PeerLink(peer, LinkState.Up))],
+                Links =
+                [
+                    .. Ids.Except([id])
+                        .Select(peer => new PeerLink(peer, peer == _lost ? LinkState.Down : LinkState.Up)),
+                ],
                 State = new StateStatus { Alarms = [], OpenApis = [] },
             };
     }

@@ -47,7 +47,7 @@ public sealed class InitTests : IDisposable
     [InlineData("backup-keep = 1", "options belong in paxosstore")]
     [InlineData("paxosstore.auto-bootstrap = true", "which deploy sets itself")]
     [InlineData("members.n2.ui = true", "n2 needs one address")]
-    [InlineData("members.n2.host = db2", "n2 needs /")]
+    [InlineData("paxosstore.cert-file = \"/etc/paxosstore/absent.crt\"", "n1 needs /")]
     [InlineData("members.n1.role = agent", "the role of n1 must be")]
     [InlineData("paxosstore.key-file = /etc/paxosstore/tls/ca.key", "must reach no host")]
     public async Task A_mistake_in_the_description_reaches_no_host(string line, string message)
@@ -252,6 +252,74 @@ public sealed class InitTests : IDisposable
 
         environment["PAXOSCTL_ENDPOINTS"] = "nonsense";
         (await Run.WithAsync(environment, null, "get", "key")).AssertFailure(Ctl.Usage, "'nonsense' is invalid");
+    }
+
+    [Fact]
+    public async Task In_a_clusters_directory_a_command_talks_to_that_cluster_and_to_no_other()
+    {
+        await using var own = await ApiHost.StartAsync();
+        await using var other = await ApiHost.StartAsync();
+        (await InitAsync("n1=10.0.0.1")).AssertSuccess();
+        await ConfigureAsync($"paxosctl.endpoints = \"127.0.0.1:{own.Port}\"");
+        await File.WriteAllTextAsync(_folder.At("other.conf"), $"paxosctl.endpoints = \"127.0.0.1:{other.Port}\"");
+        (await Run.Async(other, "put", "key", "production")).AssertSuccess();
+
+        (await Run.InAsync(_folder.Path, [], "put", "key", "drill")).AssertSuccess();
+        foreach (
+            var (name, value) in new[]
+            {
+                ("CONFIG_FILE", _folder.At("other.conf")),
+                ("ENDPOINTS", $"127.0.0.1:{other.Port}"),
+            }
+        )
+        {
+            var run = await Run.InAsync(_folder.Path, new() { [$"PAXOSCTL_{name}"] = value }, "del", "key");
+            run.AssertFailure(Ctl.Failure, $"but PAXOSCTL_{name} names the cluster at 127.0.0.1:{other.Port}");
+        }
+
+        Assert.Equal(["drill"], (await Run.Async(own, "get", "key")).Lines);
+        Assert.Equal(["production"], (await Run.Async(other, "get", "key")).Lines);
+    }
+
+    [Fact]
+    public async Task Certificates_and_directories_follow_from_the_description()
+    {
+        (await InitAsync("n1=10.0.0.11")).AssertSuccess();
+        await EditAsync(text =>
+            text.Replace("10.0.0.11", "10.0.0.1", StringComparison.Ordinal)
+            + "\nmembers.n2.host = \"10.0.0.2\"\nmembers.n2.data-dir = \"/data/store\"\n"
+        );
+
+        (await Run.Async("render", _folder.At("hosts"), "--dir", _folder.Path)).AssertSuccess();
+
+        foreach (var (name, address) in new[] { ("n1", "10.0.0.1"), ("n2", "10.0.0.2") })
+        {
+            var files = _folder.At($"hosts/{name}/tls/{name}");
+            using var certificate = X509Certificate2.CreateFromPemFile($"{files}.crt", $"{files}.key");
+            Assert.True(certificate.MatchesHostname(address));
+            Assert.Equal(
+                await File.ReadAllTextAsync(_folder.At($"tls/{name}.crt")),
+                await File.ReadAllTextAsync($"{files}.crt")
+            );
+        }
+
+        Assert.False(File.Exists(_folder.At($"hosts/n1/{Installation.DropInName}")));
+        Assert.Contains(
+            "ReadWritePaths=\"-/data/store\"",
+            await File.ReadAllLinesAsync(_folder.At($"hosts/n2/{Installation.DropInName}"))
+        );
+    }
+
+    [Fact]
+    public async Task A_member_whose_files_were_deleted_gets_no_new_key_by_itself()
+    {
+        (await InitAsync("n1=10.0.0.1")).AssertSuccess();
+        File.Delete(_folder.At("tls/n1.crt"));
+        File.Delete(_folder.At("tls/n1.key"));
+
+        var render = await Run.Async("render", _folder.At("hosts"), "--dir", _folder.Path);
+
+        render.AssertFailure(Ctl.Failure, "which is missing");
     }
 
     [Theory]

@@ -51,6 +51,13 @@ internal sealed record Run(int Code, byte[] OutputBytes, string Error)
     internal static Task<Run> InterruptibleAsync(ApiHost api, string[] arguments, CancellationToken interrupt) =>
         OnAsync(terminal => terminal, [], [GetEndpoints(api), .. arguments], interrupt);
 
+    /// <summary>Runs <c>paxosctl</c> in a working directory.</summary>
+    internal static Task<Run> InAsync(
+        string directory,
+        Dictionary<string, string> environment,
+        params string[] arguments
+    ) => OnAsync(terminal => terminal with { WorkingDirectory = directory }, environment, arguments);
+
     internal static string GetEndpoints(ApiHost api) => $"--endpoints=127.0.0.1:{api.Port}";
 
     private static async Task<Run> OnAsync(

@@ -124,7 +124,7 @@ internal sealed class ConsulRouter(
         var (caller, operation) = (store.ForCaller(call), GetOperation(call));
         if (!error.Message.StartsWith(ConsulException.Denied, StringComparison.Ordinal))
         {
-            caller.Monitor.Audit.RecordRefusal(caller.Client, operation, GetKey(call), "no valid credentials");
+            caller.Monitor.RecordMissingCredentials(caller.Client, operation, GetKey(call));
             return error;
         }
 

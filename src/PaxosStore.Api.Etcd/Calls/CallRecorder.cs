@@ -89,7 +89,7 @@ internal static class CallRecorder
         }
         else if (CredentialErrors.Contains(error.Status.Detail))
         {
-            store.Monitor.Audit.RecordRefusal(store.Client, method, key, "no valid credentials");
+            store.Monitor.RecordMissingCredentials(store.Client, method, key);
         }
     }
 

@@ -107,7 +107,7 @@ internal sealed class HttpRouter(
         var problem = HttpProblem.From(error);
         if (problem.Status == StatusCodes.Status401Unauthorized)
         {
-            store.Monitor.Audit.RecordRefusal(store.Client, call.OperationName, key, "no valid credentials");
+            store.Monitor.RecordMissingCredentials(store.Client, call.OperationName, key);
         }
 
         return problem;

@@ -113,6 +113,13 @@ internal sealed class AuthService(
     )
     {
         await DemandAdminAsync(context);
+
+        // etcd reports success here, and then refuses the new password.
+        if (store.View.Auth.Users.GetValueOrDefault(request.Name) is { PasswordHash: null })
+        {
+            throw EtcdErrors.PasswordNotAllowed;
+        }
+
         var hash = await HashAsync(request.Password, context);
         return new AuthUserChangePasswordResponse
         {

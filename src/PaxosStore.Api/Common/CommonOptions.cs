@@ -79,6 +79,7 @@ internal static class CommonServices
         });
         services.TryAddSingleton<CallerCertificates>();
         services.TryAddSingleton<UserActivity>();
+        services.TryAddSingleton<SignInMonitor>();
         services.TryAddSingleton<ApiReporter>();
         services.TryAddSingleton<HealthMonitor>();
         services.TryAddSingleton<Passwords>();

@@ -1,8 +1,10 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client;
 using PaxosStore.Client.Administration;
+using PaxosStore.Kv.Auth;
 
 namespace PaxosStore.Cli.Commands;
 
@@ -24,8 +26,9 @@ internal static class AuthCommands
                 "enable",
                 "Require credentials for every request of one API.",
                 context => SwitchAsync(context, enable: true),
-                [Api],
-                "Run 'paxosctl user add root' first. Start with the etcd API, because it administers the store."
+                [Api, ClientCensus.AllowLockout],
+                "Run 'paxosctl user add root' first. Start with the etcd API, because it administers the store. The "
+                    + "command refuses while a running client of that API names no user."
             ),
             CtlCommand.Online(
                 "disable",
@@ -82,6 +85,11 @@ internal static class AuthCommands
     private static async Task<int> SwitchAsync(CommandContext context, bool enable)
     {
         var api = GetApi(context);
+        if (enable && !context.Get(ClientCensus.AllowLockout))
+        {
+            await RequireNoLockoutAsync(context, api);
+        }
+
         if (api != StoreApi.Etcd)
         {
             return Print(context, await context.Client.Apis.SwitchAsync(api, enable, context.Cancellation));
@@ -91,6 +99,28 @@ internal static class AuthCommands
         var auth = context.Client.Auth;
         await (enable ? auth.EnableAsync(context.Cancellation) : auth.DisableAsync(context.Cancellation));
         return await StatusAsync(context);
+    }
+
+    /// <summary>A Patroni without credentials would demote its primary at its next renewal.</summary>
+    private static async Task RequireNoLockoutAsync(CommandContext context, StoreApi api)
+    {
+        var answers = await HealthAnswer.AskAllMembersAsync(context);
+        var closing = Enum.Parse<ClientApi>(api.ToString());
+        if (HealthAnswer.Diagnose(answers)?.State?.OpenApis.Contains(closing) != true)
+        {
+            return;
+        }
+
+        var clients = (await ClientCensus.TakeAsync(context, answers)).Clients;
+        var anonymous = clients.Where(client => client is { User: "", IsRunning: true } && client.Api == closing);
+        if (ClientCensus.Describe(anonymous) is { } names)
+        {
+            throw new CtlException(
+                $"nothing was changed, because that would lock out {names}. First give each a user and its "
+                    + "credentials, and restart it. A member can't see a password while authentication is disabled, so "
+                    + $"then add {ClientCensus.AllowLockout.Name}"
+            );
+        }
     }
 
     private static int Print(CommandContext context, ApiStatus status)

@@ -25,7 +25,10 @@ internal static class SnapshotCommands
     );
     private static readonly Argument<string> Backup = Symbols.Operand("BACKUP", $"The backup: {BackupSource.Kinds}.");
     private static readonly Argument<string> Copy = Symbols.Operand("FILE", "The new file.");
-    private static readonly Argument<string> Location = Symbols.Operand("FOLDER", "A directory, or an s3:// address.");
+    private static readonly Argument<string> Location = Symbols.Operand(
+        "FOLDER",
+        "A directory, an s3:// address, or 'bucket' for the cluster's."
+    );
     private static readonly Argument<string> KeyFile = Symbols.Operand("FILE", "The file of the private key.");
 
     internal static Command Create() =>
@@ -208,7 +211,8 @@ internal static class SnapshotCommands
     private static async Task<int> ListAsync(CommandContext context)
     {
         var identities = BackupSource.ReadIdentities(context);
-        ListedBackup[] backups = [.. await BackupListing.ListAsync(context, context.Get(Location), identities)];
+        var location = BackupSource.Resolve(context, context.Get(Location));
+        ListedBackup[] backups = [.. await BackupListing.ListAsync(context, location, identities)];
         if (backups.Length == 0)
         {
             context.Output.Warn($"{context.Get(Location)} has no backups");

@@ -42,6 +42,9 @@ internal sealed class ClusterAccess(CommandContext context, bool isSource = fals
     internal IReadOnlyList<Uri> Endpoints =>
         ParseEndpoints(CommonOptions.Endpoints.Name, context.GetSetting(CommonOptions.Endpoints) ?? DefaultEndpoint);
 
+    /// <summary>Names the cluster for a question or an error.</summary>
+    internal string Describe() => $"the cluster at {string.Join(',', Endpoints.Select(url => url.Authority))}";
+
     /// <summary>Parses the addresses in the value of an option or argument.</summary>
     internal IReadOnlyList<Uri> ParseEndpoints(string name, string value)
     {

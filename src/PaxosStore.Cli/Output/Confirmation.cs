@@ -19,6 +19,7 @@ internal static class Confirmation
             return;
         }
 
+        context.Output.Warn($"The command acts on {context.Cluster.Describe()}.");
         if (!context.Prompts.CanAsk)
         {
             context.Output.Warn(consequence);

@@ -15,7 +15,8 @@ internal static class HelpPage
           paxosctl get greeting
           paxosctl --endpoints 10.0.0.1:2379 doctor
 
-        Connection options default to the file in PAXOSCTL_CONFIG_FILE, or /etc/paxosstore/paxosctl.conf.
+        In the directory of 'init', every command talks to that cluster. Elsewhere, connection options default to the
+        file in PAXOSCTL_CONFIG_FILE, or /etc/paxosstore/paxosctl.conf.
         Exit codes: 0 success, 1 failure, 2 invalid arguments.
         Run 'paxosctl COMMAND --help' for details.
         """;

@@ -21,30 +21,36 @@ internal static class ClientConfig
     /// <exception cref="CtlException">The file can't be read or contains a mistake.</exception>
     internal static Dictionary<Option, string> Read(string? path)
     {
-        var values = new Dictionary<Option, string>();
         if (path is null)
         {
-            return values;
+            return [];
         }
 
         var file = ConfigFile.Read(path, "paxosctl");
-        foreach (var key in file.Values.Keys)
+        var known = Options.Select(KeyOf).ToList();
+        if (file.Values.Keys.FirstOrDefault(key => !known.Contains(key) || file.Get(key) is null) is { } invalid)
         {
-            if (Array.Find(Options, known => KeyOf(known) == key) is not { } option || file.Get(key) is not { } value)
-            {
-                throw new CtlException(
-                    $"{file.Path}: '{key}' is invalid; the keys are {string.Join(", ", Options.Select(KeyOf))}, each "
-                        + "with a text in quotation marks"
-                );
-            }
-
-            values[option] = Files.Contains(option)
-                ? Path.GetFullPath(value, Path.GetDirectoryName(file.Path)!)
-                : value;
+            throw new CtlException(
+                $"{file.Path}: '{invalid}' is invalid; the keys are {string.Join(", ", known)}, each with a text in "
+                    + "quotation marks"
+            );
         }
 
-        return values;
+        return Resolve(
+            file.Values.Keys.ToDictionary(key => key, key => file.Get(key)!),
+            Path.GetDirectoryName(file.Path)!
+        );
     }
+
+    /// <summary>Returns the options for the keys of a file in a directory.</summary>
+    internal static Dictionary<Option, string> Resolve(Dictionary<string, string> keys, string directory) =>
+        Options
+            .Where(option => keys.ContainsKey(KeyOf(option)))
+            .ToDictionary(
+                option => option,
+                option =>
+                    Files.Contains(option) ? Path.GetFullPath(keys[KeyOf(option)], directory) : keys[KeyOf(option)]
+            );
 
     private static string KeyOf(Option option) => option.Name.TrimStart('-');
 }

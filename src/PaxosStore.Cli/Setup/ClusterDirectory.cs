@@ -18,6 +18,9 @@ internal enum BootstrapPhase
     Marked,
 }
 
+/// <summary>The hosts with their files, and the certificates among those that the directory still lacks.</summary>
+internal sealed record Rendering(List<HostSpec> Hosts, List<PreparedCertificate> Certificates);
+
 /// <summary>The directory of <c>init</c>, which is the only description of a cluster.</summary>
 internal sealed class ClusterDirectory(string path)
 {
@@ -81,6 +84,10 @@ internal sealed class ClusterDirectory(string path)
             );
     }
 
+    /// <summary>Returns null unless the directory describes a cluster.</summary>
+    internal static ClusterDirectory? TryFind(string path) =>
+        File.Exists(System.IO.Path.Combine(path, FileName)) ? new ClusterDirectory(path) : null;
+
     internal string PathOf(string name) => System.IO.Path.Combine(Path, name);
 
     internal string ReadText() => File.ReadAllText(PathOf(FileName));
@@ -89,22 +96,56 @@ internal sealed class ClusterDirectory(string path)
     internal string ReadSshUser() =>
         File.Exists(PathOf(FileName)) ? ClusterFile.Parse(ReadText()).SshUser : ClusterFile.DefaultSshUser;
 
-    /// <summary>Returns the members and then the agents, each with all its files.</summary>
+    /// <summary>Returns the members and then the agents, without their files.</summary>
+    /// <exception cref="CtlException">cluster.conf has a mistake.</exception>
+    internal List<HostSpec> ParseHosts() => ClusterFile.Parse(ReadText()).Hosts;
+
+    /// <summary>
+    /// Returns the hosts with all their files. It writes nothing, so that a refused deploy changes nothing. Call
+    /// <see cref="Save"/> before any of the files leaves the directory.
+    /// </summary>
+    /// <param name="days">The days of validity of the certificates that members still lack.</param>
     /// <exception cref="CtlException">A file is missing or invalid.</exception>
-    internal List<HostSpec> ReadHosts()
+    internal Rendering Render(long days)
     {
-        var hosts = ClusterFile.Parse(ReadText()).Hosts;
-        var files = new HostFiles(this, hosts);
-        return hosts.ConvertAll(host => host with { Files = files.Render(host) });
+        var hosts = ParseHosts();
+        var certificates = hosts
+            .Where(host => host.UsesOwnCertificate)
+            .Select(host => Authority.PrepareMember(new Subject(host.Name, [host.Address]), days))
+            .OfType<PreparedCertificate>()
+            .ToList();
+        var files = new HostFiles(this, hosts, certificates);
+        return new Rendering(hosts.ConvertAll(host => host with { Files = files.Render(host) }), certificates);
     }
 
-    /// <summary>Writes the operator's paxosctl.conf, and returns its path.</summary>
-    internal string WriteClientFile(List<HostSpec> hosts)
+    /// <summary>Writes what the directory derives from cluster.conf.</summary>
+    internal void Save(Rendering rendering)
     {
-        var file = PathOf(Installation.ClientFileName);
-        Durable.WriteFile(file, new HostFiles(this, hosts).FormatClientFile(isForHost: false));
-        return file;
+        rendering.Certificates.ForEach(Authority.Save);
+        var text = new HostFiles(this, rendering.Hosts, []).FormatClientFile(isForHost: false);
+        Durable.WriteFile(PathOf(Installation.ClientFileName), text);
     }
+
+    /// <summary>Returns the connection options for some hosts.</summary>
+    internal Dictionary<Option, string> DeriveClientConfig(List<HostSpec> hosts) =>
+        ClientConfig.Resolve(new HostFiles(this, hosts, []).GetClientKeys(isForHost: false), Path);
+
+    /// <summary>
+    /// Returns the connection options as of the last deploy, so that a mistake in cluster.conf stops no other command.
+    /// </summary>
+    internal Dictionary<Option, string> ReadClientConfig() =>
+        File.Exists(PathOf(Installation.ClientFileName))
+            ? ClientConfig.Read(PathOf(Installation.ClientFileName))
+            : DeriveClientConfig(ParseHosts());
+
+    /// <summary>Returns the members' variables for the bucket.</summary>
+    internal IEnumerable<(string Name, string Value)> ReadAwsVariables() =>
+        from line in File.Exists(PathOf(Installation.EnvironmentName))
+            ? File.ReadAllLines(PathOf(Installation.EnvironmentName))
+            : []
+        let parts = line.Split('=', 2, StringSplitOptions.TrimEntries)
+        where parts.Length == 2 && parts[0].StartsWith("AWS_", StringComparison.Ordinal)
+        select (parts[0], parts[1].Trim('"', '\''));
 
     /// <summary>Returns the start times of the deploys from this directory. A time identifies its deploy.</summary>
     internal string[] ReadHistory() => File.Exists(PathOf(HistoryName)) ? File.ReadAllLines(PathOf(HistoryName)) : [];

@@ -9,12 +9,24 @@ using PaxosStore.Platform.Options;
 namespace PaxosStore.Cli.Setup;
 
 /// <summary>Derives the files of each host from the directory of <c>init</c>.</summary>
-internal sealed partial class HostFiles(ClusterDirectory directory, List<HostSpec> hosts)
+internal sealed partial class HostFiles(
+    ClusterDirectory directory,
+    List<HostSpec> hosts,
+    List<PreparedCertificate> prepared
+)
 {
     private const string Tls = Installation.TlsName;
     private const string AgentDirectory = $"/etc/{Installation.AgentService}";
     private const string Notice = $"# Written by paxosctl from {ClusterDirectory.FileName}. Make changes there.";
     private const int ConsulPort = 8500;
+
+    // The unit of every member lets it write to these.
+    private static readonly string[] UsualDirectories =
+    [
+        "/var/lib/paxosstore/",
+        $"{Installation.BackupDirectory}/",
+        "/var/log/paxosstore/",
+    ];
 
     private readonly List<HostSpec> _members = hosts.FindAll(host => host.Role != HostRole.Agent);
     private readonly PemDirectory _tls = directory.Authority.Files;
@@ -27,7 +39,15 @@ internal sealed partial class HostFiles(ClusterDirectory directory, List<HostSpe
     {
         var files = new SortedDictionary<string, byte[]>(StringComparer.Ordinal);
         var (texts, copies) = host.Role == HostRole.Agent ? DescribeAgent(host) : DescribeMember(host);
-        foreach (var name in copies)
+        foreach (var certificate in prepared.Where(certificate => certificate.Name == host.Name))
+        {
+            foreach (var (name, text) in certificate.Files)
+            {
+                texts[$"{Tls}/{name}"] = text;
+            }
+        }
+
+        foreach (var name in copies.Except(texts.Keys))
         {
             files[name] = Read(name, host);
         }
@@ -42,8 +62,10 @@ internal sealed partial class HostFiles(ClusterDirectory directory, List<HostSpe
         return files;
     }
 
+    internal string FormatClientFile(bool isForHost) => FormatSection("paxosctl", GetClientKeys(isForHost));
+
     /// <summary>Returns the content of paxosctl.conf. A member's host has no certificate for etcd.</summary>
-    internal string FormatClientFile(bool isForHost)
+    internal Dictionary<string, string> GetClientKeys(bool isForHost)
     {
         var values = new Dictionary<string, string>
         {
@@ -62,7 +84,7 @@ internal sealed partial class HostFiles(ClusterDirectory directory, List<HostSpe
             values["source-key"] = $"{Tls}/{EtcdSite.Client}.key";
         }
 
-        return FormatSection("paxosctl", values);
+        return values;
     }
 
     private static string FormatSection(string name, IReadOnlyDictionary<string, string> values)
@@ -72,6 +94,33 @@ internal sealed partial class HostFiles(ClusterDirectory directory, List<HostSpe
             let text = JsonEncodedText.Encode(pair.Value, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)
             select $"  {pair.Key} = \"{text}\"\n";
         return $"{Notice}\n{name} {{\n{string.Concat(lines)}}}\n";
+    }
+
+    /// <summary>Returns the settings of the unit for directories elsewhere, or null if the member has none.</summary>
+    private static string? FormatDropIn(HostSpec member)
+    {
+        var paths = member
+            .WritableDirectories.Where(path =>
+                !UsualDirectories.Any(usual => $"{path}/".StartsWith(usual, StringComparison.Ordinal))
+            )
+            .Select(path => path.Replace("%", "%%", StringComparison.Ordinal))
+            .ToList();
+        if (paths.Count == 0)
+        {
+            return null;
+        }
+
+        // Before its disk is mounted, a member would find an empty directory, and replace itself.
+        return $"""
+            {Notice}
+            [Unit]
+            RequiresMountsFor={string.Join(' ', paths.Select(path => $"\"{path}\""))}
+
+            [Service]
+            ReadWritePaths={string.Join(' ', paths.Select(path => $"\"-{path}\""))}
+            ProtectHome=read-only
+
+            """;
     }
 
     // No part begins with a dot, so a path can't leave the directory.
@@ -87,6 +136,11 @@ internal sealed partial class HostFiles(ClusterDirectory directory, List<HostSpe
             [Installation.ClientFileName] = FormatClientFile(isForHost: true),
             [Installation.EnvironmentName] = ReadOptional(Installation.EnvironmentName),
         };
+        if (FormatDropIn(member) is { } dropIn)
+        {
+            texts[Installation.DropInName] = dropIn;
+        }
+
         var named = member
             .Options.Values.SelectMany(value => FileRegex().Matches(value))
             .Select(match => match.Groups["name"].Value);

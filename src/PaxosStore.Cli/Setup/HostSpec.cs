@@ -36,6 +36,18 @@ internal sealed record HostSpec(string Name, string Address, HostRole Role, IRea
 
     internal bool ServesTls => ClientUrl.StartsWith("https:", StringComparison.Ordinal);
 
+    /// <summary>Gets whether its peer port has a certificate from the directory's CA, and not the operator's.</summary>
+    internal bool UsesOwnCertificate =>
+        Options.GetValueOrDefault("peer-cert-file")
+        == $"{Installation.ConfigDirectory}/{Installation.TlsName}/{Name}.crt";
+
+    /// <summary>Gets the directories to which its member writes.</summary>
+    internal IEnumerable<string> WritableDirectories =>
+        ((string?[])[DataDirectory, Options.GetValueOrDefault("backup-dir"), AuditDirectory]).OfType<string>();
+
+    private string? AuditDirectory =>
+        Options.GetValueOrDefault("audit-log") is ['/', ..] file ? file[..Math.Max(1, file.LastIndexOf('/'))] : null;
+
     internal bool ReplacesEtcd => Options.ContainsKey("take-over-client-urls");
 
     /// <summary>Puts an IPv6 address in brackets, so that a colon may follow it.</summary>

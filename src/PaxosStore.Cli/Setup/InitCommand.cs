@@ -140,7 +140,7 @@ internal static class InitCommand
         CertificateAuthority.Create(tls, Advice).Issue(root, TlsCommands.GetDays(context), isMember: false);
         Issue(context, directory.Authority, members, etcd);
         etcd?.WriteOperatorFiles(tls);
-        directory.WriteClientFile(hosts);
+        directory.Save(new Rendering(hosts, Certificates: []));
         directory.Phase = BootstrapPhase.New;
 
         // Create the file now with a private mode, because it may get secrets. A shell would make it readable for all.
@@ -237,7 +237,8 @@ internal static class InitCommand
             With the release archive or the Debian package in that directory, run:
 
               paxosctl deploy{option}
-              export {Installation.ClientFileVariable}={Format.Quote(directory.PathOf(Installation.ClientFileName))}
+
+            In that directory, every command of paxosctl then talks to this cluster.
             """;
     }
 

@@ -16,6 +16,9 @@ internal static class Installation
     /// <summary>The file with the variables of the service, such as the credentials for a bucket.</summary>
     internal const string EnvironmentName = "paxosstore.env";
 
+    /// <summary>The drop-in that lets the service write to directories elsewhere.</summary>
+    internal const string DropInName = $"{Service}.service.d/directories.conf";
+
     internal const string ServerFileName = "paxosstore.conf";
     internal const string ClientFileName = "paxosctl.conf";
     internal const string ServerFile = $"{ConfigDirectory}/{ServerFileName}";

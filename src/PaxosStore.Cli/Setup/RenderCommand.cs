@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Setup.Tls;
 
 namespace PaxosStore.Cli.Setup;
 
@@ -21,10 +22,10 @@ internal static class RenderCommand
     private static Task<int> Run(CommandContext context)
     {
         var directory = ClusterDirectory.Find(context);
-        var hosts = directory.ReadHosts();
+        var rendering = directory.Render(TlsCommands.GetDays(context));
         var target = Path.GetFullPath(context.Get(Target));
-        directory.WriteClientFile(hosts);
-        foreach (var host in hosts)
+        directory.Save(rendering);
+        foreach (var host in rendering.Hosts)
         {
             foreach (var (name, content) in host.Files)
             {

@@ -3,6 +3,7 @@ using System.Text.RegularExpressions;
 using PaxosStore.Cli.History;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Setup;
 using PaxosStore.Formats;
 using PaxosStore.Formats.Age;
 using PaxosStore.Formats.S3;
@@ -16,13 +17,16 @@ internal static partial class BackupSource
     /// <summary>The name of standard input and standard output.</summary>
     internal const string Pipe = "-";
 
+    /// <summary>The name of the bucket in cluster.conf.</summary>
+    internal const string OwnBucket = "bucket";
+
     /// <summary>Describes the sources, for a command's help.</summary>
-    internal const string Kinds = "a file, - for standard input, or an s3:// address";
+    internal const string Kinds = $"a file, - for standard input, an s3:// address, or '{OwnBucket}' for the cluster's";
 
     internal static readonly Option<string> Identity = Symbols.Text(
         "--identity",
         "FILE",
-        "Private key that decrypts the backup, from 'snapshot keygen' or age-keygen."
+        "Private key from 'snapshot keygen' or age-keygen (default: backup.key in the cluster's directory)."
     );
 
     private static readonly Option<string> TakenBefore = Symbols.Text(
@@ -45,7 +49,7 @@ internal static partial class BackupSource
     internal static Option[] Options => [Identity, TakenBefore, AllowPlaintext, AllowUnsigned];
 
     internal static bool Exists(string source) =>
-        source == Pipe || BucketAddress.HasScheme(source) || Path.Exists(source);
+        source is Pipe or OwnBucket || BucketAddress.HasScheme(source) || Path.Exists(source);
 
     /// <exception cref="UsageException">The command has an option for a backup, but reads none.</exception>
     internal static void RequireUnused(CommandContext context)
@@ -60,9 +64,11 @@ internal static partial class BackupSource
     /// <exception cref="IOException">The bucket can't be read.</exception>
     internal static async Task<SnapshotFile> OpenAsync(CommandContext context, string source)
     {
-        var identities = ReadIdentities(context);
-        var file = await OpenGenuineAsync(context, source, identities);
-        var expectsEncryption = identities.Count > 0 || BucketAddress.HasScheme(source);
+        source = Resolve(context, source);
+        var file = await OpenGenuineAsync(context, source, ReadIdentities(context));
+
+        // The directory's key alone promises nothing: 'snapshot save' writes plaintext files beside it.
+        var expectsEncryption = context.GetSetting(Identity) is not null || BucketAddress.HasScheme(source);
         if (FindDoubt(context, file, expectsEncryption) is { } doubt)
         {
             file.Dispose();
@@ -70,6 +76,34 @@ internal static partial class BackupSource
         }
 
         return file;
+    }
+
+    /// <summary>Returns the address of the cluster's bucket for <see cref="OwnBucket"/>, and else the source.</summary>
+    /// <exception cref="CtlException">No cluster.conf in the directory names a bucket.</exception>
+    internal static string Resolve(CommandContext context, string source)
+    {
+        if (source != OwnBucket)
+        {
+            return source;
+        }
+
+        var addresses = context.Directory?.ParseHosts().Select(host => host.Options.GetValueOrDefault("backup-bucket"));
+        var address = addresses?.OfType<string>().FirstOrDefault()
+            ?? throw new CtlException(
+                $"'{OwnBucket}' needs a {ClusterDirectory.FileName} with backup-bucket in this directory: specify an "
+                    + $"s3:// address, or ./{OwnBucket} for a file"
+            );
+
+        // The AWS SDK reads the variables of the process. The operator's own credentials come first.
+        if ((context.GetVariable("AWS_ACCESS_KEY_ID") ?? context.GetVariable("AWS_PROFILE")) is null)
+        {
+            foreach (var (name, value) in context.Directory!.ReadAwsVariables())
+            {
+                Environment.SetEnvironmentVariable(name, value);
+            }
+        }
+
+        return address;
     }
 
     /// <summary>
@@ -179,6 +213,7 @@ internal static partial class BackupSource
             throw new UsageException($"{Identity.Name} takes the path of a file, and not the key itself");
         }
 
+        path ??= context.Directory?.PathOf(ClusterDirectory.BackupKeyName) is { } own && File.Exists(own) ? own : null;
         return path is null ? [] : BackupKey.Read(path);
     }
 

@@ -50,8 +50,8 @@ internal static class SecurityChecks
             Report(
                 cluster.Started.Where(member => member.Info.ClientUrls.Any(IsCleartext)),
                 "client traffic crosses the network unencrypted at",
-                "Create certificates with 'paxosctl init' (docs/operate/tls.md), and use https:// in "
-                    + "--listen-client-urls."
+                "Create certificates (docs/operate/tls.md), and add an https:// URL on another port to "
+                    + "--listen-client-urls. Remove the http:// URL only when all clients have moved."
             ),
             Report(
                 cluster.Started.Where(member => member.Info.PeerUrls.Any(IsCleartext)),
@@ -68,6 +68,7 @@ internal static class SecurityChecks
         return problems
             .OfType<Finding>()
             .Select(problem => problem with { IsSetup = true })
+            .Concat(FindLockouts(cluster))
             .Concat(FindLenientPorts(cluster))
             .Concat(
                 from member in cluster.Members
@@ -97,6 +98,23 @@ internal static class SecurityChecks
             .ToLookup(file => file.Caller is not null);
         var named = all[true].GroupBy(file => file.Caller).Select(same => same.MaxBy(file => file.Time));
         return named.Concat(all[false].ExceptBy(all[true].Select(file => file.Time), file => file.Time));
+    }
+
+    /// <summary>Only some observations have names. One that has them includes the statuses of all peers.</summary>
+    private static IEnumerable<Finding> FindLockouts(Diagnosis cluster)
+    {
+        var lockouts = cluster
+            .Observations.SelectMany(seen => seen.GetStatuses())
+            .Where(aged => aged.IsCurrent)
+            .SelectMany(aged => aged.Status.Apis?.Lockouts ?? [])
+            .ToLookup(lockout => lockout.Client is not null);
+        return from lockout in lockouts[lockouts.Contains(true)]
+            group lockout by lockout.Client?.Describe() ?? "a client" into same
+            select Problem(
+                $"{same.Key} was working, and can no longer sign in: {same.First().Reason}",
+                "Give that client valid credentials, or undo the last change of users, certificates or options. A "
+                    + "Patroni that can't sign in demotes its primary."
+            );
     }
 
     private static IEnumerable<Finding> FindUnusableFiles(Diagnosis cluster) =>
@@ -145,7 +163,10 @@ internal static class SecurityChecks
                 $"the {port} port of {found.Member.Name} admits certificates that another member has revoked",
                 "Give all members the same revocation list, for example with 'paxosctl deploy'.",
                 found.Member
-            );
+            ) with
+            {
+                IsDisagreement = true,
+            };
     }
 
     /// <summary>A member that has missed a phase of a rotation admits other clients than its peers.</summary>
@@ -170,7 +191,10 @@ internal static class SecurityChecks
                 "Give all members the same CAs, for example with 'paxosctl deploy', or continue "
                     + "'paxosctl tls rotate-ca'.",
                 [.. members]
-            );
+            ) with
+            {
+                IsDisagreement = true,
+            };
     }
 
     /// <summary>Every member serves all data, so one that needs no certificate undoes the others' demand.</summary>
@@ -183,9 +207,13 @@ internal static class SecurityChecks
         {
             yield return Problem(
                 $"clients need a certificate at {Names(requires[true])}, but not at {Names(requires[false])}",
-                "Give all members the same --trusted-ca-file and --client-cert-auth.",
+                "When all clients have certificates, give all members the same --trusted-ca-file and "
+                    + "--client-cert-auth.",
                 [.. requires[false]]
-            );
+            ) with
+            {
+                IsDisagreement = true,
+            };
         }
     }
 
@@ -193,7 +221,9 @@ internal static class SecurityChecks
     {
         if (state.OpenApis.Contains(ClientApi.Etcd))
         {
-            const string Advice = "Run 'paxosctl user add root' and 'paxosctl auth enable'.";
+            const string Advice =
+                "First give each client a user and its credentials, because a Patroni without them would demote its "
+                + "primary. Then run 'paxosctl user add root' and 'paxosctl auth enable'.";
             return [Problem("authentication is disabled, so every client that can connect has full access", Advice)];
         }
 

@@ -82,9 +82,15 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         tls.ClientCertificateRequired = true;
         tls.CertificateChainPolicy = CertificateCheck.CreatePolicy(material, null, CertificateUse.Client);
         tls.RemoteCertificateValidationCallback = (_, certificate, chain, errors) =>
-            certificate is X509Certificate2 presented
-            && chain is not null
-            && Accepts(connection, presented, Verify(material, presented, chain, errors));
+        {
+            if (certificate is X509Certificate2 presented && chain is not null)
+            {
+                return Accepts(connection, presented, Verify(material, presented, chain, errors));
+            }
+
+            RecordRefusal(connection, "it sends no certificate");
+            return false;
+        };
     }
 
     /// <summary>Logs a rate-limited warning.</summary>
@@ -129,6 +135,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
             return true;
         }
 
+        RecordRefusal(connection, "its certificate is refused");
         if (_logThrottle.ShouldLog($"{presented.Subject} {reason}"))
         {
             Log.ClientRefused(logger, presented.Subject, reason!);

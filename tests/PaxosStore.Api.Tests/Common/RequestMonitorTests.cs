@@ -3,6 +3,7 @@ using System.Net;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Testing;
 using Microsoft.Extensions.Options;
 using Microsoft.Extensions.Time.Testing;
@@ -98,7 +99,8 @@ public sealed class RequestMonitorTests : IDisposable, IAuditSink
     [Fact]
     public void Slow_requests_are_logged_with_their_caller_at_a_limited_rate()
     {
-        var monitor = new RequestMonitor(_audit, Options.Create(new CommonOptions()), _time, _log);
+        var signIns = new SignInMonitor(_time, NullLogger<SignInMonitor>.Instance);
+        var monitor = new RequestMonitor(_audit, signIns, Options.Create(new CommonOptions()), _time, _log);
         monitor.Record(Alice, "Range", "fast"u8, RequestCounts.Of(10, TimeSpan.FromMilliseconds(299)));
         monitor.Record(Alice, "Watch", "waits"u8, RequestCounts.Of(10, time: null));
         for (var i = 0; i < 100; i++)

@@ -159,7 +159,7 @@ public sealed class BucketTests : IDisposable
 
             await RunAsync("user", "add", "root", "--no-password");
             await RunAsync("snapshot", "take");
-            await RunAsync("auth", "enable");
+            await RunAsync("auth", "enable", "--allow-lockout");
             await WaitForUploadsAsync(cluster, 4);
             Assert.Empty(forged.Append(second).Except(await _s3.ListAsync("prod")));
 

@@ -34,7 +34,7 @@ public sealed class DoctorTests : IDisposable
             await cluster.StartAllAsync();
             await ExpectAsync(new Problem("access", "authentication is disabled", "paxosctl auth enable"));
             await CtlAsync("user", "add", "root", "--no-password");
-            await CtlAsync("auth", "enable");
+            await CtlAsync("auth", "enable", "--allow-lockout");
             await ExpectAsync();
 
             List<Problem> planted = [];

@@ -51,6 +51,9 @@ internal sealed class CallerStore(
     // The user of a long-lived call, or null before it signs in.
     private Caller? _user;
 
+    // The credentials with which the call was last identified.
+    private Credentials? _sent;
+
     // The ID of the token that the call signed in with, or null if it used no simple token.
     private string? _tokenId;
 
@@ -269,13 +272,13 @@ internal sealed class CallerStore(
     }
 
     /// <summary>Records a refused password. It leaves out an unknown name, which may be a password.</summary>
-    internal void RecordRefusedSignIn(string? user) =>
-        Monitor.Audit.RecordRefusal(
-            Origin.As(user is not null && View.Auth.Users.ContainsKey(user) ? user : ""),
-            "sign-in",
-            key: default,
-            "authentication failed"
-        );
+    internal void RecordRefusedSignIn(string? user)
+    {
+        var known = user is not null && View.Auth.Users.ContainsKey(user) ? user : "";
+        Monitor.Audit.RecordRefusal(Origin.As(known), "sign-in", key: default, "authentication failed");
+        var reason = known.Length > 0 ? "its password is wrong" : "its user does not exist";
+        Monitor.SignIns.RecordFailure(known, Origin.Address, SignInFailure.Password, reason);
+    }
 
     /// <summary>Records that the client gets a backup, which holds all data and all secrets.</summary>
     internal void RecordBackup() =>
@@ -386,7 +389,7 @@ internal sealed class CallerStore(
             }
 
             LastCaller = current;
-            authenticator.Activity.Record(current.User, view.Auth);
+            RecordActivity(current.User, view.Auth);
             return new CallerView(view, current);
         }
 
@@ -407,7 +410,12 @@ internal sealed class CallerStore(
             return callerView;
         }
 
-        authenticator.Activity.Record(found.User, callerView.View.Auth);
+        _sent = credentials;
+        if (found.GuestOf is null)
+        {
+            RecordActivity(found.User, callerView.View.Auth);
+        }
+
         if (!found.IsAnonymous)
         {
             account.Clock.User = found.GetNameAt(Origin.Address);
@@ -435,14 +443,34 @@ internal sealed class CallerStore(
         return callerView;
     }
 
-    /// <summary>An open API checks no credentials, but they still tell people who made a change.</summary>
+    /// <summary>
+    /// An open API checks no credentials, but they still tell people who made a change, and whether the client could go
+    /// on after the API is closed.
+    /// </summary>
     private void NameUnauthenticated(KvView view)
     {
-        if (Origin.User.Length == 0 && getCredentials().GetName(view) is { } name)
+        _sent = getCredentials();
+        if (Origin.User.Length == 0 && _sent.GetName(view) is { } name)
         {
             Origin = Origin.As(name);
         }
+
+        var claimed = _sent.Login?.User ?? Origin.User;
+        RecordSuccess(view.Auth.Users.TryGetValue(claimed, out var user) ? user.Name : "");
     }
+
+    private void RecordActivity(string user, AuthState auth)
+    {
+        authenticator.Activity.Record(user, auth);
+        RecordSuccess(user);
+    }
+
+    private void RecordSuccess(string user) =>
+        Monitor.SignIns.RecordSuccess(
+            new(user, Origin.Address, _sent!.Api),
+            usesCertificate: _sent is { CertifiedUser: not null, Token: null, Login: null, Secret: null or "" },
+            account.Connection.Age
+        );
 
     private bool IsOutdated(KvErrorCode code, Caller? caller) =>
         code switch

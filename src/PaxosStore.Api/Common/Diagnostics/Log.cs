@@ -176,4 +176,11 @@ internal static partial class Log
         Message = "refused a write of {Client}, because the store is full; run 'paxosctl doctor' for the next step"
     )]
     internal static partial void StoreFull(this ILogger logger, EndPoint? client);
+
+    [LoggerMessage(
+        EventId = 2216,
+        Level = LogLevel.Warning,
+        Message = "a client failed to sign in from={Address} user='{User}': {Reason}"
+    )]
+    internal static partial void SignInFailed(this ILogger logger, string address, string user, string reason);
 }

@@ -82,6 +82,7 @@ internal sealed class ApiReporter(
         {
             LacksDefaultToken = LacksDefaultToken(),
             Refusals = refusals.GetRecent(),
+            Lockouts = monitor.SignIns.FindLockouts(),
             RequestsPerSecond = Math.Round(rows.Sum(row => row.Counts.Requests) / seconds, 2),
             Requests = monitor.Times.Read(now),
             Clients = [.. clients.OrderByDescending(client => client.Requests).Take(MaxClients)],

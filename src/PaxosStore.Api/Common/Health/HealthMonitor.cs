@@ -4,7 +4,13 @@ using PaxosStore.Kv.History;
 namespace PaxosStore.Api.Common;
 
 /// <summary>Gives callers this member's observation of the cluster. It needs no quorum.</summary>
-internal sealed class HealthMonitor(IKvStore store, IStatusSource source, CallerCertificates callers, TimeProvider time)
+internal sealed class HealthMonitor(
+    IKvStore store,
+    IStatusSource source,
+    CallerCertificates callers,
+    SignInMonitor signIns,
+    TimeProvider time
+)
 {
     private const int MaxLargest = 3;
 
@@ -28,6 +34,7 @@ internal sealed class HealthMonitor(IKvStore store, IStatusSource source, Caller
             {
                 Largest = isAlmostFull ? FindLargest() : null,
                 Callers = callers.List(),
+                ActiveClients = signIns.ListActive(),
             }
             : observation.WithoutNames();
     }

@@ -59,6 +59,7 @@ public abstract class ClientTls
             https.OnAuthenticate = (connection, tls) =>
             {
                 tls.ServerCertificateSelectionCallback = null;
+                connection.Features.Set(port.ApplicationServices.GetService<SignInMonitor>());
                 ConfigureHandshake(connection, tls);
             };
         });
@@ -92,6 +93,16 @@ public abstract class ClientTls
     {
         ArgumentNullException.ThrowIfNull(connection);
         connection.Items[Registration] = registration;
+    }
+
+    /// <summary>Reports a client that the handshake refuses.</summary>
+    /// <param name="connection">The client's connection.</param>
+    /// <param name="reason">The reason in words, without any text that the client has sent.</param>
+    protected static void RecordRefusal(ConnectionContext connection, string reason)
+    {
+        ArgumentNullException.ThrowIfNull(connection);
+        var address = connection.Features.Get<ConnectionAccount>()?.RemoteAddress ?? "";
+        connection.Features.Get<SignInMonitor>()?.RecordFailure(user: "", address, SignInFailure.Certificate, reason);
     }
 
     /// <summary>Configures one handshake: the certificate, the TLS versions, and which clients are accepted.</summary>

@@ -46,6 +46,7 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
 
     private readonly Lock _gate = new();
     private readonly Action _abort;
+    private readonly long _openedAt;
     private long _unreadBytes;
     private long _maxHeaderLength = 2 << 10;
     private int _busyReaders;
@@ -62,7 +63,7 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     {
         Member = accounts;
         _abort = abort;
-        _usedAt = accounts.Time.GetTimestamp();
+        _openedAt = _usedAt = accounts.Time.GetTimestamp();
         Remote = remote;
         Open();
     }
@@ -76,6 +77,9 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     public EndPoint? Remote { get; }
 
     public TimeProvider Time => Member.Time;
+
+    /// <summary>Gets the time since the connection was opened.</summary>
+    public TimeSpan Age => Time.GetElapsedTime(_openedAt);
 
     /// <summary>Gets the connection's place among the open files, or null if it has no socket.</summary>
     public ConnectionTable.Place? Place { get; init; }

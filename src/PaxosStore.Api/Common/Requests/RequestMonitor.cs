@@ -9,6 +9,7 @@ namespace PaxosStore.Api.Common;
 /// <summary>Counts the finished requests of all APIs, and logs the slow and the refused ones.</summary>
 internal sealed class RequestMonitor(
     AuditLog audit,
+    SignInMonitor signIns,
     IOptions<CommonOptions> options,
     TimeProvider time,
     ILogger<RequestMonitor> logger
@@ -26,6 +27,8 @@ internal sealed class RequestMonitor(
     public LatencyHistogram Times { get; } = new();
 
     public AuditLog Audit => audit;
+
+    public SignInMonitor SignIns => signIns;
 
     /// <summary>Returns the beginning of a key, as text that cannot forge a line of a log.</summary>
     public static string Show(ReadOnlySpan<byte> key) =>
@@ -67,6 +70,13 @@ internal sealed class RequestMonitor(
             var (user, shown) = (Show(client.User), Show(key));
             logger.PermissionDenied(client.SourceName, user, client.Address, operation, shown);
         }
+    }
+
+    /// <summary>Reports a request that needs a user, and has no valid credentials.</summary>
+    public void RecordMissingCredentials(Author client, string operation, ReadOnlySpan<byte> key)
+    {
+        audit.RecordRefusal(client, operation, key, "no valid credentials");
+        signIns.RecordFailure(user: "", client.Address, SignInFailure.Credentials, "it sends no valid credentials");
     }
 
     private static string Show(string text)

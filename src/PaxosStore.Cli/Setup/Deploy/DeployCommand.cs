@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Offline;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
@@ -53,6 +54,7 @@ internal static class DeployCommand
                 Confirmation.Yes,
                 Overwrite,
                 AllowDowntime,
+                ClientCensus.AllowLockout,
                 NoBackup,
                 Restore,
                 .. RestoreSwitches,
@@ -61,7 +63,8 @@ internal static class DeployCommand
             "The first run installs the release in the directory, bootstraps the cluster, enables authentication, "
                 + "takes a backup and runs doctor. Later runs roll out options, certificates and releases, and add or "
                 + "bring back hosts. The command shows its plan and asks. It restarts one member at a time, and only "
-                + "while the others can spare it. It stops at the first failure, can always be run again, and deletes "
+                + "while the others can spare it. It refuses a change that would lock out root or an active client. "
+                + "It stops at the first failure or new problem, can always be run again, and deletes "
                 + "no data. Exit code 0 means that the hosts match, whatever doctor finds."
         );
 
@@ -70,16 +73,16 @@ internal static class DeployCommand
         var directory = ClusterDirectory.Find(context);
         using var directoryLock = directory.Lock();
         CompleteCertificates(context, directory.Authority);
-        var hosts = directory.ReadHosts();
-        var clientFile = directory.PathOf(Installation.ClientFileName);
-        var keepsClientFile = context.Get(Confirmation.DryRun) && File.Exists(clientFile);
-        context.UseClientFile(keepsClientFile ? clientFile : directory.WriteClientFile(hosts));
+        var rendering = directory.Render(TlsCommands.GetDays(context));
+        var hosts = rendering.Hosts;
+        context.UseDirectory(directory, hosts);
         using var backup = await OpenBackupAsync(context);
         var deployment = new Deployment(context, directory)
         {
             Backup = backup,
             RestoreOptions = [.. RestoreSwitches.Where(context.Get).Select(option => option.Name)],
             AllowsDowntime = context.Get(AllowDowntime),
+            AllowsLockout = context.Get(ClientCensus.AllowLockout),
         };
         var steps = await PlanAsync(context, directory, deployment, hosts);
         var plan = string.Join('\n', steps.Select((step, i) => $"{i + 1}. {step.Describe()}"));
@@ -91,6 +94,11 @@ internal static class DeployCommand
         if (steps.Count == 0)
         {
             directory.Phase = BootstrapPhase.Done;
+            if (!context.Get(Confirmation.DryRun))
+            {
+                directory.Save(rendering);
+            }
+
             context.Output.Result("nothing differs", result);
             return Ctl.Success;
         }
@@ -103,6 +111,7 @@ internal static class DeployCommand
 
         context.Output.Warn($"{plan}\n");
         await Confirmation.RequireAsync(context, "This changes the hosts as listed.");
+        directory.Save(rendering);
         directory.AddToHistory(deployment.Id);
         foreach (var (i, step) in steps.Index())
         {
@@ -190,6 +199,11 @@ internal static class DeployCommand
             IsRotating = directory.Authority.Rotation.Phase != RotationPhase.None,
             IsRevoking = directory.Authority.ListPending().Length > 0,
         }.Plan();
+        if (cluster is { HasQuorum: true, State: { } state } && steps.Exists(step => step.Kind == StepKind.Restart))
+        {
+            await RequireNoLockoutAsync(context, deployment, differences, state);
+        }
+
         var byCertificate = GoSyntax.ParseBool(hosts[0].Options.GetValueOrDefault("client-cert-auth", "false"));
         var canSignIn = byCertificate == true || context.Cluster.Credentials is not null;
         return canSignIn || !steps.Exists(step => step.Kind == StepKind.Secure)
@@ -197,12 +211,38 @@ internal static class DeployCommand
             : throw new UsageException("without client-cert-auth, root needs a password: add --user root");
     }
 
+    private static async Task RequireNoLockoutAsync(
+        CommandContext context,
+        Deployment deployment,
+        HostDifference[] hosts,
+        StateStatus state
+    )
+    {
+        var census = await ClientCensus.TakeAsync(context, deployment.Answers);
+        deployment.HadRoot = census.Admitting.Count > 0;
+        var check = new LockoutCheck(
+            [.. hosts.Where(host => host.Wanted.Role != HostRole.Agent && host.Found.Data == DataState.Present)],
+            census.Clients,
+            state,
+            HasRootPassword: deployment.HadRoot && context.Cluster.Credentials is not null
+        );
+        if (!deployment.AllowsLockout && check.FindRefusal() is { } refusal)
+        {
+            throw new CtlException(
+                $"nothing was changed, because {refusal}. {ClientCensus.AllowLockout.Name} overrides this check"
+            );
+        }
+    }
+
     /// <summary>Only the operator removes or promotes a member, because a typo must not change the quorum.</summary>
     private static void WarnOfOtherMembers(CommandContext context, Diagnosis cluster, List<HostSpec> hosts)
     {
         var roles = hosts
             .Where(host => host.Role != HostRole.Agent)
-            .ToLookup(host => DeployPlanner.FindMember(cluster, host)?.Id, host => host.Role);
+            .ToLookup(
+                host => (DeployPlanner.FindMember(cluster, host) ?? DeployPlanner.FindLostMember(cluster, host))?.Id,
+                host => host.Role
+            );
         foreach (var member in cluster.Members)
         {
             var role = member.Info switch

@@ -53,6 +53,10 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
             member.Info.PeerUrls.Select(url => new Uri(url)).Contains(new Uri(host.PeerUrl))
         );
 
+    /// <summary>Returns the member whose place a host at a new address takes, or null if that member may run.</summary>
+    internal static MemberCondition? FindLostMember(Diagnosis? cluster, HostSpec host) =>
+        cluster?.Members.FirstOrDefault(member => member.Name == host.Name && member.IsUnreachable);
+
     /// <summary>Returns whether a host's member serves, and has its vote if it is to get one.</summary>
     internal static bool IsReady(Diagnosis? cluster, HostSpec host) =>
         FindMember(cluster, host) is { } member && cluster!.Serves(member) && (member.IsVoter || member.Info.IsReplica);
@@ -104,10 +108,11 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
             };
         }
 
-        if (Names(Members.Where(HasOtherAddress)) is { } moved)
+        if (Names(Members.Where(host => HasOtherAddress(host) && !ReplacesLostHost(host))) is { } moved)
         {
-            return $"the cluster knows {moved} at another address. Correct {ClusterDirectory.FileName}, or see "
-                + "'Changing addresses' in docs/operate/members.md";
+            return $"the cluster knows {moved} at another address. If an empty host is to take its place, stop the "
+                + $"member on the old host first. Otherwise correct {ClusterDirectory.FileName}, or see 'Changing "
+                + "addresses' in docs/operate/members.md";
         }
 
         if (Names(Members.Where(IsOutsider)) is { } outsiders)
@@ -139,6 +144,9 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
         HasQuorum
         && FindMember(Cluster, host.Wanted) is null
         && Cluster!.Members.Any(member => member.Name == host.Name);
+
+    private bool ReplacesLostHost(HostDifference host) =>
+        IsEmpty(host) && HasOtherAddress(host) && FindLostMember(Cluster, host.Wanted) is not null;
 
     private bool IsOutsider(HostDifference host) =>
         host.Found.Data == DataState.Fenced || (HasData(host) && HasQuorum && FindMember(Cluster, host.Wanted) is null);
@@ -223,6 +231,7 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
             .. If(upgrades && TakesBackups, StepKind.Backup),
             .. Together(repairs ? StepKind.Repair : StepKind.Start, starting),
             .. Together(StepKind.Await, running[false].Where(host => !IsReady(Cluster, host.Wanted))),
+            .. InTurn(StepKind.Move, Members.Where(ReplacesLostHost)),
             .. InTurn(StepKind.Join, Members.Where(IsEmpty)),
             .. InTurn(StepKind.Restart, running[true].OrderBy(GetRestartOrder)),
             .. If(Secures, StepKind.Secure),

@@ -23,7 +23,13 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(0.25);
 
+    // These checks fail until the last member has had its turn, or for causes that no restart has.
+    private static readonly string[] IgnoredChecks = ["versions", "options", "flush", "refusals", "backup", "bucket"];
+
     private readonly string _sshUser = directory.ReadSshUser();
+
+    // The problems from before the first restart. They do not stop the deploy, which may be their repair.
+    private List<Finding>? _knownProblems;
 
     /// <summary>Gets this deploy's line in the directory's history.</summary>
     internal string Id { get; } = $"{DateTime.UtcNow:O}";
@@ -36,6 +42,14 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
 
     internal bool AllowsDowntime { get; init; }
 
+    internal bool AllowsLockout { get; init; }
+
+    /// <summary>Gets or sets whether a member has admitted the command's user as root before the deploy.</summary>
+    internal bool HadRoot { get; set; }
+
+    /// <summary>Gets the members' answers to the last <see cref="DiagnoseAsync"/>.</summary>
+    internal HealthAnswer[] Answers { get; private set; } = [];
+
     internal RemoteHost Connect(HostSpec host) =>
         new(_sshUser, host.Address, host.Service, context.Cancellation) { DeployId = Id };
 
@@ -44,7 +58,8 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
     {
         // Each round has connections of its own, so that a long wait does not collect them.
         using var round = context.Fork();
-        var cluster = HealthAnswer.Diagnose(await HealthAnswer.AskAllMembersAsync(round));
+        Answers = await HealthAnswer.AskAllMembersAsync(round);
+        var cluster = HealthAnswer.Diagnose(Answers);
         return cluster is { Reference.Own.HasStarted: true } ? cluster : null;
     }
 
@@ -56,6 +71,7 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
             StepKind.Copy => UpdateAsync(step.Hosts),
             StepKind.Start or StepKind.Repair => UpdateAndStartAsync(step.Hosts),
             StepKind.Await => AwaitAsync(step.Hosts),
+            StepKind.Move => MoveAsync(step.Hosts[0].Wanted),
             StepKind.Join => JoinAsync(step.Hosts[0]),
             StepKind.Secure => SecureAsync(),
             StepKind.Backup => BackUpAsync(),
@@ -90,6 +106,23 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
         await StartAsync(hosts);
     }
 
+    /// <summary>The old member may have come back since the plan was made, so this checks again.</summary>
+    private async Task MoveAsync(HostSpec host)
+    {
+        var cluster = await WaitAsync(
+            now => now.HasQuorum && DeployPlanner.FindLostMember(now, host) is not null,
+            SpareTimeouts,
+            $"{host.Name} can't get a new address without a quorum, or while it runs at the old one"
+        );
+        var lost = DeployPlanner.FindLostMember(cluster, host)!;
+        await context.Client.Members.UpdateAsync(lost.Id, host.PeerUrl, context.Cancellation);
+        await WaitAsync(
+            now => DeployPlanner.FindMember(now, host) is not null,
+            SpareTimeouts,
+            $"the members do not list the new address of {host.Name}"
+        );
+    }
+
     /// <summary>A member that is still in the list replaces itself.</summary>
     private async Task JoinAsync(HostDifference host)
     {
@@ -120,9 +153,54 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
     /// <summary>A host gets new options only at its turn, so that a wrong one stops a single member.</summary>
     private async Task RestartAsync(HostDifference host)
     {
+        _knownProblems ??= [.. (await DiagnoseAsync())?.Problems.Where(found => !found.IsSetup) ?? []];
         await RequireSpareAsync(host.Wanted);
         await UpdateAndStartAsync(host);
+        if (host.Wanted.Role != HostRole.Agent)
+        {
+            await RequireNoHarmAsync(host.Wanted);
+        }
     }
+
+    /// <summary>A member that serves may still refuse its clients. After the next restart, a majority would.</summary>
+    private async Task RequireNoHarmAsync(HostSpec host)
+    {
+        for (var elapsed = Stopwatch.StartNew(); ; await Task.Delay(4 * PollInterval, context.Cancellation))
+        {
+            var cluster = await DiagnoseAsync();
+            var member = DeployPlanner.FindMember(cluster, host);
+            List<string> harms = [.. FindNewProblems(cluster).Select(found => found.Message)];
+            if (HadRoot && !AllowsLockout && member is not null)
+            {
+                context.Cluster.Reset();
+                var census = await ClientCensus.TakeAsync(context, Answers.Where(a => a.Member?.Id == member.Id));
+                harms.AddRange(census.Refusals.Values.Select(reason => $"root can't sign in there: {reason}"));
+            }
+
+            if (harms.Count == 0)
+            {
+                return;
+            }
+
+            if (elapsed.Elapsed > SpareTimeouts * context.Cluster.Timeout)
+            {
+                throw new CtlException(
+                    $"the deploy has stopped, because these problems are new since the restart of {host.Name}:\n  "
+                        + $"{string.Join("\n  ", harms)}\nCorrect the directory, and run 'paxosctl deploy {host.Name}'"
+                );
+            }
+        }
+    }
+
+    /// <summary>A message may hold a number that changes, so a problem is known by its check and its members.</summary>
+    private IEnumerable<Finding> FindNewProblems(Diagnosis? cluster) =>
+        from found in cluster?.Problems ?? []
+        where !found.IsDisagreement && !IgnoredChecks.Contains(found.Check) && !found.IsSetup
+        where
+            !_knownProblems!.Exists(known =>
+                known.Check == found.Check && known.MemberIds.SequenceEqual(found.MemberIds)
+            )
+        select found;
 
     private async Task UpdateAndStartAsync(params HostDifference[] hosts)
     {
@@ -193,7 +271,10 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
             if (elapsed.Elapsed > timeouts * context.Cluster.Timeout)
             {
                 var problems = cluster?.Problems.Where(found => !found.IsSetup).Select(found => found.Message)
-                    ?? ["no member of a cluster answers on its client port"];
+                    ?? Answers
+                        .Where(answer => answer.Seen is null)
+                        .Select(answer => $"{answer.Endpoint.Authority}: {answer.Reason}")
+                        .Prepend("no member of a cluster answers on its client port");
                 var advice = cluster is { HasQuorum: true } ? "" : $"\n{NoQuorumAdvice}";
                 throw new CtlException(string.Join("\n  ", problems.Prepend(failure)) + advice);
             }

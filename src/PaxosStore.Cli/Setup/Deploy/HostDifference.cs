@@ -54,6 +54,14 @@ internal sealed record HostDifference(HostSpec Wanted, HostState Found, Release 
         }
     }
 
+    /// <summary>Returns whether an option that is true on the host will be false or missing.</summary>
+    internal bool TurnsOff(string option) =>
+        GoSyntax.ParseBool(FindPresent(option) ?? "false") == true
+        && GoSyntax.ParseBool(Wanted.Options.GetValueOrDefault(option, "false")) != true;
+
+    /// <summary>Returns whether the host will get an option that it lacks.</summary>
+    internal bool Adds(string option) => FindPresent(option) is null && Wanted.Options.ContainsKey(option);
+
     /// <summary>Names the host and what changes on it.</summary>
     internal string Describe()
     {
@@ -74,6 +82,12 @@ internal sealed record HostDifference(HostSpec Wanted, HostState Found, Release 
 
     private static HashSet<string> ReadLines(string text) =>
         [.. text.Split('\n', StringSplitOptions.TrimEntries).Where(line => line is [not '#', ..])];
+
+    private string? FindPresent(string option) =>
+        ReadLines(Found.Options)
+            .Select(line => line.Split('=', 2, StringSplitOptions.TrimEntries))
+            .FirstOrDefault(parts => parts is [var key, _] && key == option)
+            ?[1].Trim('"');
 
     private bool IsReadOnlyAtStart(string file) =>
         file switch

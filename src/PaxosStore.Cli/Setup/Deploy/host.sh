@@ -3,6 +3,9 @@
 # Every action can be repeated after an interruption, and none deletes data.
 set -eu
 umask 022
+
+# The secure_path of Red Hat's sudo lacks the directory of the programs.
+PATH=/usr/local/bin:$PATH
 service=$1
 shift
 config=/etc/$service
@@ -23,7 +26,7 @@ digest() { sha256sum <"$1" | cut -d ' ' -f 1; }
 
 path_of() {
   case $1 in
-    *.service) echo "/etc/systemd/system/$1" ;;
+    *.service | *.service.d/*) echo "/etc/systemd/system/$1" ;;
     *) echo "$config/$1" ;;
   esac
 }
@@ -120,13 +123,13 @@ files() {
   while read -r name content && [ "$name" != . ]; do
     # The service can read its configuration and its own key, and change neither.
     case $name in
-      *.crt | *.crl | *.service | paxosctl.conf) mode=644 ;;
+      *.crt | *.crl | *.service | *.service.d/* | paxosctl.conf) mode=644 ;;
       tls/root.key | paxosstore.env | cluster.conf) mode=600 ;;
       *) mode=640 ;;
     esac
     echo "$content" | base64 -d >"$stage/.part"
     install -D -m $mode -g "$service" "$stage/.part" "$stage/$name"
-    mkdir -p "$(dirname "$config/$name")" "$(dirname "$record/files/$name")"
+    mkdir -p "$(dirname "$(path_of "$name")")" "$(dirname "$record/files/$name")"
 
     # Until the file is replaced, both its old and its new content are ours.
     digest "$stage/$name" >>"$record/files/$name"
@@ -142,17 +145,31 @@ files() {
   for name in $names; do sed -i '$!d' "$record/files/$name"; done
 }
 
-create_directories() { install -d -o paxosstore -g paxosstore -m 700 /var/lib/paxosstore /var/backups/paxosstore; }
+# option NAME
+option() {
+  [ ! -e "$config/paxosstore.conf" ] || sed -n "s/^ *$1 *= *\"\(.*\)\" *\$/\1/p" "$config/paxosstore.conf"
+}
+
+# A directory with content keeps its owner and its mode, because other programs may use it too.
+create_directories() {
+  install -d -o paxosstore -g paxosstore -m 700 /var/lib/paxosstore /var/backups/paxosstore
+  for directory in "$data" "$(option backup-dir)" "$(dirname "$(option audit-log)")"; do
+    case $directory in /*) ;; *) continue ;; esac
+    if [ -z "$(find "$directory" -mindepth 1 -maxdepth 1 ! -name lost+found 2>/dev/null)" ]; then
+      install -d -o paxosstore -g paxosstore -m 700 "$directory"
+    fi
+  done
+}
 
 # offline ARGUMENT...
 # A member without data may be running, and waiting for a cluster.
 offline() {
   [ ! -e "$data/identity" ] || fail "$data has a member's data"
   ! is_running || systemctl stop "$service"
-  create_directories
 
   # An interrupted run may have prepared another backup.
   [ ! -e "$data/restore.snapshot" ] || mv -T --backup=numbered "$data" "$data.unfinished"
+  create_directories
   TMPDIR=/var/lib/paxosstore paxosctl offline "$@" --config-file "$config/paxosstore.conf"
 }
 
@@ -197,8 +214,7 @@ trap '[ -z "$stage" ] || rm -rf "$stage"' EXIT
 # the next run waits here for an action that has begun, and an action begins only on the word of a living paxosctl.
 exec 9>/run/paxosstore-deploy.lock
 flock --wait 300 9 || fail "an earlier deploy still works on this host"
-data=
-[ ! -e "$config/paxosstore.conf" ] || data=$(sed -n 's/^ *data-dir *= *"\(.*\)" *$/\1/p' "$config/paxosstore.conf")
+data=$(option data-dir)
 if is_running && { [ -z "$data" ] || [ -e "$data/identity" ]; }; then
   echo "paxosctl: may vote"
 else

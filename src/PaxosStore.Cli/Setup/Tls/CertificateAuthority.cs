@@ -59,25 +59,57 @@ internal sealed class CertificateAuthority(string directory)
     /// <param name="subject">The holder.</param>
     /// <param name="days">The days of validity.</param>
     /// <param name="isMember">Whether the peer ports accept the certificate.</param>
-    internal IssuedCertificate Issue(Subject subject, long days, bool isMember)
+    internal IssuedCertificate Issue(Subject subject, long days, bool isMember) =>
+        CreatePair(subject.Name, CreateExtensions(subject.Hosts, isMember), days, isMember);
+
+    /// <summary>
+    /// Signs the certificate that a member needs for its address, and writes no file. A present certificate keeps its
+    /// key and its other addresses, so that a mistyped address is undone by correcting it.
+    /// </summary>
+    /// <returns>Null if the member has one, or if this CA can't or must not give it one.</returns>
+    internal PreparedCertificate? PrepareMember(Subject member, long days)
     {
-        var (name, hosts) = subject;
-        var uses = new OidCollection { new Oid(ClientAuth) };
-        List<X509Extension> extensions = [];
-        if (hosts.Length > 0)
+        var (name, hosts) = member;
+        if (!Files.Has($"{name}.crt"))
         {
-            uses.Add(new Oid(ServerAuth));
-            extensions.Add(
-                CreateAlternativeNames(isMember ? hosts.Union(["localhost", "127.0.0.1", MemberHost]) : hosts)
-            );
+            // 'tls revoke --gone' deletes the files of a host that somebody else controls.
+            if (!Files.Has(PemDirectory.AuthorityKey) || GetHistory(name).ListNames().Any())
+            {
+                return null;
+            }
+
+            using var key = Signer.CreateKey();
+            return new(name, Sign(new PublicKey(key), hosts), key.ExportPkcs8PrivateKeyPem());
         }
 
-        extensions.AddRange(
-            X509BasicConstraintsExtension.CreateForEndEntity(),
-            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true),
-            new X509EnhancedKeyUsageExtension(uses, critical: false)
-        );
-        return CreatePair(name, extensions, days, isMember);
+        using var old = Files.Load(name);
+        return hosts.All(host => old.MatchesHostname(host)) || !Describe(name).IsMember
+            ? null
+            : new(name, Sign(old.PublicKey, [.. hosts, .. ListHosts(old)]), Key: null);
+
+        string Sign(PublicKey key, string[] addresses)
+        {
+            using var signer = Rotation.OpenSigner(isMember: true);
+            using var signed = signer.Sign(
+                Signer.CreateName(name),
+                key,
+                CreateExtensions(addresses, isMember: true),
+                days
+            );
+            return signed.ExportCertificatePem();
+        }
+    }
+
+    /// <summary>Writes the files of <see cref="PrepareMember"/>.</summary>
+    internal void Save(PreparedCertificate prepared)
+    {
+        if (prepared.Key is { } key)
+        {
+            Files.WritePrivate($"{prepared.Name}.key", $"{key}\n");
+        }
+
+        using var certificate = X509Certificate2.CreateFromPem(prepared.Certificate);
+        Save(prepared.Name, certificate);
     }
 
     /// <summary>Returns the certificates in the directory that a trusted CA has issued.</summary>
@@ -237,6 +269,26 @@ internal sealed class CertificateAuthority(string directory)
         }
     }
 
+    private static List<X509Extension> CreateExtensions(string[] hosts, bool isMember)
+    {
+        var uses = new OidCollection { new Oid(ClientAuth) };
+        List<X509Extension> extensions = [];
+        if (hosts.Length > 0)
+        {
+            uses.Add(new Oid(ServerAuth));
+            extensions.Add(
+                CreateAlternativeNames(isMember ? hosts.Union(["localhost", "127.0.0.1", MemberHost]) : hosts)
+            );
+        }
+
+        extensions.AddRange(
+            X509BasicConstraintsExtension.CreateForEndEntity(),
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true),
+            new X509EnhancedKeyUsageExtension(uses, critical: false)
+        );
+        return extensions;
+    }
+
     private static X509Extension CreateAlternativeNames(IEnumerable<string> hosts)
     {
         var names = new SubjectAlternativeNameBuilder();
@@ -325,6 +377,19 @@ internal sealed class CertificateAuthority(string directory)
         var bundle = certificate.ExportPkcs12(Pkcs12ExportPbeParameters.Pkcs12TripleDesSha1, password: "");
         Durable.WriteFile(Files.PathOf($"{name}.p12"), bundle);
     }
+}
+
+/// <summary>A member's certificate that is signed, but not in the CA's directory yet.</summary>
+/// <param name="Name">The member's name.</param>
+/// <param name="Certificate">The certificate, as PEM.</param>
+/// <param name="Key">Its key, as PEM, or null if the member keeps its key.</param>
+internal sealed record PreparedCertificate(string Name, string Certificate, string? Key)
+{
+    /// <summary>Gets the names and the contents of its files.</summary>
+    internal (string Name, string Text)[] Files =>
+        Key is null
+            ? [($"{Name}.crt", $"{Certificate}\n")]
+            : [($"{Name}.crt", $"{Certificate}\n"), ($"{Name}.key", $"{Key}\n")];
 }
 
 /// <summary>A certificate in the CA's directory.</summary>

@@ -400,6 +400,8 @@ internal sealed class DataDirectory : IDisposable
 
     private static FileStream TakeLock(string path, FileMode mode)
     {
+        // EROFS on Linux and macOS.
+        const int ReadOnlyFileSystem = 30;
         try
         {
             Durable.CreateDirectory(path);
@@ -410,6 +412,13 @@ internal sealed class DataDirectory : IDisposable
             throw new MemberStartupException(
                 $"data directory {path} is not writable ({e.Message}): make the member's user the owner of it and "
                     + "of its files"
+            );
+        }
+        catch (IOException e) when (e.HResult == ReadOnlyFileSystem)
+        {
+            throw new MemberStartupException(
+                $"data directory {path} is on a read-only file system: check its mount, and under systemd the unit's "
+                    + "ReadWritePaths"
             );
         }
         catch (IOException e)

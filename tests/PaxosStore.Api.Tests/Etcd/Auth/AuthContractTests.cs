@@ -106,6 +106,11 @@ public sealed class AuthContractTests : IAsyncLifetime
             Auth.AuthenticateAsync(new AuthenticateRequest { Name = "cn", Password = "" })
         );
         await AssertRpcErrorAsync(
+            StatusCode.FailedPrecondition,
+            "etcdserver: the user was added without a password, and can't get one; add another user with a password",
+            Auth.UserChangePasswordAsync(new AuthUserChangePasswordRequest { Name = "cn", Password = "new" }, root)
+        );
+        await AssertRpcErrorAsync(
             StatusCode.InvalidArgument,
             "etcdserver: password is longer than 72 bytes",
             Auth.UserAddAsync(new AuthUserAddRequest { Name = "long", Password = new string('p', 73) }, root)

@@ -5,11 +5,11 @@ management_token=11111111-0000-4000-8000-000000000000
 
 enable_auth() {
   PAXOSCTL_NEW_PASSWORD=${root#*:} ctl --endpoints "$(member_urls 2379)" user add root &&
-    ctl --endpoints "$(member_urls 2379)" auth enable
+    ctl --endpoints "$(member_urls 2379)" auth enable --allow-lockout
 }
 
 close_consul_api() {
-  ctl --endpoints "$(member_urls 2379)" --user "$root" auth enable --api consul
+  ctl --endpoints "$(member_urls 2379)" --user "$root" auth enable --api consul --allow-lockout
 }
 
 # From then on, curl sends the management token with every request.
