@@ -257,6 +257,8 @@ internal sealed class Connection(
     /// </summary>
     private async Task KeepAliveUntilAsync(Task admitted)
     {
+        // Many short waits in one batch need no ping, as long as the reply to each read leaves before the next wait.
+        await FlushAsync();
         while (await Task.WhenAny(admitted, Task.Delay(client.Lease.TimeoutMs / 6, cancellation)) != admitted)
         {
             cancellation.ThrowIfCancellationRequested();

@@ -83,38 +83,36 @@ public sealed class WaitingTests : IDisposable
     }
 
     [Fact]
-    public async Task The_many_streams_of_one_connection_take_turns_with_another_connection()
+    public void The_many_streams_of_one_connection_take_turns_with_another_connection()
     {
         var unread = Reply(host: 1, 60 * MiB);
-        using var leaves = new CancellationTokenSource();
+        var flow = unread.Clock.Flow;
         var streams = Enumerable
             .Range(0, 500)
-            .Select(_ => Request(unread.Connection).WaitToReadAsync(leaves.Token).AsTask())
+            .Select(_ => _accounts.Replies.Enqueue(flow, unread.Connection)!)
             .ToList();
+        var other = _accounts.Replies.Enqueue(flow, Request(host: 1).Connection)!;
 
-        var other = WaitAsync(Request(host: 1));
-
-        Assert.Equal(2, _accounts.Replies.WaitingCount);
-        await leaves.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(streams));
         unread.Memory.EndReply();
-        await other;
+
+        Assert.True(other.Admitted!.Task.IsCompleted);
+        Assert.InRange(streams.Count(stream => stream.Admitted!.Task.IsCompleted), 2, 100);
+        streams.Append(other).Reverse().ToList().ForEach(_accounts.Replies.Remove);
+        Assert.Equal(0, _accounts.Replies.WaitingCount);
     }
 
     [Fact]
-    public async Task Large_replies_wait_while_a_crowd_connects()
+    public async Task Large_replies_wait_only_while_the_handshakes_of_a_crowd_succeed()
     {
         Reply(host: 1, 2 * MiB);
-        var crowd = Enumerable.Range(0, 50).Select(_ => new HandshakeQueue.Entry("crowd", () => false, () => { }));
-        var handshakes = crowd.ToList();
-        await Task.WhenAll(handshakes.Select(_accounts.Handshakes.EnterAsync));
+        _accounts.Replies.OnHandshakeDone(others: 50);
 
         var list = WaitAsync(Request(host: 1));
         await WaitAsync(Request(host: 1, "get"));
         await WaitAsync(Request(host: 2));
 
         Assert.Equal(1, _accounts.Replies.WaitingCount);
-        handshakes.ForEach(_accounts.Handshakes.Leave);
+        _time.Advance(TimeSpan.FromSeconds(1));
         await list;
     }
 

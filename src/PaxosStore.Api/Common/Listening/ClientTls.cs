@@ -72,7 +72,7 @@ public abstract class ClientTls
                     connection.Features.Set(new CertificateSignIn());
                 }
 
-                connection.Features.Get<HandshakeTransport>()?.End();
+                connection.Features.Get<HandshakeTransport>()?.Succeed();
                 var protocol = connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol
                     ?? default;
                 var isHttp2 = protocol.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span);

@@ -50,6 +50,13 @@ internal sealed class HandshakeTransport(IDuplexPipe inner, ConnectionAccount ac
         }
     }
 
+    /// <summary>Ends a successful handshake.</summary>
+    public void Succeed()
+    {
+        End();
+        account.Member.Replies.OnHandshakeDone(account.Member.Handshakes.RunningCount);
+    }
+
     /// <summary>Gives up the place, after the handshake has succeeded or failed. A second call does nothing.</summary>
     public void End()
     {

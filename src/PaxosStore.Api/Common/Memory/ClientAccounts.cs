@@ -7,37 +7,26 @@ namespace PaxosStore.Api.Common;
 /// <summary>
 /// Gives each connection on every port its part of the member's memory account.
 /// </summary>
-internal sealed class ClientAccounts : IDisposable
+internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalLog log) : IDisposable
 {
-    private readonly IKvStore _store;
+    public MemoryAccount Memory => store.Memory;
 
-    public ClientAccounts(IKvStore store, TimeProvider time, RefusalLog log)
-    {
-        _store = store;
-        Time = time;
-        Log = log;
-        Handshakes = new HandshakeQueue(store.Memory, HandshakeQueue.WaitForTickAsync);
-        Replies = new ReplyQueue(store.Memory, Handshakes, time);
-    }
+    public TimeProvider Time => time;
 
-    public MemoryAccount Memory => _store.Memory;
-
-    public TimeProvider Time { get; }
-
-    public RefusalLog Log { get; }
+    public RefusalLog Log => log;
 
     public TimeLedger Ledger { get; } = new();
 
     public FairQueue SlowTurns { get; } = new(Environment.ProcessorCount);
 
-    public ReplyQueue Replies { get; }
+    public ReplyQueue Replies { get; } = new(store.Memory, time);
 
-    public HandshakeQueue Handshakes { get; }
+    public HandshakeQueue Handshakes { get; } = new(store.Memory, HandshakeQueue.WaitForTickAsync);
 
     public DiskThreads DiskThreads { get; } = new();
 
     /// <inheritdoc cref="IKvStore.RequestTimeout"/>
-    public TimeSpan RequestTimeout => _store.RequestTimeout;
+    public TimeSpan RequestTimeout => store.RequestTimeout;
 
     /// <summary>Gets the turn of connections without a user that open many streams at once.</summary>
     public SemaphoreSlim AnonymousTurn { get; } = new(1);

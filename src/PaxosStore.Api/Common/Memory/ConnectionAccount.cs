@@ -93,9 +93,6 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     /// <summary>Gets the streams of an HTTP/2 connection.</summary>
     public StreamLedger Streams => field ??= new StreamLedger(this);
 
-    /// <summary>Gets the connection's one place in the <see cref="ReplyQueue"/>.</summary>
-    public SemaphoreSlim ReplyTurn { get; } = new(1);
-
     /// <summary>Gets the client's IP address, or an empty string.</summary>
     public string RemoteAddress => field ??= (Remote as IPEndPoint)?.Address.ToString() ?? "";
 

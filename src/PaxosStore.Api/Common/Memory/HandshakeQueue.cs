@@ -21,8 +21,6 @@ internal sealed class HandshakeQueue(MemoryAccount memory, Func<Task> nextTick)
     public static readonly TimeSpan MaxPatience = TimeSpan.FromSeconds(8);
     private const double PatienceAfterEviction = 0.98;
 
-    private const int MinPlaces = 16;
-
     private readonly Lock _gate = new();
     private readonly HashSet<Entry> _running = [];
     private readonly WaitingLines<string, Entry> _waiting = new();
@@ -30,10 +28,10 @@ internal sealed class HandshakeQueue(MemoryAccount memory, Func<Task> nextTick)
     private bool _isTicking;
 
     /// <summary>Gets the number of places. At worst, they take a quarter of the memory outside of the heap.</summary>
-    public int Places => (int)Math.Clamp(memory.CapacityBytes >> 20, MinPlaces, 1_024);
+    public int Places => (int)Math.Clamp(memory.CapacityBytes >> 20, 16, 1_024);
 
-    /// <summary>Gets whether many handshakes are in progress.</summary>
-    public bool HasCrowd => _running.Count >= MinPlaces;
+    /// <summary>Gets the number of handshakes that have a place.</summary>
+    public int RunningCount => _running.Count;
 
     // Just short enough to get through a queue of silent peers in three seconds, but longer than most round trips.
     private TimeSpan MinPatience => TimeSpan.FromSeconds(Math.Clamp(3.0 * Places / _waiting.Count, 0.25, 1));

@@ -13,29 +13,38 @@ namespace PaxosStore.Api.Common;
 /// It evicts nobody. A reply that nobody reads counts as free memory, which the account takes when it needs it.
 /// </summary>
 /// <remarks>It is thread-safe. Each waiting request is charged to the memory account, which bounds the queue.</remarks>
-internal sealed class ReplyQueue(MemoryAccount memory, HandshakeQueue handshakes, TimeProvider time)
+internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
 {
-    // The unfinished replies that a flow may have while a crowd connects. Without this limit:
+    // A client can leave one stream unread while its connection stays busy. Nobody waits longer for such a reply.
+    private static readonly TimeSpan MaxStandstill = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
+
+    // A flow may have only so many bytes of unfinished replies while a crowd connects. Without this limit:
     // 1. 500 clients reconnect, and each lists its keys as soon as its handshake is done.
     // 2. The lists of the first take most of the CPU time from the handshakes of the last.
     // 3. Those can't renew their leases before they are connected, and give them up.
     private const long BytesBesideCrowd = 1 << 20;
-
-    // A client can leave one stream unread while its connection stays busy. Nobody waits longer for such a reply.
-    private static readonly TimeSpan MaxStandstill = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
+    private const int MinCrowd = 16;
 
     private readonly Lock _gate = new();
     private readonly HashSet<Reply> _replies = [];
     private readonly Dictionary<Flow, Usage> _byFlow = [];
     private readonly Dictionary<string, Usage> _byOperation = [];
     private readonly WaitingLines<Flow, Reply> _waiting = new();
+
+    // A connection has one place in each flow's line, and its further reads wait behind that. Otherwise one that opens
+    // 500 streams and reads none would put them all ahead of its caller's other connections, for several standstills.
+    private readonly HashSet<(Flow, ConnectionAccount)> _placed = [];
+    private readonly WaitingLines<(Flow, ConnectionAccount), Reply> _behind = new();
+    private long _crowdUntil;
     private long _activeBytes;
     private long _stalledBytes;
     private long _reservedBytes;
     private bool _isChecking;
 
-    public int WaitingCount => _waiting.Count;
+    public int WaitingCount => _waiting.Count + _behind.Count;
+
+    private bool HasCrowd => time.GetTimestamp() < Volatile.Read(ref _crowdUntil);
 
     // An operation below this never waits. Pings and small gets thus pass a crowd of lists, and a member that is full
     // of idle connections still answers.
@@ -44,34 +53,50 @@ internal sealed class ReplyQueue(MemoryAccount memory, HandshakeQueue handshakes
     // A sixteenth stays for new connections, and for the reads that have begun but are not charged yet.
     private long FreeBytes => (memory.CapacityBytes / 16 * 15) - memory.HeldBytes - _reservedBytes + _stalledBytes;
 
-    /// <summary>Returns whether a read may begin without <see cref="WaitAsync"/>.</summary>
-    public bool HasMemoryFor(Flow flow)
+    /// <summary>
+    /// Returns null if a read may begin now. Otherwise await <see cref="Reply.Admitted"/>, and call
+    /// <see cref="Remove"/> when the read begins or its client has left.
+    /// </summary>
+    public Reply? Enqueue(Flow flow, ConnectionAccount connection)
     {
-        if (Volatile.Read(ref _activeBytes) < MinOperationBytes && !handshakes.HasCrowd)
+        if (Volatile.Read(ref _activeBytes) < MinOperationBytes && !HasCrowd)
         {
-            return true;
+            return null;
         }
 
         lock (_gate)
         {
-            return Admits(flow);
+            if (Admits(flow))
+            {
+                return null;
+            }
+
+            var reply = new Reply(flow, connection)
+            {
+                Admitted = new(TaskCreationOptions.RunContinuationsAsynchronously),
+            };
+            reply.IsBehind = !_placed.Add(reply.Sender);
+            reply.Place = reply.IsBehind ? _behind.Add(reply.Sender, reply) : _waiting.Add(flow, reply);
+            if (!_isChecking)
+            {
+                _isChecking = true;
+                ThreadPool.UnsafeQueueUserWorkItem(static queue => _ = queue.CheckAsync(), this, preferLocal: false);
+            }
+
+            return reply;
         }
     }
 
-    /// <summary>Completes when a read may begin. Call <see cref="Remove"/> in any case.</summary>
-    /// <exception cref="OperationCanceledException">The client has left.</exception>
-    public async Task WaitAsync(Reply reply, CancellationToken disconnected)
+    /// <summary>
+    /// Reports a successful handshake. A crowd lasts for half a second after one of its handshakes, so that peers who
+    /// only begin handshakes can't fake it.
+    /// </summary>
+    /// <param name="others">The number of handshakes that are still in progress.</param>
+    public void OnHandshakeDone(int others)
     {
-        // A connection has one place in the queue at a time. Otherwise one that opens 500 streams and reads none would
-        // put them all ahead of its caller's other connections, which would wait for several standstills.
-        await reply.Connection.ReplyTurn.WaitAsync(disconnected);
-        try
+        if (others >= MinCrowd)
         {
-            await Enqueue(reply).WaitAsync(disconnected);
-        }
-        finally
-        {
-            reply.Connection.ReplyTurn.Release();
+            Volatile.Write(ref _crowdUntil, time.GetTimestamp() + (time.TimestampFrequency / 2));
         }
     }
 
@@ -90,7 +115,16 @@ internal sealed class ReplyQueue(MemoryAccount memory, HandshakeQueue handshakes
     {
         lock (_gate)
         {
-            _waiting.Remove(reply.Flow, reply.Place);
+            if (reply.IsBehind)
+            {
+                _behind.Remove(reply.Sender, reply.Place);
+            }
+            else if (reply.Place?.List is not null)
+            {
+                _waiting.Remove(reply.Flow, reply.Place);
+                PassPlace(reply);
+            }
+
             Forget(reply);
             AdmitWaiting();
         }
@@ -110,29 +144,26 @@ internal sealed class ReplyQueue(MemoryAccount memory, HandshakeQueue handshakes
         }
     }
 
-    private Task Enqueue(Reply reply)
-    {
-        lock (_gate)
-        {
-            reply.Admitted = new(TaskCreationOptions.RunContinuationsAsynchronously);
-            reply.Place = _waiting.Add(reply.Flow, reply);
-            AdmitWaiting();
-            if (!_isChecking)
-            {
-                _isChecking = true;
-                ThreadPool.UnsafeQueueUserWorkItem(static queue => _ = queue.CheckAsync(), this, preferLocal: false);
-            }
-
-            return reply.Admitted.Task;
-        }
-    }
-
     private bool Admits(Flow flow)
     {
         var heldBytes = _byFlow.GetValueOrDefault(flow).Bytes;
         var isSmall = _byOperation.GetValueOrDefault(flow.Operation).Bytes < MinOperationBytes;
-        var delaysCrowd = handshakes.HasCrowd && heldBytes >= BytesBesideCrowd;
+        var delaysCrowd = heldBytes >= BytesBesideCrowd && HasCrowd;
         return !delaysCrowd && (isSmall || Fairness.Admits(heldBytes, FreeBytes));
+    }
+
+    /// <summary>Sends the connection's next read to the end of the line that a read has left.</summary>
+    private void PassPlace(Reply left)
+    {
+        if (_behind.TakeFrom(left.Sender) is { } next)
+        {
+            next.IsBehind = false;
+            next.Place = _waiting.Add(next.Flow, next);
+        }
+        else
+        {
+            _placed.Remove(left.Sender);
+        }
     }
 
     private void AdmitWaiting()
@@ -143,6 +174,7 @@ internal sealed class ReplyQueue(MemoryAccount memory, HandshakeQueue handshakes
             // megabyte would admit the whole queue.
             var usage = _byOperation.GetValueOrDefault(next.Flow.Operation);
             Track(next, usage.Replies == 0 ? MinOperationBytes : usage.Bytes / usage.Replies);
+            PassPlace(next);
             next.Admitted!.SetResult();
         }
     }
@@ -214,9 +246,14 @@ internal sealed class ReplyQueue(MemoryAccount memory, HandshakeQueue handshakes
         public ConnectionAccount Connection => connection;
 
         /// <summary>Gets the end of the wait, or null for a reply that has begun.</summary>
-        public TaskCompletionSource? Admitted { get; set; }
+        public TaskCompletionSource? Admitted { get; init; }
+
+        public (Flow, ConnectionAccount) Sender => (flow, connection);
 
         public LinkedListNode<Reply>? Place { get; set; }
+
+        /// <summary>Gets or sets whether it waits behind another read of its connection.</summary>
+        public bool IsBehind { get; set; }
 
         public long Bytes { get; set; }
 

@@ -102,16 +102,15 @@ internal sealed class RequestAccount : IReadBudget, IDisposable
 
         // A request that holds memory goes on, because two such requests could wait for each other.
         var replies = Connection.Member.Replies;
-        if (_memory.HasBegunReply || replies.HasMemoryFor(Clock.Flow))
+        if (_memory.HasBegunReply || replies.Enqueue(Clock.Flow, Connection) is not { } waiting)
         {
             return;
         }
 
-        var waiting = new ReplyQueue.Reply(Clock.Flow, Connection);
         Connection.OnWaiting(true);
         try
         {
-            var admitted = replies.WaitAsync(waiting, disconnected);
+            var admitted = waiting.Admitted!.Task.WaitAsync(disconnected);
             await (KeepAliveUntil?.Invoke(admitted) ?? admitted);
             await Clock.TakeTurnAsync(disconnected);
         }

@@ -56,5 +56,13 @@ internal sealed class WaitingLines<TKey, TItem>
         return null;
     }
 
+    /// <summary>Removes and returns the first item of one line, or returns null.</summary>
+    public TItem? TakeFrom(TKey key)
+    {
+        var first = _byKey.GetValueOrDefault(key)?.Value.Items.First;
+        Remove(key, first);
+        return first?.Value;
+    }
+
     private readonly record struct Line(TKey Key, LinkedList<TItem> Items);
 }
