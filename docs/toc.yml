@@ -24,6 +24,7 @@
     - { name: Embedded member, href: use/dotnet/embedded.md }
     - { name: Akka.NET, href: use/dotnet/akka.md }
     - { name: Akka.Persistence, href: use/dotnet/persistence.md }
+    - { name: Read events out, href: use/dotnet/queries.md }
     - { name: Test your cluster, href: use/dotnet/testkit.md }
     - { name: Choosing a lock, href: use/dotnet/choosing-a-lock.md }
     - { name: Samples, href: ../samples/README.md }

@@ -14,6 +14,8 @@ namespace PaxosStore.AkkaNet;
 public sealed class PaxosStoreExtension : IExtension
 {
     private readonly string _keyPrefix;
+    private readonly string _persistencePrefix;
+    private readonly ConcurrentDictionary<string, StreamRegistry> _streams = new();
 
     internal PaxosStoreExtension(ExtendedActorSystem system)
     {
@@ -26,7 +28,7 @@ public sealed class PaxosStoreExtension : IExtension
         _keyPrefix = config.GetString("key-prefix");
         Client = ResolveClient(system, config);
         var application = StreamKeys.Escape(config.GetOptional("persistence.application-name") ?? system.Name);
-        Streams = new StreamRegistry(Client, $"{_keyPrefix}persistence/{application}/");
+        _persistencePrefix = $"{_keyPrefix}persistence/{application}/";
         var props = Props.Create<FacadeActor>(Client, new FacadeSettings(system.Settings.Config));
         Facade = system.SystemActorOf(props.WithDeploy(Deploy.Local), "paxos-store");
     }
@@ -46,9 +48,6 @@ public sealed class PaxosStoreExtension : IExtension
     /// <summary>The latest claim of each lease that this ActorSystem has acquired, by the lease's name.</summary>
     internal ConcurrentDictionary<string, LeaseClaim> Claims { get; } = new();
 
-    /// <summary>The request order and the per-actor state that the journal and the snapshot store share.</summary>
-    internal StreamRegistry Streams { get; }
-
     /// <summary>Gets the extension, and starts it on first use.</summary>
     /// <exception cref="ConfigurationException">Neither endpoints nor a client are configured.</exception>
     public static PaxosStoreExtension Get(ActorSystem system) =>
@@ -62,6 +61,14 @@ public sealed class PaxosStoreExtension : IExtension
     /// <param name="fromRevision">The first revision to emit; 0 for the changes after the watch has started.</param>
     public Source<WatchEvent, NotUsed> Watch(KeyRange range, long fromRevision = 0) =>
         Source.From(() => Client.WatchAsync(range, fromRevision));
+
+    /// <summary>Returns the state that a journal and a snapshot store of the same identifier share.</summary>
+    /// <param name="pluginId">The plug-in's section, such as <c>akka.persistence.journal.paxos-store</c>.</param>
+    internal StreamRegistry StreamsOf(string pluginId) =>
+        _streams.GetOrAdd(StreamKeys.PrefixOf(_persistencePrefix, pluginId), prefix => new StreamRegistry(
+            Client,
+            prefix
+        ));
 
     internal string ClusterPrefix(string name) => $"{_keyPrefix}clusters/{name}/";
 

@@ -16,6 +16,7 @@ public sealed class ExampleTests : StoreTestKit
 {
     private const string Guide = "docs/use/dotnet/akka.md";
     private const string PersistenceGuide = "docs/use/dotnet/persistence.md";
+    private const string QueryGuide = "docs/use/dotnet/queries.md";
 
     // The prelude declares its own Console class to capture output, because all tests share System.Console.
     private const string Prelude = """
@@ -55,6 +56,42 @@ public sealed class ExampleTests : StoreTestKit
 
         var entries = await Store.ListAsync(KeyRange.Prefix("akka/persistence/shop/account-1/")).ToListAsync();
         Assert.Equal(["events", "head", "snapshots"], entries.Select(entry => entry.Key.ToString().Split('/')[4]));
+    }
+
+    [Fact]
+    public async Task The_programs_of_the_query_guide_print_the_events_and_move_the_actors_to_SQL()
+    {
+        var directory = Directory.CreateTempSubdirectory("paxosstore-move-");
+        var database = Path.Combine(directory.FullName, "shop.db").Replace('\\', '/');
+        var programs = Array.ConvertAll(Blocks(QueryGuide, "csharp"), code =>
+            Compile(code.Replace("shop.db", database))
+        );
+        var config = Akka.Configuration.ConfigurationFactory.ParseString(Blocks(PersistenceGuide, "hocon").Single());
+        using var before = ActorSystem.Create("shop", config.WithFallback(PaxosStoreExtension.DefaultConfig));
+        foreach (var (id, deleted) in ((string, long)[])[("all", 0), ("none", 2), ("some", 1)])
+        {
+            var notebook = await Notebook.OpenAsync(before, id);
+            await notebook.WriteAsync("a", new Akka.Persistence.Journal.Tagged("b", ["tag"]));
+            await (deleted > 0 ? notebook.SaveSnapshotAsync() : Task.CompletedTask);
+            await notebook.DeleteEventsAsync(deleted);
+        }
+
+        await RunAsync(programs[0]).WaitAsync(MaxWait);
+        await RunAsync(programs[1]).WaitAsync(MaxWait);
+
+        Assert.Equal("all 1: aall 2: bsome 2: b", OutputOf(programs[0]));
+        Assert.Equal("Copied all.Copied none.Copied some.", OutputOf(programs[1]));
+        using (var after = ActorSystem.Create("shop", SqlPlugins.Config(database, database)))
+        {
+            foreach (var id in (string[])["all", "none", "some"])
+            {
+                await (await Notebook.OpenAsync(after, id)).WriteAsync("c");
+                Assert.Equal(new Notes("a b c", 3, id == "all" ? null : 2), await Notebook.RecoverAsync(after, id));
+            }
+        }
+
+        Microsoft.Data.Sqlite.SqliteConnection.ClearAllPools();
+        directory.Delete(recursive: true);
     }
 
     [Fact]

@@ -175,5 +175,58 @@ public sealed class FacadeTests : StoreTestKit
         Assert.Equal(StoreError.Compacted, error.Error);
     }
 
+    [Fact]
+    public async Task The_pages_of_a_list_show_one_revision_also_across_the_wire()
+    {
+        var system = StartSystem();
+        var facade = PaxosStoreExtension.Get(system).Facade;
+        foreach (var key in (string[])["jobs/1", "jobs/2", "jobs/3", "other"])
+        {
+            await Store.PutAsync(key, "a");
+        }
+
+        var first = await facade.AskAsync(new ListEntries(Jobs, Limit: 2));
+        await Store.DeleteAsync("jobs/3");
+        var bytes = system.Serialization.Serialize(first);
+        var received = (ListReply)system.Serialization.Deserialize(bytes, 4711, nameof(ListReply));
+        var second = await facade.AskAsync(received.Next!);
+
+        Assert.Equal(["jobs/1", "jobs/2", "jobs/3"], received.Entries.Concat(second.Entries).Select(e => $"{e.Key}"));
+        Assert.Equal((null, first.Revision), (second.Next, second.Revision));
+        var error = await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(new ListEntries(Jobs, 0)));
+        Assert.Equal(StoreError.InvalidRequest, error.Error);
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_key_with_a_time_to_live_expires()
+    {
+        var facade = StartFacade();
+        var put = await facade.AskAsync(new Put("key", "a") { TimeToLive = TimeSpan.FromSeconds(3) });
+
+        await EventuallyAsync(async () => await Store.GetAsync("key") is null);
+
+        Assert.NotEqual(0, put.LeaseId);
+        Assert.False((await facade.AskAsync(new RenewLease(put.LeaseId))).Renewed);
+    }
+
+    [Fact]
+    public async Task The_winner_of_a_key_can_renew_its_lease_and_the_loser_leaves_none()
+    {
+        var facade = StartFacade();
+        var claim = new CompareAndSet("owner", 0, "a") { TimeToLive = TimeSpan.FromHours(1) };
+        var revocations = 0;
+        Link.After = (method, _) => Task.FromResult(method == nameof(Link.RevokeLeaseAsync) ? revocations++ : 0);
+
+        var winner = await facade.AskAsync(claim);
+        var loser = await facade.AskAsync(claim with { Value = "b" });
+        await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(claim with { Key = "" }));
+        await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(claim with { LeaseId = 1 }));
+
+        Assert.Equal((true, false, 2), (winner.Succeeded, loser.Succeeded, revocations));
+        Assert.Equal(winner.Current, await Store.GetAsync("owner"));
+        Assert.True((await facade.AskAsync(new RenewLease(winner.Current!.LeaseId))).Renewed);
+    }
+
     private IActorRef StartFacade(string hocon = "") => PaxosStoreExtension.Get(StartSystem(hocon)).Facade;
 }

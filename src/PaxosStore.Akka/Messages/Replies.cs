@@ -11,7 +11,22 @@ public sealed record GetReply(Bytes Key, Entry? Entry, long Revision) : StoreMes
 /// <summary>The reply to <see cref="Put"/>.</summary>
 /// <param name="Key">The key.</param>
 /// <param name="Revision">The revision of the put.</param>
-public sealed record PutReply(Bytes Key, long Revision) : StoreMessage;
+public sealed record PutReply(Bytes Key, long Revision) : StoreMessage
+{
+    /// <summary>The lease that the key is attached to; 0 for none.</summary>
+    public long LeaseId { get; init; }
+}
+
+/// <summary>The reply to <see cref="ListEntries"/>.</summary>
+/// <param name="Entries">The entries of one page.</param>
+/// <param name="Next">The request for the next page, at the same revision; null after the last page.</param>
+/// <param name="Revision">The revision of all pages. To follow the range, subscribe from the next one.</param>
+public sealed record ListReply(IReadOnlyList<Entry> Entries, ListEntries? Next, long Revision) : StoreMessage;
+
+/// <summary>The reply to <see cref="RenewLease"/>.</summary>
+/// <param name="LeaseId">The lease.</param>
+/// <param name="Renewed">False if the lease has ended, and its keys are deleted.</param>
+public sealed record RenewLeaseReply(long LeaseId, bool Renewed) : StoreMessage;
 
 /// <summary>The reply to <see cref="Delete"/>.</summary>
 /// <param name="Range">The keys.</param>

@@ -57,6 +57,23 @@ internal sealed class EventLog(StreamSession session, CancellationToken cancella
         await ThrowIfEventsWereMissedAsync(writer, oldest).ConfigureAwait(false);
     }
 
+    /// <summary>
+    /// Reads one page of the events between two sequence numbers, and returns the number after that page. Unlike a
+    /// recovery, it accepts that somebody deletes events meanwhile.
+    /// </summary>
+    public async Task<(IEnumerable<StoredEvent> Events, long Next)> ReadNextAsync(long from, long to)
+    {
+        var listing = await session.ListPageAsync(_keys.Writes(from), cancellationToken).ConfigureAwait(false);
+        var writes = listing.Entries.Select(StreamKeys.ParseWrite).TakeWhile(write => write.First <= to);
+        if (writes.InPages(write => write.Size, MaxPageBytes).FirstOrDefault() is not { } page)
+        {
+            return ([], to + 1);
+        }
+
+        var events = await ReadPageAsync(page).ConfigureAwait(false);
+        return (events.Where(e => e.SequenceNr >= from && e.SequenceNr <= to), page[^1].Last + 1);
+    }
+
     /// <summary>Deletes the events up to a sequence number, which is included.</summary>
     public async Task DeleteAsync(long to)
     {
@@ -107,14 +124,15 @@ internal sealed class EventLog(StreamSession session, CancellationToken cancella
     private PutOperation Put(long lastSequenceNr, int count, byte[] value) =>
         Operation.Put(_keys.Write(lastSequenceNr, count, value.Length), value);
 
-    private async Task<IEnumerable<(long SequenceNr, byte[] Item)>> ReadPageAsync(List<WriteKey> page)
+    private async Task<IEnumerable<StoredEvent>> ReadPageAsync(List<WriteKey> page)
     {
-        var range = new KeyRange(page[0].Key, StreamKeys.After(page[^1].Key));
+        // A delete inside the first write gives the rest of that write another key, with the same last number.
+        var range = _keys.Writes(page[0].Last, page[^1].Last);
         var read = await session.Client.RangeAsync(Operation.Get(range), cancellationToken).ConfigureAwait(false);
         return read.Entries.SelectMany(entry =>
         {
             var first = StreamKeys.ParseWrite(entry).First;
-            return StreamCodec.Split(entry).Select((item, index) => (first + index, item));
+            return StreamCodec.Split(entry).Select((item, index) => new StoredEvent(first + index, item));
         });
     }
 
@@ -136,3 +154,6 @@ internal sealed class EventLog(StreamSession session, CancellationToken cancella
         }
     }
 }
+
+/// <summary>A serialized event.</summary>
+internal readonly record struct StoredEvent(long SequenceNr, byte[] Item);

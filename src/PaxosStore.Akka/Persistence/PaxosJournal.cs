@@ -9,7 +9,10 @@ namespace PaxosStore.AkkaNet.Persistence;
 /// <summary>The journal plug-in <c>akka.persistence.journal.paxos-store</c>.</summary>
 internal sealed class PaxosJournal(Config config) : AsyncWriteJournal
 {
-    private readonly StreamRegistry _streams = PaxosStoreExtension.Get(Context.System).Streams;
+    // Akka names the actor of a plug-in after its ID.
+    private readonly StreamRegistry _streams = PaxosStoreExtension
+        .Get(Context.System)
+        .StreamsOf(Context.Self.Path.Name);
     private readonly StreamCodec _codec = new((ExtendedActorSystem)Context.System, config);
 
     // Akka does not tell the plug-in's methods which actor asks. A plain field would not do, because Akka starts a
@@ -38,7 +41,7 @@ internal sealed class PaxosJournal(Config config) : AsyncWriteJournal
             fromSequenceNr,
             toSequenceNr,
             max,
-            (sequenceNr, item) => recoveryCallback(_codec.DecodeEvent(item, persistenceId, sequenceNr))
+            (sequenceNr, item) => recoveryCallback(_codec.DecodeEvent(item, persistenceId, sequenceNr).Message)
         );
 
     protected override bool AroundReceive(Receive receive, object message)

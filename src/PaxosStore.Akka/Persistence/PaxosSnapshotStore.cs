@@ -9,7 +9,10 @@ namespace PaxosStore.AkkaNet.Persistence;
 /// <summary>The snapshot store plug-in <c>akka.persistence.snapshot-store.paxos-store</c>.</summary>
 internal sealed class PaxosSnapshotStore(Config config) : SnapshotStore
 {
-    private readonly StreamRegistry _streams = PaxosStoreExtension.Get(Context.System).Streams;
+    // Akka names the actor of a plug-in after its ID.
+    private readonly StreamRegistry _streams = PaxosStoreExtension
+        .Get(Context.System)
+        .StreamsOf(Context.Self.Path.Name);
     private readonly StreamCodec _codec = new((ExtendedActorSystem)Context.System, config);
     private SnapshotMetadata? _failedSave;
 

@@ -54,21 +54,28 @@ internal sealed class StreamCodec(ExtendedActorSystem system, Config pluginConfi
             writer.Write(message.Manifest ?? "");
             WritePayload(writer, tagged?.Payload ?? message.Payload);
 
-            // A replay does not return the tags. They are kept for an export to a journal that has queries.
+            // A replay does not return the tags, but a query does.
             foreach (var tag in tagged?.Tags ?? Enumerable.Empty<string>())
             {
                 writer.Write(tag);
             }
         });
 
-    public Persistent DecodeEvent(byte[] item, string persistenceId, long sequenceNr)
+    public (Persistent Message, string[] Tags) DecodeEvent(byte[] item, string persistenceId, long sequenceNr)
     {
         using var reader = new BinaryReader(new MemoryStream(item));
         var timestamp = reader.ReadInt64();
         var writerGuid = reader.ReadString();
         var manifest = reader.ReadString();
         var payload = ReadPayload(reader);
-        return new Persistent(payload, sequenceNr, persistenceId, manifest, false, null, writerGuid, timestamp);
+        List<string> tags = [];
+        while (reader.BaseStream.Position < reader.BaseStream.Length)
+        {
+            tags.Add(reader.ReadString());
+        }
+
+        var message = new Persistent(payload, sequenceNr, persistenceId, manifest, false, null, writerGuid, timestamp);
+        return (message, [.. tags]);
     }
 
     public byte[] EncodeSnapshot(object snapshot) => Join([Encode(writer => WritePayload(writer, snapshot))]);

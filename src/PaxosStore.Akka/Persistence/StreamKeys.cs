@@ -12,7 +12,8 @@ namespace PaxosStore.AkkaNet.Persistence;
 /// {prefix}{ID}/snapshots/{sequence number}-{ticks}           one snapshot
 /// </code>
 /// Sequence numbers have 19 digits, so that the keys sort by them. A listing without values tells which snapshot
-/// matches a criterion, and how many bytes a page of events will have.
+/// matches a criterion, and how many bytes a page of events will have. No escaped ID has a percent sign before a
+/// lower-case letter, so the names <c>%health</c> and <c>%plugin-{identifier}/</c> can share the prefix.
 /// </remarks>
 internal sealed partial class StreamKeys(string prefix, string persistenceId)
 {
@@ -27,6 +28,22 @@ internal sealed partial class StreamKeys(string prefix, string persistenceId)
     /// ones into the same character.
     /// </summary>
     public static string Escape(string name) => Reserved().Replace(name, match => $"%{(int)match.Value[0]:X2}");
+
+    /// <summary>Returns the prefix of a plug-in's streams. The default plug-ins use that of the application.</summary>
+    public static string PrefixOf(string applicationPrefix, string pluginId) =>
+        PluginSection().Replace(pluginId, "") is not "paxos-store" and var identifier
+            ? $"{applicationPrefix}%plugin-{Escape(identifier)}/"
+            : applicationPrefix;
+
+    /// <summary>Returns the folder below a prefix that contains a key; null if the key is in none.</summary>
+    public static string? FolderOf(string prefix, Bytes key) =>
+        key.ToString() is var text && text.IndexOf('/', prefix.Length) is >= 0 and var end ? text[..(end + 1)] : null;
+
+    /// <summary>Returns a key's persistence ID, and whether it holds events; null for a key of no stream.</summary>
+    public static (string PersistenceId, bool IsEvent)? Parse(string prefix, Bytes key) =>
+        StreamKey().Match(key.ToString()[prefix.Length..]) is { Success: true } match
+            ? (Unescape(match.Groups["id"].Value), match.Groups["events"].Success)
+            : null;
 
     public static WriteKey ParseWrite(Entry entry) =>
         NumbersOf(entry) is [var last, var count, var size]
@@ -56,13 +73,25 @@ internal sealed partial class StreamKeys(string prefix, string persistenceId)
     /// <summary>Selects the snapshots between two sequence numbers, both included.</summary>
     public KeyRange Snapshots(long from = 0, long to = long.MaxValue) => Between("snapshots", from, to);
 
-    private static long[] NumbersOf(Entry entry) =>
-        [.. Numbers().Match(entry.Key.ToString()).Groups["number"].Captures.Select(Parse)];
+    private static string Unescape(string name) =>
+        Escaped().Replace(name, match => $"{(char)Convert.ToInt32(match.Value[1..], fromBase: 16)}");
 
-    private static long Parse(Capture number) => long.Parse(number.ValueSpan, CultureInfo.InvariantCulture);
+    private static long[] NumbersOf(Entry entry) =>
+        [.. Numbers().Match(entry.Key.ToString()).Groups["number"].Captures.Select(ParseNumber)];
+
+    private static long ParseNumber(Capture number) => long.Parse(number.ValueSpan, CultureInfo.InvariantCulture);
 
     [GeneratedRegex(@"[%/\p{Cs}]")]
     private static partial Regex Reserved();
+
+    [GeneratedRegex("%(25|2F|D[0-9A-F]{3})")]
+    private static partial Regex Escaped();
+
+    [GeneratedRegex(@"^akka\.persistence\.(journal|snapshot-store)\.")]
+    private static partial Regex PluginSection();
+
+    [GeneratedRegex(@"^(?!%[a-z])(?<id>[^/]+)/(head|(?<events>events)/[0-9-]+|snapshots/[0-9-]+)\z")]
+    private static partial Regex StreamKey();
 
     [GeneratedRegex("/(?<number>[0-9]{19})(-(?<number>[0-9]+))+$")]
     private static partial Regex Numbers();

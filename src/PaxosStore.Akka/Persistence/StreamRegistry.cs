@@ -21,6 +21,10 @@ internal sealed class StreamRegistry(IPaxosStoreClient client, string prefix)
     private readonly ConditionalWeakTable<IActorRef, ConcurrentDictionary<string, StreamSession>> _sessions = [];
     private readonly Dictionary<string, Task> _lastRequests = [];
 
+    public IPaxosStoreClient Client => client;
+
+    public string Prefix => prefix;
+
     public StreamSession SessionOf(IActorRef? actor, string persistenceId) =>
         // The table compares actor references by identity. A remote actor, behind Akka's journal proxy, can arrive with
         // a different reference object each time, so it gets a new session for each request.
@@ -66,11 +70,17 @@ internal sealed class StreamRegistry(IPaxosStoreClient client, string prefix)
             return true;
         });
 
-    /// <summary>Reads from the store. Akka reports an exception as unhealthy.</summary>
+    /// <summary>
+    /// Writes a key and deletes it. A read would also succeed in a full store, and for a user who may not write. Akka
+    /// reports an exception as unhealthy.
+    /// </summary>
     public async Task<PersistenceHealthCheckResult> CheckHealthAsync(CancellationToken cancellationToken)
     {
-        await client.GetAsync(prefix, cancellationToken).ConfigureAwait(false);
-        return new PersistenceHealthCheckResult(PersistenceHealthStatus.Healthy, "The store answers.");
+        var key = $"{prefix}%health";
+        var probe = Transaction.If().Then(Operation.Put(key, ""), Operation.Get(key));
+        await client.CommitAsync(probe, cancellationToken).ConfigureAwait(false);
+        await client.DeleteAsync(key, cancellationToken).ConfigureAwait(false);
+        return new PersistenceHealthCheckResult(PersistenceHealthStatus.Healthy, "The store accepts writes.");
     }
 
     private StreamSession NewSession(string persistenceId) => new(client, new StreamKeys(prefix, persistenceId));

@@ -43,8 +43,7 @@ internal sealed class StreamSession(IPaxosStoreClient client, StreamKeys keys)
     {
         while (true)
         {
-            var request = new RangeOperation(range) { KeysOnly = true, Limit = KeysPerListing };
-            var page = await client.RangeAsync(request, cancellationToken).ConfigureAwait(false);
+            var page = await ListPageAsync(range, cancellationToken).ConfigureAwait(false);
             yield return page;
             if (!page.HasMore)
             {
@@ -54,6 +53,10 @@ internal sealed class StreamSession(IPaxosStoreClient client, StreamKeys keys)
             range = range with { Start = StreamKeys.After(page.Entries[^1].Key) };
         }
     }
+
+    /// <summary>Lists the first keys of a range without their values.</summary>
+    public Task<RangeResult> ListPageAsync(KeyRange range, CancellationToken cancellationToken) =>
+        client.RangeAsync(new RangeOperation(range) { KeysOnly = true, Limit = KeysPerListing }, cancellationToken);
 
     public InvalidOperationException ChangedDuringRecovery() =>
         new(

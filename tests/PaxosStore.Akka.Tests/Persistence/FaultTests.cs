@@ -107,6 +107,17 @@ public sealed class FaultTests : PersistenceTestKit
     }
 
     [Fact]
+    public async Task The_journal_of_a_full_store_is_not_healthy()
+    {
+        await (await Notebook.OpenAsync(App)).WriteAsync(new string('x', 30_000));
+        Assert.True(await IsHealthyAsync(App));
+
+        Server.Store.QuotaBytes = 10_000;
+
+        Assert.False(await IsHealthyAsync(App));
+    }
+
+    [Fact]
     public async Task A_user_needs_only_the_applications_prefix_and_a_missing_permission_is_a_failure()
     {
         var prefix = KeyRange.Prefix("akka/persistence/My-Shop/");
@@ -126,8 +137,10 @@ public sealed class FaultTests : PersistenceTestKit
 
         var error = await Assert.ThrowsAsync<PaxosStoreException>(() => notebook.WriteAsync("refused"));
         Assert.Equal(StoreError.PermissionDenied, error.Error);
+        Assert.False(await IsHealthyAsync(system));
 
         await root.Auth.GrantPermissionAsync("shop", prefix, KeyAccess.ReadWrite);
+        Assert.True(await IsHealthyAsync(system));
         notebook = await Notebook.OpenAsync(system);
         await notebook.WriteAsync("a", "b");
         await notebook.SaveSnapshotAsync();
@@ -190,6 +203,15 @@ public sealed class FaultTests : PersistenceTestKit
             var expected = new Notes(string.Join(' ', Enumerable.Range(1, writesPerActor)), writesPerActor);
             Assert.Equal(expected, await Notebook.RecoverAsync(system, id));
         }
+    }
+
+    private static async Task<bool> IsHealthyAsync(ActorSystem system)
+    {
+        using var timeout = new CancellationTokenSource(MaxWait);
+        var health = await Akka
+            .Persistence.Persistence.Instance.Apply(system)
+            .CheckJournalHealthAsync("", timeout.Token);
+        return health.Status == PersistenceHealthStatus.Healthy;
     }
 
     // On a busy machine a first attempt can time out. The outcome is then unknown, so even a refusal is a failure.

@@ -1,8 +1,9 @@
-using System.Text.Json;
-using Akka.Configuration;
 using Akka.Persistence;
 using Akka.Persistence.Journal;
+using Akka.Persistence.Query;
+using Akka.Streams.Dsl;
 using Microsoft.Data.Sqlite;
+using PaxosStore.AkkaNet.Persistence;
 using PaxosStore.Testing;
 using Xunit.Abstractions;
 
@@ -19,13 +20,13 @@ public sealed class SqlComparisonTests(ITestOutputHelper output) : PersistenceTe
     [Fact]
     public async Task Random_sequences_give_the_same_results_as_the_SQL_plug_in()
     {
-        using var sql = ActorSystem.Create("sql", SqlConfig());
+        using var sql = ActorSystem.Create("sql", SqlPlugins.Config(FileOf("journal"), FileOf("snapshots")));
         var allSeeds = Enumerable.Range(TestEnvironment.Seed ?? 1, Profile.Choose(ci: 12, full: 500));
         var seeds = Profile.Sample(allSeeds, oneIn: 3).ToList();
         foreach (var seed in seeds)
         {
-            var expected = await RunAsync(sql, seed);
-            var actual = await RunAsync(App, seed);
+            var expected = await RunAsync(sql, "akka.persistence.query.journal.sql", seed);
+            var actual = await RunAsync(App, PaxosReadJournal.Identifier, seed);
             var same = expected.Zip(actual).TakeWhile(step => step.First == step.Second).Count();
             Assert.True(
                 same == expected.Count,
@@ -43,9 +44,12 @@ public sealed class SqlComparisonTests(ITestOutputHelper output) : PersistenceTe
         _directory.Delete(recursive: true);
     }
 
-    private static async Task<List<string>> RunAsync(ActorSystem system, int seed)
+    private static async Task<List<string>> RunAsync(ActorSystem system, string readJournal, int seed)
     {
-        var run = new RandomRun(system, $"book/{seed}", new Random(seed));
+        // The read journal of SQL waits only five seconds for its journal to start.
+        await Notebook.RecoverAsync(system, "warm-up");
+        var queries = PersistenceQuery.Get(system).ReadJournalFor<IReadJournal>(readJournal);
+        var run = new RandomRun(system, queries, $"book/{seed}", new Random(seed));
         List<string> trace = [];
         while (trace.Count < StepsPerSeed)
         {
@@ -55,33 +59,10 @@ public sealed class SqlComparisonTests(ITestOutputHelper output) : PersistenceTe
         return trace;
     }
 
-    private Config SqlConfig()
-    {
-        var config = ConfigurationFactory.ParseString("akka.loglevel = OFF\nakka.logger-startup-timeout = 60s");
-        foreach (var plugin in (string[])["journal", "snapshot-store"])
-        {
-            var database = JsonSerializer.Serialize($"Data Source={Path.Combine(_directory.FullName, plugin)}");
-            config = config.WithFallback(
-                $$"""
-                akka.persistence.{{plugin}} {
-                  plugin = akka.persistence.{{plugin}}.sql
-                  sql {
-                    connection-string = {{database}}
-                    provider-name = SQLite.MS
-                    recovery-event-timeout = 60s
-                    circuit-breaker.call-timeout = 60s
-                  }
-                }
-                """
-            );
-        }
+    private string FileOf(string name) => Path.Combine(_directory.FullName, name);
 
-        var extension = Type.GetType("Akka.Persistence.Sql.SqlPersistence, Akka.Persistence.Sql", throwOnError: true)!;
-        return config.WithFallback((Config)extension.GetField("DefaultConfiguration")!.GetValue(null)!);
-    }
-
-    /// <summary>Each step returns what it did, and what the actor and a new recovery have afterwards.</summary>
-    private sealed class RandomRun(ActorSystem system, string id, Random random)
+    /// <summary>Each step returns what it did, and what the actor, a new recovery and queries see afterwards.</summary>
+    private sealed class RandomRun(ActorSystem system, IReadJournal queries, string id, Random random)
     {
         private Notebook? _notebook;
         private int _events;
@@ -102,8 +83,34 @@ public sealed class SqlComparisonTests(ITestOutputHelper output) : PersistenceTe
                 _ => await RecoverPartlyAsync(number),
             };
             await step;
-            return $"{name}: {await _notebook.ReadAsync()}, recovers {await Notebook.RecoverAsync(system, id)}";
+            var notes = await _notebook.ReadAsync();
+            var recovered = await Notebook.RecoverAsync(system, id);
+            return $"{name}: {notes}, recovers {recovered}, {await QueryAsync(notes.LastSequenceNr)}";
         }
+
+        private async Task<string> QueryAsync(long last)
+        {
+            var from = random.Next(2) == 0 ? 0 : random.NextInt64(last + 3);
+            var to = random.Next(2) == 0 ? long.MaxValue : random.NextInt64(last + 3);
+            var current = await AllAsync(
+                ((ICurrentEventsByPersistenceIdQuery)queries).CurrentEventsByPersistenceId(id, from, to)
+            );
+            var ids = await AllAsync(((ICurrentPersistenceIdsQuery)queries).CurrentPersistenceIds());
+
+            // A live query gives no sign that it has caught up, so it gets as long as the current one.
+            var live = await AllAsync(
+                ((IEventsByPersistenceIdQuery)queries).EventsByPersistenceId(id, from, to).Take(current.Count)
+            );
+            var liveIds = await AllAsync(((IPersistenceIdsQuery)queries).PersistenceIds().Take(ids.Count));
+            return $"events {from} to {to}: {Describe(current)}, live: {Describe(live)}, "
+                + $"IDs: {string.Join(' ', ids.Order())}, live: {string.Join(' ', liveIds.Order())}";
+
+            static string Describe(IEnumerable<EventEnvelope> events) =>
+                string.Join(' ', events.Select(e => $"{e.PersistenceId}#{e.SequenceNr}={e.Event}"));
+        }
+
+        private async Task<IReadOnlyList<T>> AllAsync<T>(Source<T, Akka.NotUsed> source) =>
+            await source.RunWith(Sink.Seq<T>(), system).WaitAsync(MaxWait);
 
         private async Task<(string, Task)> WriteAsync(Notebook notebook)
         {
