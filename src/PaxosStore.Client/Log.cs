@@ -15,4 +15,7 @@ internal static partial class Log
 
     [LoggerMessage(4, LogLevel.Warning, "The release of lease {LeaseId:x} failed, so it may have to expire. {Reason}")]
     internal static partial void ReleaseFailed(this ILogger logger, long leaseId, string reason);
+
+    [LoggerMessage(5, LogLevel.Debug, "A renewal that bypasses the busy thread pool failed at {Endpoint}: {Reason}")]
+    internal static partial void RescueFailed(this ILogger logger, string endpoint, string reason);
 }

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Client.Transport;
 
 namespace PaxosStore.Client;
 
@@ -14,6 +15,7 @@ public sealed class StoreLease : IAsyncDisposable
     // counting later, when it applies the renewal. So the holder gives up before the store can expire the lease and
     // grant its lock to another client.
     private const double RenewAtFraction = 0.25;
+    private const double OverdueAtFraction = 0.4;
     private const double GiveUpAtFraction = 0.85;
 
     private static readonly TimeSpan MaxTimeToLive = TimeSpan.FromDays(30);
@@ -23,6 +25,7 @@ public sealed class StoreLease : IAsyncDisposable
     private readonly IPaxosStoreClient _store;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
+    private readonly LeaseRescue? _rescue;
     private readonly ITimer _expiry;
     private readonly CancellationTokenSource _lost = new();
     private readonly CancellationTokenSource _ended = new();
@@ -36,6 +39,7 @@ public sealed class StoreLease : IAsyncDisposable
         _store = store;
         _time = time;
         _logger = (store as PaxosStoreClient)?.Logger ?? NullLogger.Instance;
+        _rescue = time == TimeProvider.System ? (store as PaxosStoreClient)?.Connection.Rescue : null;
         _renewedAt = requestedAt;
         _expiry = time.CreateTimer(_ => Expire(), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         Id = grant.Id;
@@ -75,6 +79,12 @@ public sealed class StoreLease : IAsyncDisposable
 
     /// <summary>Why the lease was lost, such as an outage or a withdrawn permission; null if it was not lost.</summary>
     public Exception? Failure { get; private set; }
+
+    /// <summary>Whether the ordinary renewal should have been confirmed by now.</summary>
+    internal bool IsRenewalOverdue => IsHeld && TimeUntil(OverdueAtFraction) == TimeSpan.Zero;
+
+    /// <summary>The time until the holder gives up.</summary>
+    internal TimeSpan TimeLeft => TimeUntil(GiveUpAtFraction);
 
     /// <summary>Cancels <see cref="Ended"/>, then ends the lease and deletes its keys.</summary>
     /// <exception cref="PaxosStoreException">
@@ -136,18 +146,45 @@ public sealed class StoreLease : IAsyncDisposable
         var time = options.TimeProvider;
         for (var isFirstAttempt = true; ; isFirstAttempt = false)
         {
-            var requestedAt = time.GetTimestamp();
-            var grant = await store.GrantLeaseAsync(options.TimeToLive, cancellationToken).ConfigureAwait(false);
+            var (requestedAt, grant) = await BusyPool.RetryAsync(GrantAsync).ConfigureAwait(false);
 
             // A slow grant, for example during an election, uses up much of the time to live. If the first grant took
             // half of that time, let the lease expire and request another.
             if (!isFirstAttempt || time.GetElapsedTime(requestedAt) < grant.TimeToLive / 2)
             {
                 var lease = new StoreLease(store, grant, requestedAt, time);
+                lease._rescue?.Add(lease);
                 lease.Extend(requestedAt);
                 _ = lease.HoldWhileAsync(lease.RenewAsync);
                 return lease;
             }
+        }
+
+        async Task<(long, LeaseGrant)> GrantAsync() =>
+            (
+                time.GetTimestamp(),
+                await store.GrantLeaseAsync(options.TimeToLive, cancellationToken).ConfigureAwait(false)
+            );
+    }
+
+    /// <summary>Takes the store's answer to a renewal that was sent at the given timestamp.</summary>
+    internal void OnRenewal(long sentAt, bool exists)
+    {
+        if (exists)
+        {
+            Extend(sentAt);
+        }
+        else
+        {
+            _ = End(NotFound("The lease was revoked or has expired."));
+        }
+    }
+
+    internal void ExpireIfDue()
+    {
+        if (TimeLeft == TimeSpan.Zero)
+        {
+            Expire();
         }
     }
 
@@ -208,12 +245,7 @@ public sealed class StoreLease : IAsyncDisposable
     {
         await Task.Delay(TimeUntil(RenewAtFraction), _time, Ended).ConfigureAwait(false);
         var sentAt = _time.GetTimestamp();
-        if (IsHeld && !await _store.RenewLeaseAsync(Id, Ended).ConfigureAwait(false))
-        {
-            throw NotFound("The lease was revoked or has expired.");
-        }
-
-        Extend(sentAt);
+        OnRenewal(sentAt, exists: !IsHeld || await _store.RenewLeaseAsync(Id, Ended).ConfigureAwait(false));
     }
 
     private void Extend(long sentAt)
@@ -222,7 +254,8 @@ public sealed class StoreLease : IAsyncDisposable
         {
             if (IsHeld)
             {
-                _renewedAt = sentAt;
+                // The rescue may have confirmed a later renewal.
+                _renewedAt = Math.Max(_renewedAt, sentAt);
                 _lastError = null;
                 _expiry.Change(TimeUntil(GiveUpAtFraction), Timeout.InfiniteTimeSpan);
                 return;
@@ -272,6 +305,7 @@ public sealed class StoreLease : IAsyncDisposable
             callbacks = _ended.CancelAsync();
         }
 
+        _rescue?.Remove(this);
         Telemetry.HeldLeases.Add(-1);
         if (loss is not null)
         {

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+using System.Diagnostics.Metrics;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -33,8 +35,10 @@ internal sealed class ApiApplication : IAsyncDisposable
         builder.Services.AddSingleton(member.Admin);
         builder.Services.AddSingleton(member.Status);
         builder.Services.AddSingleton(member.Meter);
+        StayOutOfHostTelemetry(builder);
+        TurnWatchdog.LeaveThreadPoolAlone();
         builder.AddApiServer(settings.Common);
-        builder.Services.AddEtcdApi(settings.Etcd);
+        KeepActivityIdFormat(() => builder.Services.AddEtcdApi(settings.Etcd));
         builder.Services.AddSingleton<IConnectionListenerFactory>(new InMemoryListener.Factory());
         builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, settings.Member));
         _app = builder.Build();
@@ -59,6 +63,27 @@ internal sealed class ApiApplication : IAsyncDisposable
     {
         await Started.WaitAsync(cancellationToken);
         return await (httpVersion.Major == 1 ? _http1 : _http2).ConnectAsync(cancellationToken);
+    }
+
+    /// <summary>A host subscribes to ASP.NET Core's telemetry by name, and would get that of this server too.</summary>
+    private static void StayOutOfHostTelemetry(WebApplicationBuilder builder)
+    {
+        // A disposed source has no listeners.
+        using var silent = new ActivitySource("PaxosStore.Embedded");
+        builder.Services.AddSingleton(silent);
+        builder.Services.AddSingleton(_ => new DiagnosticListener("PaxosStore.Embedded"));
+        builder.Services.AddSingleton<IMeterFactory, PrivateMeters>();
+
+        // ASP.NET Core also starts an activity for each request if this category can log.
+        builder.Logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
+    }
+
+    /// <summary>The first use of OpenTelemetry forces its format of trace IDs on the whole process.</summary>
+    private static void KeepActivityIdFormat(Action useOpenTelemetry)
+    {
+        var (format, isForced) = (Activity.DefaultIdFormat, Activity.ForceDefaultIdFormat);
+        useOpenTelemetry();
+        (Activity.DefaultIdFormat, Activity.ForceDefaultIdFormat) = (format, isForced);
     }
 
     private Task StartAsync()

@@ -62,6 +62,10 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
                 ConfigureHandler = handler =>
                 {
                     handler.KeepAlivePingDelay = Timeout.InfiniteTimeSpan;
+
+                    // These calls are no HTTP requests of the application, so they get no HTTP metrics and spans.
+                    handler.MeterFactory = new PrivateMeters();
+                    handler.ActivityHeadersPropagator = null;
                     handler.ConnectCallback = (context, cancellationToken) =>
                         members[context.DnsEndPoint.Port - 1].ConnectAsync(context, cancellationToken);
                 },

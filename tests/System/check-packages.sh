@@ -65,6 +65,12 @@ if grep -E 'consul|zookeeper|yarp|arsoft|dns|aws' <<<"$restored" ||
   exit 1
 fi
 
+# An application with both packages must be able to name the types of dotnet-etcd.
+cp -r embedded beside
+echo 'class Etcd { public Etcdserverpb.RangeRequest Request = new(); }' >beside/Etcd.cs
+dotnet add beside package dotnet-etcd >add.log || { cat add.log; exit 1; }
+dotnet build beside --nologo --verbosity quiet -clp:ErrorsOnly
+
 for guide in client extensions; do
   run $guide PaxosStore "$(url 0)"
   run $guide etcd "$(url 2)"

@@ -28,7 +28,9 @@ internal sealed class Connection : IDisposable
         Identity = new Identity(options);
         Logger = options.LoggerFactory?.CreateLogger("PaxosStore.Client") ?? NullLogger.Instance;
         var addresses = HttpSetup.ParseEndpoints(options);
-        _http = HttpSetup.CreateClient(options);
+        var (handler, isDirect) = HttpSetup.CreateHandler(options);
+        _http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+        Rescue = isDirect ? new LeaseRescue(this, handler.SslOptions) : null;
         _endpoints = [.. addresses.Select(address => new Endpoint(address, _http))];
         _current = _endpoints[0];
     }
@@ -44,6 +46,11 @@ internal sealed class Connection : IDisposable
     internal Identity Identity { get; }
 
     internal ILogger Logger { get; }
+
+    /// <summary>Null if the application routes the connections itself, because the rescue would bypass that.</summary>
+    internal LeaseRescue? Rescue { get; }
+
+    internal bool IsDisposed => _isDisposed;
 
     internal Endpoint Current => Volatile.Read(ref _current);
 
@@ -63,11 +70,9 @@ internal sealed class Connection : IDisposable
     /// <summary>
     /// Switches to the next endpoint, unless another request has already switched away from the failed one.
     /// </summary>
-    internal void FailOver(Endpoint failed)
-    {
-        var next = _endpoints[(Array.IndexOf(_endpoints, failed) + 1) % _endpoints.Length];
-        Interlocked.CompareExchange(ref _current, next, failed);
-    }
+    internal void FailOver(Endpoint failed) => Interlocked.CompareExchange(ref _current, After(failed), failed);
+
+    internal Endpoint After(Endpoint member) => _endpoints[(Array.IndexOf(_endpoints, member) + 1) % _endpoints.Length];
 
     /// <summary>Counts a failed attempt. An outage is logged once for each member, not for each request.</summary>
     internal void OnUnavailable(Endpoint member, Failure failure)

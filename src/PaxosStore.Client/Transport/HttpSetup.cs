@@ -23,7 +23,8 @@ internal static class HttpSetup
         return [.. options.Endpoints.Select(endpoint => Parse(endpoint, needsTls))];
     }
 
-    internal static HttpClient CreateClient(PaxosStoreClientOptions options)
+    /// <summary>Creates the handler, and tells whether it connects without a proxy or a tunnel.</summary>
+    internal static (SocketsHttpHandler Handler, bool IsDirect) CreateHandler(PaxosStoreClientOptions options)
     {
         var handler = new SocketsHttpHandler
         {
@@ -47,8 +48,12 @@ internal static class HttpSetup
                 ConnectAsync(context.DnsEndPoint, timeout, cancellation);
         }
 
+        var connect = handler.ConnectCallback;
         options.ConfigureHandler?.Invoke(handler);
-        return new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+        return (
+            handler,
+            handler is { UseProxy: false, PlaintextStreamFilter: null } && handler.ConnectCallback == connect
+        );
     }
 
     internal static SslClientAuthenticationOptions CreateSslOptions(PaxosStoreClientOptions options)

@@ -12,6 +12,8 @@ internal sealed class Identity
     private readonly SharedValue<string> _token = new();
     private readonly SharedValue<Registration> _registration = new();
     private volatile bool _isEtcd;
+    private volatile AuthenticateRequest? _lastLogin;
+    private volatile string? _lastToken;
 
     internal Identity(PaxosStoreClientOptions options)
     {
@@ -29,6 +31,12 @@ internal sealed class Identity
 
     /// <summary>Whether the last attempt to sign in found authentication disabled.</summary>
     internal bool IsIgnored { get; private set; }
+
+    /// <summary>The request that last signed in, and so needs no call of the password provider.</summary>
+    internal AuthenticateRequest? LastLogin => _lastLogin;
+
+    /// <summary>The token of that request, which may have expired.</summary>
+    internal string? LastToken => _lastToken;
 
     /// <summary>
     /// Gets the token. Returns null if no user is configured, or an empty string if authentication is disabled.
@@ -52,6 +60,8 @@ internal sealed class Identity
             var login = new AuthenticateRequest { Name = _user, Password = password };
             var reply = await member.Auth.AuthenticateAsync(login, options).ConfigureAwait(false);
             IsIgnored = false;
+            _lastLogin = login;
+            _lastToken = reply.Token;
             return reply.Token;
         }
         catch (RpcException e) when (e.Status.Detail == "etcdserver: authentication is not enabled")

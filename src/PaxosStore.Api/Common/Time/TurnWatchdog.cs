@@ -24,6 +24,10 @@ internal static class TurnWatchdog
     private static bool _isStarted;
     private static bool _isAsleep;
     private static int _addedThreads;
+    private static volatile bool _isGuest;
+
+    /// <summary>Stops adding threads, because the pool belongs to an application that embeds the member.</summary>
+    public static void LeaveThreadPoolAlone() => _isGuest = true;
 
     public static void Watch(ThreadTurn thread)
     {
@@ -80,7 +84,7 @@ internal static class TurnWatchdog
             }
         }
 
-        SetAddedThreads(Math.Min(blockedThreads, MaxAddedThreads));
+        SetAddedThreads(_isGuest ? 0 : Math.Min(blockedThreads, MaxAddedThreads));
         return wasActive;
     }
 
