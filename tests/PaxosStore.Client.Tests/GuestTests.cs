@@ -106,6 +106,27 @@ public sealed class GuestTests
         cluster.Members[0].Resume();
     }
 
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_caller_that_waits_for_a_lock_outlasts_a_stall_of_the_thread_pool()
+    {
+        await using var cluster = await TestCluster.StartAsync("busy-caller", size: 1);
+        using var client = new PaxosStoreClient(
+            new PaxosStoreClientOptions
+            {
+                Endpoints = [cluster.Members[0].ClientUrl],
+                RequestTimeout = ShortLease.TimeToLive,
+            }
+        );
+        await using var bystander = await client.LockAsync("other");
+        Task<StoreLock>? waiting = null;
+
+        await IsLostWithoutPoolAsync(bystander, 1.5 * ShortLease.TimeToLive, () => waiting = client.LockAsync("job"));
+
+        await using var held = await waiting!.WaitAsync(Limit);
+        Assert.True(held.IsHeld);
+    }
+
     /// <summary>Fills the pool with work that blocks, and watches the holder's token from another thread.</summary>
     private static Task<bool> IsLostWithoutPoolAsync(StoreLock held, TimeSpan duration, Action fault) =>
         Task.Factory.StartNew(
