@@ -18,6 +18,9 @@ public static partial class Durable
     private const int MacFullSync = 51;
     private const int MacWrongDevice = 25;
     private const int MacNotSupported = 45;
+    private const int WindowsSharingViolation = unchecked((int)0x80070020);
+    private const int MaxRenameAttempts = 100;
+    private const int RenamePauseMs = 20;
     private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode PrivateDirectory = PrivateFile | UnixFileMode.UserExecute;
 
@@ -89,7 +92,7 @@ public static partial class Durable
     /// <summary>Renames a file durably and replaces a file that has the new name.</summary>
     public static void Rename(string from, string to)
     {
-        File.Move(from, to, overwrite: true);
+        Move(from, to);
         FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(to))!);
     }
 
@@ -150,6 +153,29 @@ public static partial class Durable
     /// </summary>
     public static bool IsRefusal(IOException error) =>
         error.HResult is NotPermitted or AccessDenied or InvalidArgument or ReadOnlyFileSystem;
+
+    /// <summary>
+    /// Windows replaces no file that is open, even with <see cref="FileShare.Delete"/>. The scrubber, a transfer to a
+    /// peer or a virus scanner has such a file open only for a moment, so the rename waits for that.
+    /// </summary>
+    private static void Move(string from, string to)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            try
+            {
+                File.Move(from, to, overwrite: true);
+                return;
+            }
+            catch (Exception e) when (OperatingSystem.IsWindows() && IsInUse(e) && attempt < MaxRenameAttempts)
+            {
+                Thread.Sleep(RenamePauseMs);
+            }
+        }
+
+        static bool IsInUse(Exception e) =>
+            e is UnauthorizedAccessException or IOException { HResult: WindowsSharingViolation };
+    }
 
     private static void Sync(SafeFileHandle handle, string path)
     {

@@ -34,6 +34,7 @@ internal sealed class ServerProcess : IAsyncDisposable
     /// <summary>Starts the server as a service manager does: with only these variables and the search path.</summary>
     internal static ServerProcess Launch(string program, string[] arguments, Dictionary<string, string> environment)
     {
+        Programs.RequireLinux("it controls the server with signals");
         var variables = Environment
             .GetEnvironmentVariables()
             .Keys.Cast<string>()

@@ -97,26 +97,10 @@ internal sealed class EtcdSource(CommandContext context, ClusterAccess access, I
     internal async Task<RestoreImage> CopyAsync(EtcdMember member)
     {
         _copy?.Dispose();
-
-        // Only this user can read the directory, which holds the password hashes.
-        var directory = Directory.CreateTempSubdirectory("paxosctl-");
-        try
-        {
-            var path = Path.Combine(directory.FullName, "etcd.snapshot");
-            await using (var stream = File.Create(path))
-            {
-                await member.Client.Maintenance.SaveSnapshotAsync(stream, cancellationToken: context.Cancellation);
-            }
-
-            _copy = SnapshotFile.Open(path);
-            return _copy.HasHash
-                ? _copy.LoadImage(isMigration: true)
-                : throw new CtlException($"{member.Name} sent an incomplete snapshot");
-        }
-        finally
-        {
-            directory.Delete(recursive: true);
-        }
+        _copy = await BackupSource.ReceiveAsync($"the snapshot of {member.Name}", identities: [], stream =>
+            member.Client.Maintenance.SaveSnapshotAsync(stream, cancellationToken: context.Cancellation)
+        );
+        return _copy.LoadImage(isMigration: true);
     }
 
     public void Dispose()

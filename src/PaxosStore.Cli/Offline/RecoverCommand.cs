@@ -91,6 +91,14 @@ internal static class RecoverCommand
             );
             if (given is null)
             {
+                // Windows renames no directory that has an open file. For the same reason, the swap needs no lock
+                // there: it fails if a member starts in between.
+                if (OperatingSystem.IsWindows())
+                {
+                    log.Dispose();
+                    directoryLock?.Dispose();
+                }
+
                 Swap(old.Path, kept);
             }
         }

@@ -12,8 +12,16 @@ namespace PaxosStore.Api.Tests.Consul;
 
 /// <summary>Registers checks and lets the server run them against a real service.</summary>
 [Trait("Suite", "Long")]
-public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>
+public class CheckProbeTests(CheckTarget target) : IClassFixture<CheckTarget>, IAsyncLifetime
 {
+    public Task InitializeAsync()
+    {
+        Programs.RequireLinux($"it listens on {CheckTarget.Address}");
+        return Task.CompletedTask;
+    }
+
+    public Task DisposeAsync() => Task.CompletedTask;
+
     [Theory]
     [InlineData("'HTTP':'http://u:p@127.0.0.2:$http/'", "passing .*Authorization=Basic dTpw;")]
     [InlineData("'HTTP':'http://localhost:$http/'", "passing .*Host=localhost:")]

@@ -22,8 +22,8 @@ public sealed class CheckTarget : IAsyncLifetime, IDisposable
     internal const string Address = "127.0.0.2";
 
     private readonly int[] _ports = FreePorts.Take(5);
-    private readonly UdpClient _silent = new(IPEndPoint.Parse(Address));
-    private WebApplication _app = null!;
+    private UdpClient? _silent;
+    private WebApplication? _app;
 
     /// <summary>Replaces the port placeholders in a check definition.</summary>
     internal string Fill(string definition) =>
@@ -33,11 +33,18 @@ public sealed class CheckTarget : IAsyncLifetime, IDisposable
             .Replace("$h2c", $"{_ports[2]}")
             .Replace("$h1tls", $"{_ports[4]}")
             .Replace("$closed", $"{_ports[3]}")
-            .Replace("$udp", $"{((IPEndPoint)_silent.Client.LocalEndPoint!).Port}")
+            .Replace("$udp", $"{((IPEndPoint)_silent!.Client.LocalEndPoint!).Port}")
             .ToString();
 
     public async Task InitializeAsync()
     {
+        // The tests skip elsewhere, but a fixture can't.
+        if (!OperatingSystem.IsLinux())
+        {
+            return;
+        }
+
+        _silent = new UdpClient(IPEndPoint.Parse(Address));
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var certificate = new CertificateRequest("CN=localhost", key, HashAlgorithmName.SHA256).CreateSelfSigned(
             DateTimeOffset.UtcNow.AddDays(-1),
@@ -64,9 +71,9 @@ public sealed class CheckTarget : IAsyncLifetime, IDisposable
         await _app.StartAsync();
     }
 
-    public async Task DisposeAsync() => await _app.DisposeAsync();
+    public Task DisposeAsync() => _app?.DisposeAsync().AsTask() ?? Task.CompletedTask;
 
-    public void Dispose() => _silent.Dispose();
+    public void Dispose() => _silent?.Dispose();
 
     private static async Task RespondAsync(HttpContext http)
     {

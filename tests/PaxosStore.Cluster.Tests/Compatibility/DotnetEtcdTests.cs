@@ -316,7 +316,7 @@ public class DotnetEtcdTests(DotnetEtcdTests.ThreeMembers members) : IClassFixtu
 
         public async Task DisposeAsync()
         {
-            if (Cluster.IsValueCreated)
+            if (Cluster is { IsValueCreated: true, Value.IsFaulted: false })
             {
                 await (await Cluster.Value).DisposeAsync();
             }

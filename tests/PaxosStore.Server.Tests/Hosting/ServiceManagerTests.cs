@@ -138,11 +138,13 @@ public sealed class ServiceManagerTests : IDisposable
     /// <summary>systemd's end of the socket. A name that begins with @ is in the abstract namespace.</summary>
     private sealed class Listener : IDisposable
     {
-        private readonly Socket _socket = new(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
+        private readonly Socket _socket;
 
         internal Listener(string name)
         {
+            Programs.RequireLinux("it plays systemd");
             Name = name;
+            _socket = new Socket(AddressFamily.Unix, SocketType.Dgram, ProtocolType.Unspecified);
             _socket.Bind(new UnixDomainSocketEndPoint(name[0] == '@' ? '\0' + name[1..] : name));
         }
 

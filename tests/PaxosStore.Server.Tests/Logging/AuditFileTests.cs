@@ -23,7 +23,10 @@ public sealed class AuditFileTests : IDisposable
         var kept = files.SelectMany(File.ReadAllLines).ToArray();
         Assert.Equal(AuditFile.KeptFiles, files.Length);
         Assert.Equal(lines[^kept.Length..], kept);
-        Assert.All(_folder.GetFiles(), file => Assert.False(file.UnixFileMode.HasFlag(UnixFileMode.OtherRead)));
+        if (!OperatingSystem.IsWindows())
+        {
+            Assert.All(_folder.GetFiles(), file => Assert.False(file.UnixFileMode.HasFlag(UnixFileMode.OtherRead)));
+        }
     }
 
     [SkippableFact]

@@ -14,6 +14,7 @@ internal sealed class BackgroundProcess : IDisposable
     /// <summary>Starts a command, and appends its output to <paramref name="logFile"/>.</summary>
     public BackgroundProcess(string logFile, IEnumerable<string> command, string directory = "")
     {
+        Programs.RequireLinux("it controls processes with a shell and signals");
         _logFile = logFile;
         string[] arguments = ["-c", "exec \"$@\" >>\"$0\" 2>&1 </dev/null", logFile, .. command];
         _process = Process.Start(new ProcessStartInfo("/bin/sh", arguments) { WorkingDirectory = directory })!;

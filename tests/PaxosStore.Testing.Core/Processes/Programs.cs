@@ -19,10 +19,16 @@ internal static class Programs
     /// <summary>Returns what <see cref="Find"/> finds, or else skips or fails the test.</summary>
     public static string Require(string program)
     {
+        RequireLinux($"it runs Debian's {program}");
         var path = Find(program);
         Require(path is not null, $"{program}; scripts/install-test-tools.sh installs it");
         return path!;
     }
+
+    /// <summary>Skips the test on any other system than Linux.</summary>
+    /// <param name="reason">What the test does there, as in "it reads /proc".</param>
+    public static void RequireLinux(string reason) =>
+        Skip.IfNot(OperatingSystem.IsLinux(), $"the test needs Linux, because {reason}");
 
     /// <summary>Skips the test if it lacks something, or fails it with PAXOSSTORE_REQUIRE_ALL=1.</summary>
     public static void Require(bool isPresent, string what)

@@ -64,6 +64,7 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>Creates the members of a plan without starting them.</summary>
     public static TestCluster Prepare(ClusterPlan plan)
     {
+        Programs.RequireLinux("it controls member processes with a shell, signals and /proc");
         plan.Target.RequirePresent();
         return new TestCluster(plan);
     }

@@ -33,7 +33,9 @@ internal sealed class SnapshotDisk : ISnapshotDisk
     public Stream Create(string path, long bytes)
     {
         Durable.CreateDirectory(Path.GetDirectoryName(path)!);
-        var file = Durable.OpenPrivate(path, FileMode.Create, FileShare.Read, bytes);
+
+        // The file is still open when it gets its final name, which Windows allows only with FileShare.Delete.
+        var file = Durable.OpenPrivate(path, FileMode.Create, FileShare.Read | FileShare.Delete, bytes);
         try
         {
             file.SetLength(bytes);

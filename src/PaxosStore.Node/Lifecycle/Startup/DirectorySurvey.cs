@@ -211,7 +211,8 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         SafeFileHandle? file = null;
         try
         {
-            file = File.OpenHandle(directory.PathOf(DataFileNames.Backup));
+            // The start deletes the file while it is still open, which Windows allows only with FileShare.Delete.
+            file = File.OpenHandle(directory.PathOf(DataFileNames.Backup), share: FileShare.Read | FileShare.Delete);
             var (backup, restore) = ReadBackup(directory, file, maxLevel);
             return this with { Facts = Facts with { Backup = restore }, Backup = backup, BackupFile = file };
         }

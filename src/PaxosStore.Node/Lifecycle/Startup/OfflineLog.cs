@@ -120,7 +120,11 @@ public sealed class OfflineLog : IDisposable
         };
 
     /// <summary>Closes the connection to the journal's database.</summary>
-    public void Dispose() => Database?.Dispose();
+    public void Dispose()
+    {
+        _values.Dispose();
+        Database?.Dispose();
+    }
 
     /// <summary>Reads a data directory up to a slot, starting from a snapshot no newer than another slot.</summary>
     internal static OfflineLog Read(
@@ -227,7 +231,7 @@ public sealed class OfflineLog : IDisposable
             );
         }
 
-        // The state reads these files for as long as it is used, so they are never closed.
+        // The state reads these files for as long as it is used, so they stay open until the log is disposed.
         var values = new ValueFiles(new ValueDirectory(DataDirectory.GetValuePath(path))) { IsRescuing = true };
         values.Open();
         var files = new SnapshotFiles(directory.SnapshotPath, values, NullLogger.Instance);
