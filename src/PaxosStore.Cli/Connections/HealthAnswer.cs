@@ -64,9 +64,32 @@ internal sealed record HealthAnswer(Uri Endpoint, Observation? Seen, PaxosStoreE
             .ExceptBy(answers.Select(answer => answer.Member?.Id), member => member.Id)
             .Select(GetEndpoint)
             .OfType<Uri>()
-            .Except(context.Cluster.Endpoints);
-        return [.. answers, .. await AskAsync(context, others)];
+            .Except(context.Cluster.Endpoints)
+            .ToList();
+        if (others.Count == 0)
+        {
+            return answers;
+        }
+
+        var refreshing = RefreshAsync(context, answers);
+        var more = await AskAsync(context, others);
+        return [.. await refreshing, .. more];
     }
+
+    /// <summary>
+    /// Asks again those that have answered. Only answers of the same moment can be compared:
+    /// <list type="number">
+    /// <item>Two members answer at once, and the command waits ten seconds for a dead third.</item>
+    /// <item>The command asks one of the two again, which has applied more writes meanwhile.</item>
+    /// <item>The other seems to lag. If the operator restarts it, the cluster loses its quorum.</item>
+    /// </list>
+    /// </summary>
+    internal static Task<HealthAnswer[]> RefreshAsync(CommandContext context, IEnumerable<HealthAnswer> answers) =>
+        Task.WhenAll(
+            answers.Select(async answer =>
+                answer.Seen is null ? answer : (await AskAsync(context, [answer.Endpoint]))[0]
+            )
+        );
 
     /// <summary>Asks again while a finding may pass, so that an election or brief lag is no problem.</summary>
     /// <param name="ask">Asks the members.</param>

@@ -104,7 +104,7 @@ internal static class DoctorCommand
         grid.AddColumn(new GridColumn { NoWrap = true, Padding = new Padding(0, 0, 2, 0) });
         grid.AddColumn(new GridColumn { NoWrap = true, Padding = new Padding(0, 0, 2, 0) });
         grid.AddColumn(new GridColumn { Padding = new Padding(0) });
-        foreach (var row in rows)
+        foreach (var row in MergeUnknown(rows))
         {
             var (label, color) = row.Status switch
             {
@@ -120,6 +120,22 @@ internal static class DoctorCommand
         }
 
         context.Output.Render(grid, Math.Max(context.Terminal.Width ?? short.MaxValue, LabelWidth + MinTextWidth));
+    }
+
+    /// <summary>A dead host leaves most checks without its data, which needs only one line.</summary>
+    private static IEnumerable<CheckRow> MergeUnknown(CheckRow[] rows)
+    {
+        var isSilent = rows.ToLookup(row =>
+            row.Status == Verdict.Unknown && row.Message.EndsWith(": no answer", StringComparison.Ordinal)
+        );
+        var merged =
+            from row in isSilent[true]
+            group row by row.Message into same
+            select same.First() with
+            {
+                Check = Units.Count(same.Count(), "check"),
+            };
+        return isSilent[false].Concat(merged);
     }
 
     internal sealed record CheckRow(string Check, Verdict Status, string Message, string? Advice);

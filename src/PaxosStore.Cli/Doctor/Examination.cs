@@ -52,7 +52,8 @@ internal sealed record Examination(IReadOnlyList<HealthAnswer> Answers)
         var asked = Answers.First(answer => ReferenceEquals(answer.Seen, reference));
         var client = context.Cluster.Connect(asked.Endpoint);
         var (named, failure) = await HealthAnswer.ReadAsync(client, withNames: true, context.Cancellation).TryAsync();
-        return new([.. Answers.Select(a => ReferenceEquals(a, asked) ? a with { Seen = named ?? a.Seen } : a)])
+        var answers = named is null ? Answers : await HealthAnswer.RefreshAsync(context, Answers);
+        return new([.. answers.Select(a => a.Endpoint == asked.Endpoint ? a with { Seen = named ?? a.Seen } : a)])
         {
             SignInFindings = failure is null ? [] : Explain(failure, context.Cluster),
         };
