@@ -19,6 +19,8 @@ mkdir -p "$root"/usr/share/{bash-completion/completions,zsh/vendor-completions,f
 tar -xzf "$archive" --strip-components=1 -C "$files"
 
 install -D -t "$root/usr/bin" "$files"/{paxosstore,paxosctl}
+mkdir -p "$root/usr/lib/paxosstore"
+ln -s ../../bin/paxosstore "$root/usr/lib/paxosstore/etcd"
 install -D -m 644 -t "$root/lib/systemd/system" "$files"/config/*.service
 "$files/paxosctl" completion bash >"$root/usr/share/bash-completion/completions/paxosctl"
 "$files/paxosctl" completion zsh >"$root/usr/share/zsh/vendor-completions/_paxosctl"

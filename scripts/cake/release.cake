@@ -54,8 +54,12 @@ void ArchiveRelease()
     Archive("paxosstore", root =>
     {
         CopyFiles($"{programs}/*", root);
-        CreateDirectory($"{root}/lib");
-        CopyFileToDirectory("./scripts/etcd", $"{root}/lib");
+        if (IsRunningOnUnix())
+        {
+            CreateDirectory($"{root}/lib");
+            System.IO.File.CreateSymbolicLink($"{root}/lib/etcd", "../paxosstore");
+        }
+
         CopyDirectory("./config", $"{root}/config");
         CopyDirectory("./docs", $"{root}/docs");
         CopyFiles(new[] { "./README.md", "./CHANGELOG.md" }, root);

@@ -1,6 +1,7 @@
 using System.Collections;
 using PaxosStore.Server.Agent;
 using PaxosStore.Server.Hosting;
+using PaxosStore.Server.Options;
 
 OpenFiles.RaiseLimit();
 NativeHeap.ReturnLargeBlocks();
@@ -15,4 +16,5 @@ var environment = Environment
     .GetEnvironmentVariables()
     .Cast<DictionaryEntry>()
     .ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? "", StringComparer.Ordinal);
+EtcdLauncher.Detect(environment);
 return await Lifecycle.MainAsync(args, environment, Console.Out, Console.Error);

@@ -80,7 +80,7 @@ check_archive() {
   mkdir "$work/control"
   tar -xzf "$release"/paxosctl-*-"$runtime".tar.gz --strip-components=1 -C "$work/control"
   eventually "the paxosctl archive works alone" env -i "$work/control/paxosctl" status
-  eventually "the etcd launcher works" env -i PATH=/usr/bin:/bin "$work/install/lib/etcd" --version
+  eventually "the server answers as etcd" sh -c "env -i '$work/install/lib/etcd' --version | grep '^etcd Version'"
   stop_all
   show_dotnet
 }

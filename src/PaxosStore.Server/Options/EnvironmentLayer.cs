@@ -17,7 +17,7 @@ internal static partial class EnvironmentLayer
             + "read and write until you run 'paxosctl user add root' and 'paxosctl auth enable'",
     };
 
-    // The etcd launcher uses the first two, and the tests use the third.
+    // The server sets the first itself, scripts/cluster.sh uses the second, and the tests use the third.
     private static readonly string[] ScriptVariables =
     [
         EtcdLauncher.Variable,

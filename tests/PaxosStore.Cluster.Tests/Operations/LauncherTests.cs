@@ -3,12 +3,11 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
 
-/// <summary>Tests scripts/etcd, which starts PaxosStore for programs that launch an etcd executable.</summary>
+/// <summary>Tests the server under the name etcd, for programs that launch an etcd executable.</summary>
 [Trait("Suite", "Long")]
 public sealed class LauncherTests : IDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
-    private static readonly string Launcher = Path.Combine(Repository.Root, "scripts", "etcd");
     private readonly string _directory = Directory.CreateTempSubdirectory("paxosstore-launcher-").FullName;
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
@@ -18,7 +17,7 @@ public sealed class LauncherTests : IDisposable
     {
         Target.PaxosStore.RequirePresent();
 
-        var result = await Programs.RunAsync(Launcher, ["--version"], environment: Environment());
+        var result = await Programs.RunAsync(CreateLink(), ["--version"]);
 
         Assert.Matches(@"^etcd Version: \d+\.\d+\.\d+\nPaxosStore Version: ", result.Output);
     }
@@ -33,9 +32,7 @@ public sealed class LauncherTests : IDisposable
         var peer = FreePorts.One();
         string[] command =
         [
-            "env",
-            $"PAXOSSTORE_SERVER_DLL={Target.PaxosStore.Executable}",
-            Launcher,
+            CreateLink(),
             "--enable-v2=true",
             "--name",
             "n1",
@@ -61,8 +58,12 @@ public sealed class LauncherTests : IDisposable
         Assert.Contains("--enable-v2 has no effect: the v2 API is not served", process.Log, StringComparison.Ordinal);
     }
 
-    private static Dictionary<string, string> Environment() =>
-        new() { ["PAXOSSTORE_SERVER_DLL"] = Target.PaxosStore.Executable };
+    /// <summary>An assembly has its executable beside it.</summary>
+    private string CreateLink()
+    {
+        var executable = Target.PaxosStore.Executable.Replace(".dll", "", StringComparison.Ordinal);
+        return File.CreateSymbolicLink(Path.Combine(_directory, "etcd"), Path.GetFullPath(executable)).FullName;
+    }
 
     private static async Task WaitAsync(int port)
     {

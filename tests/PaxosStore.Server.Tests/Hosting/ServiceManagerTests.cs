@@ -125,9 +125,9 @@ public sealed class ServiceManagerTests : IDisposable
             $"http://localhost:{ports[0]}";
         environment["ETCD_LISTEN_PEER_URLS"] = $"http://localhost:{ports[1]}";
         environment["NOTIFY_SOCKET"] = systemd.Name;
-        environment["PAXOSSTORE_SERVER_DLL"] = ServerProcess.Program;
+        environment["PAXOSSTORE_LAUNCHED_AS"] = "etcd";
 
-        await using var server = ServerProcess.Launch(Path.Combine(Repository.Root, "scripts/etcd"), [], environment);
+        await using var server = ServerProcess.Launch(ServerProcess.Program, [], environment);
         await systemd.WaitForMessageAsync("READY=1");
 
         Assert.Equal(0, await server.StopAsync());

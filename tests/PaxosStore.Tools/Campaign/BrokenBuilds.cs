@@ -109,7 +109,7 @@ internal sealed class BrokenBuilds(Options options)
             "sh",
             [
                 "-c",
-                $"git ls-files src '*.props' global.json LICENSE scripts/etcd | tar cf - -T - | tar xf - -C '{folder}'",
+                $"git ls-files src '*.props' global.json LICENSE | tar cf - -T - | tar xf - -C '{folder}'",
             ],
             Repository.Root
         );

@@ -7,7 +7,7 @@ copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT
 
 cd "$repo"
-git ls-files src '*.props' global.json LICENSE scripts/etcd scripts/publish.sh | tar -c -T - | tar -x -C "$copy"
+git ls-files src '*.props' global.json LICENSE scripts/publish.sh | tar -c -T - | tar -x -C "$copy"
 levels=src/PaxosStore.Kv/Machine/FeatureLevel.cs
 sed -i -E 's/(const int Latest = [^;]+);/\1 + 1;/' "$copy/$levels"
 if cmp --quiet $levels "$copy/$levels"; then
