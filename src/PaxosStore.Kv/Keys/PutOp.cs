@@ -46,7 +46,7 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
         {
             Space = ByteReader.Space((flags & ~HasTtlFlag) >> 3),
             Lease = lease,
-            TtlSeconds = (flags & HasTtlFlag) != 0 ? reader.Signed() : 0,
+            TtlSeconds = (flags & HasTtlFlag) != 0 ? ReadTtl(ref reader) : 0,
             PreviousKv = (flags & 1) != 0,
             IgnoreValue = (flags & 2) != 0,
             IgnoreLease = (flags & 4) != 0,
@@ -130,6 +130,10 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
         var previous = transaction.Store.Put(key, value, lease, attributes: null, keepsAttributes: true);
         return previous is not null && PreviousKv ? new PutResult(previous.ToKeyValue()) : PutResult.Nothing;
     }
+
+    /// <summary>A put without a TTL has no flag for one, so that nothing has two encodings.</summary>
+    private static long ReadTtl(ref ByteReader reader) =>
+        reader.Signed() is not 0 and var seconds ? seconds : throw ByteReader.Malformed("TTL of a put is zero");
 
     private bool ReplacesLease(MvccStore store) =>
         store.Find(KeyRange.InternalKey(Space, Key.Span)) is { } current
