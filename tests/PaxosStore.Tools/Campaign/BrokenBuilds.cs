@@ -107,10 +107,7 @@ internal sealed class BrokenBuilds(Options options)
     private static Task CopySourcesAsync(string folder) =>
         ExecuteAsync(
             "sh",
-            [
-                "-c",
-                $"git ls-files src '*.props' global.json LICENSE | tar cf - -T - | tar xf - -C '{folder}'",
-            ],
+            ["-c", $"git ls-files src '*.props' global.json LICENSE | tar cf - -T - | tar xf - -C '{folder}'"],
             Repository.Root
         );
 

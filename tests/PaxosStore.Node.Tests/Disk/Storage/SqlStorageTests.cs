@@ -150,9 +150,7 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
         using var log = FakeLogs.Warnings();
         await using var member = PaxosMember.Start(Member(first, "a"), log.CreateLogger("a"));
         var identity = Path.Combine(_path, "a", DataDirectory.IdentityName);
-        await using (
-            PaxosMember.Start(InProcessCluster.ListenUntilCalled(Member(second, "b")), NullLogger.Instance)
-        )
+        await using (PaxosMember.Start(InProcessCluster.ListenUntilCalled(Member(second, "b")), NullLogger.Instance))
         {
             await UntilAsync(() =>
                 File.Exists(identity) && IdentityFile.Decode(File.ReadAllText(identity))!.HasJournal
