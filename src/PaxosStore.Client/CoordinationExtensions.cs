@@ -41,19 +41,15 @@ public static class CoordinationExtensions
         return contenders.Count > 0
             ? null
             : await StoreLock
-                .AcquireAsync(store, name, value: default, wait: false, options, cancellationToken)
+                .AcquireAsync(store, name, value: default, options, giveUp: new(canceled: true), cancellationToken)
                 .ConfigureAwait(false);
     }
 
     /// <summary>
-    /// Waits for a lock for a limited time. After the timeout it tries once more, so it acquires a free lock however
-    /// short the timeout is, and returns null only if the store confirms another holder. That last try may take the
+    /// Waits for a lock for a limited time. After the timeout it checks once more, so it acquires a free lock however
+    /// short the timeout is, and returns null only if the store confirms another holder. That last check may take the
     /// client's <c>AttemptTimeout</c>, to fail over from a member that hangs, plus two seconds.
     /// </summary>
-    /// <remarks>
-    /// The call leaves the queue before its last try. If the store needs more than two seconds for that, the try takes
-    /// the call's own key for a holder, and may return null although the lock is free.
-    /// </remarks>
     /// <exception cref="PaxosStoreException"><see cref="StoreError.Unavailable"/> in an outage.</exception>
     public static async Task<StoreLock?> TryLockAsync(
         this IPaxosStoreClient store,
@@ -70,16 +66,18 @@ public static class CoordinationExtensions
 
         ArgumentOutOfRangeException.ThrowIfLessThan(timeout, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(timeout, TimeSpan.FromMilliseconds(int.MaxValue));
-        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var giveUp = new CancellationTokenSource(timeout);
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        waiting.CancelAfter(timeout);
         var attempt = (store as PaxosStoreClient)?.Connection.AttemptTimeout
             ?? new PaxosStoreClientOptions().AttemptTimeout;
         deadline.CancelAfter(timeout + attempt + StoreLock.Grace);
         try
         {
-            return await WaitAsync().ConfigureAwait(false)
-                ?? await store.TryLockAsync(name, options, deadline.Token).ConfigureAwait(false);
+            var acquisition =
+                timeout == TimeSpan.Zero
+                    ? store.TryLockAsync(name, options, deadline.Token)
+                    : StoreLock.AcquireAsync(store, name, value: default, options, giveUp.Token, deadline.Token);
+            return await acquisition.ConfigureAwait(false);
         }
         catch (OperationCanceledException e)
         {
@@ -91,20 +89,6 @@ public static class CoordinationExtensions
                     + "that a majority of members runs.",
                 e
             );
-        }
-
-        async Task<StoreLock?> WaitAsync()
-        {
-            try
-            {
-                return timeout == TimeSpan.Zero
-                    ? null
-                    : await store.LockAsync(name, options, waiting.Token).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-            {
-                return null;
-            }
         }
     }
 
@@ -121,7 +105,7 @@ public static class CoordinationExtensions
     )
     {
         var leadership = await StoreLock
-            .AcquireAsync(store, name, value, wait: true, options, cancellationToken)
+            .AcquireAsync(store, name, value, options, giveUp: CancellationToken.None, cancellationToken)
             .ConfigureAwait(false);
         return leadership!;
     }

@@ -71,13 +71,16 @@ public sealed class StoreLock : IAsyncDisposable
         return KeyRange.Prefix(name + "/");
     }
 
-    /// <summary>Returns null if the lock is taken and <paramref name="wait"/> is false.</summary>
+    /// <summary>
+    /// Returns null if the lock is still taken once <paramref name="giveUp"/> is canceled. That token ends only the
+    /// wait for another contender, never a request, so a slow store does not make a free lock look taken.
+    /// </summary>
     internal static async Task<StoreLock?> AcquireAsync(
         IPaxosStoreClient store,
         string name,
         Bytes value,
-        bool wait,
         LeaseOptions? options,
+        CancellationToken giveUp,
         CancellationToken cancellationToken
     )
     {
@@ -88,12 +91,10 @@ public sealed class StoreLock : IAsyncDisposable
         var isAcquired = false;
         try
         {
-            if (wait)
-            {
-                await contender.EnqueueAsync(value, stop.Token).ConfigureAwait(false);
-                await contender.ReachQueueHeadAsync(stop.Token).ConfigureAwait(false);
-            }
-            else if (!await contender.TryTakeAsync(value, stop.Token).ConfigureAwait(false))
+            var isFirst = giveUp.IsCancellationRequested
+                ? await contender.TryTakeAsync(value, stop.Token).ConfigureAwait(false)
+                : await contender.WaitInQueueAsync(value, giveUp, stop.Token).ConfigureAwait(false);
+            if (!isFirst)
             {
                 return null;
             }
@@ -146,8 +147,9 @@ public sealed class StoreLock : IAsyncDisposable
     }
 
     // Each waiter watches only its predecessor, so a release wakes one waiter.
-    private async Task ReachQueueHeadAsync(CancellationToken cancellationToken)
+    private async Task<bool> WaitInQueueAsync(Bytes value, CancellationToken giveUp, CancellationToken cancellationToken)
     {
+        await EnqueueAsync(value, cancellationToken).ConfigureAwait(false);
         var findPredecessor = new RangeOperation(Contenders(_name))
         {
             MaxCreateRevision = FencingToken - 1,
@@ -157,8 +159,10 @@ public sealed class StoreLock : IAsyncDisposable
             KeysOnly = true,
         };
         var check = Transaction.If(StillHeld).Then(findPredecessor);
+        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(giveUp, cancellationToken);
         while (true)
         {
+            var isLastCheck = giveUp.IsCancellationRequested;
             var result = await CommitAsync(check, cancellationToken).ConfigureAwait(false);
             if (!result.Succeeded)
             {
@@ -167,10 +171,22 @@ public sealed class StoreLock : IAsyncDisposable
 
             if (result.Results[0] is not RangeResult { Entries: [var predecessor] })
             {
-                return;
+                return true;
             }
 
-            await _store.WaitForChangeAsync(predecessor.Key, result.Revision, cancellationToken).ConfigureAwait(false);
+            if (isLastCheck)
+            {
+                return false;
+            }
+
+            try
+            {
+                await _store.WaitForChangeAsync(predecessor.Key, result.Revision, waiting.Token).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (giveUp.IsCancellationRequested)
+            {
+                // The predecessor may have left before the watch could report it, so check once more.
+            }
         }
     }
 

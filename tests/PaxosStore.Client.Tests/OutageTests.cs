@@ -44,6 +44,23 @@ public class OutageTests
 
     [Fact]
     [Trait("Suite", "Long")]
+    public async Task A_try_takes_a_free_lock_although_the_store_stalls_at_its_timeout()
+    {
+        await using var server = await StartStoreAsync();
+        var timeout = TimeSpan.FromMilliseconds(500);
+        var store = new StallingStore(server.Client, stall: 2 * timeout);
+
+        // The first lock compiles the code, which can take longer than a try may.
+        await using var first = await server.Client.LockAsync("first");
+
+        await using var held = await store.TryLockAsync("lock", timeout);
+        store.Revocations.SetResult();
+
+        Assert.NotNull(held);
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
     public async Task Waiters_tell_an_outage_from_a_timeout_and_leave_the_queue_afterwards()
     {
         await using var server = await StartStoreAsync();
@@ -65,5 +82,44 @@ public class OutageTests
         await FailsAsync(StoreError.Unavailable, timed.WaitAsync(Promptly));
         faulty.Heal();
         await server.Client.UntilCountAsync("lock/", 1).WaitAsync(Promptly);
+    }
+
+    /// <summary>Applies the first transaction at once but answers it late, and holds back all revocations.</summary>
+    private sealed class StallingStore(IPaxosStoreClient store, TimeSpan stall) : IPaxosStoreClient
+    {
+        private int _commits;
+
+        public TaskCompletionSource Revocations { get; } = new();
+
+        public async Task<TransactionResult> CommitAsync(Transaction transaction, CancellationToken cancellationToken)
+        {
+            var result = await store.CommitAsync(transaction, cancellationToken);
+            await Task.Delay(Interlocked.Increment(ref _commits) == 1 ? stall : TimeSpan.Zero, cancellationToken);
+            return result;
+        }
+
+        public async Task RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken)
+        {
+            await Revocations.Task.WaitAsync(cancellationToken);
+            await store.RevokeLeaseAsync(leaseId, cancellationToken);
+        }
+
+        public Task<RangeResult> RangeAsync(RangeOperation operation, CancellationToken cancellationToken) =>
+            store.RangeAsync(operation, cancellationToken);
+
+        public Task<PutResult> PutAsync(PutOperation operation, CancellationToken cancellationToken) =>
+            store.PutAsync(operation, cancellationToken);
+
+        public Task<DeleteResult> DeleteAsync(DeleteOperation operation, CancellationToken cancellationToken) =>
+            store.DeleteAsync(operation, cancellationToken);
+
+        public IAsyncEnumerable<WatchBatch> WatchAsync(WatchRequest request, CancellationToken cancellationToken) =>
+            store.WatchAsync(request, cancellationToken);
+
+        public Task<LeaseGrant> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken) =>
+            store.GrantLeaseAsync(timeToLive, cancellationToken);
+
+        public Task<bool> RenewLeaseAsync(long leaseId, CancellationToken cancellationToken) =>
+            store.RenewLeaseAsync(leaseId, cancellationToken);
     }
 }

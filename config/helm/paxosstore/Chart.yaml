@@ -1,6 +1,6 @@
 apiVersion: v2
 name: paxosstore
-description: A coordination store for the clients of etcd, Consul and ZooKeeper
+description: A coordination store for the clients of etcd, Consul and ZooKeeper (this chart is a preview)
 type: application
 version: 0.1.0
 appVersion: 0.1.0

@@ -49,7 +49,7 @@ internal static class HelpText
 
               paxosstore --config-file config/three-nodes/n1.conf
 
-            Run a Consul agent on an application's host: paxosstore agent --help
+            Run a Consul agent on an application's host (preview): paxosstore agent --help
 
 
             """

@@ -45,7 +45,7 @@ internal static class DeployCommand
     internal static CtlCommand Create() =>
         CtlCommand.Online(
             "deploy",
-            "Make the hosts match the directory of 'init', over ssh.",
+            "Make the hosts match the directory of 'init', over ssh (preview).",
             RunAsync,
             [
                 Names,
