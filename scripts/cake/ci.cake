@@ -49,7 +49,7 @@ void RunNativeTests()
 }
 
 // A test host runs its exclusive tests one by one, so classes that may share the machine need several hosts.
-// The README of the cluster tests explains the loads.
+// tests/README.md explains the loads.
 void RunExclusiveTests()
 {
     InParallel(ListClasses("Load=Light"), atATime: 3, name => RunClasses("Load=Light", [name], name));

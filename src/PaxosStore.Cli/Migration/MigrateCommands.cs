@@ -9,7 +9,7 @@ internal static class MigrateCommands
     internal static Command Create() =>
         CtlCommand.Group(
             "migrate",
-            "Migrate the data of etcd, Consul or ZooKeeper into this cluster, or back to etcd (preview).",
+            "Migrate etcd, Consul or ZooKeeper into this cluster, or back to etcd (preview).",
             EtcdMigration.Create(),
             ConsulMigration.Create(),
             ZooKeeperMigration.Create(),
