@@ -4,7 +4,7 @@ namespace PaxosStore.Server.Tests;
 
 public sealed partial class MessagesReferenceTests
 {
-    /// <summary>An operator searches the page for the words in a log, so a reworded message must change there too.</summary>
+    /// <summary>Operators search the page for the words in a log, so it must follow a reworded message.</summary>
     [Fact]
     public void Each_message_of_the_reference_page_is_in_the_code()
     {
