@@ -147,7 +147,11 @@ public sealed class StoreLock : IAsyncDisposable
     }
 
     // Each waiter watches only its predecessor, so a release wakes one waiter.
-    private async Task<bool> WaitInQueueAsync(Bytes value, CancellationToken giveUp, CancellationToken cancellationToken)
+    private async Task<bool> WaitInQueueAsync(
+        Bytes value,
+        CancellationToken giveUp,
+        CancellationToken cancellationToken
+    )
     {
         await EnqueueAsync(value, cancellationToken).ConfigureAwait(false);
         var findPredecessor = new RangeOperation(Contenders(_name))
