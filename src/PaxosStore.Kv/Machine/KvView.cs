@@ -234,7 +234,7 @@ public sealed class KvView
     internal KvView WithOwnHistory()
     {
         var view = (KvView)MemberwiseClone();
-        view.History = History.Copy();
+        view.History = History.Pin();
         view._reader = _reader with { Trim = new TrimMark { Through = CompactRevision } };
         return view;
     }

@@ -82,20 +82,21 @@ internal sealed class EventHistory
     /// Drops the unlinked events before <paramref name="compactRevision"/>. Events at that revision are kept, because a
     /// watcher may start there.
     /// </summary>
-    public void DropBelow(long compactRevision)
+    /// <param name="compactRevision">The compact revision.</param>
+    /// <param name="isPinned">Whether a <see cref="HistoryView.Pin"/> shares the chunks, which must then stay.</param>
+    public void DropBelow(long compactRevision, bool isPinned)
     {
-        while (_toDrop < _toUnlink)
+        KeyVersion?[]? copy = null;
+        for (; _toDrop < _toUnlink && View[_toDrop]!.ModRevision < compactRevision; _toDrop++)
         {
-            ref var slot = ref _chunks[(_toDrop >> HistoryView.ChunkBits) - _firstChunk][
-                _toDrop & HistoryView.SlotMask
-            ];
-            if (slot!.ModRevision >= compactRevision)
+            ref var chunk = ref _chunks[(_toDrop >> HistoryView.ChunkBits) - _firstChunk];
+            if (isPinned && chunk != copy)
             {
-                break;
+                copy = [.. chunk];
+                Volatile.Write(ref chunk, copy);
             }
 
-            Volatile.Write(ref slot, null);
-            _toDrop++;
+            Volatile.Write(ref chunk[_toDrop & HistoryView.SlotMask], null);
         }
 
         var dead = (_toDrop >> HistoryView.ChunkBits) - _firstChunk;
@@ -135,12 +136,22 @@ internal readonly struct HistoryView(KeyVersion?[][] chunks, long firstChunk, lo
     public KeyVersion? this[long position] =>
         Volatile.Read(ref chunks[(position >> ChunkBits) - firstChunk][position & SlotMask]);
 
-    /// <summary>Returns a copy that trimming does not change.</summary>
-    public HistoryView Copy()
+    /// <summary>
+    /// Returns a view with its own list of chunks, so that trimming can replace a chunk without changing that view.
+    /// </summary>
+    /// <remarks>
+    /// No write is applied while a pin is taken, so it must not copy the events: there may be many millions. It copies
+    /// only the last chunk, which would otherwise keep the later events in memory.
+    /// </remarks>
+    public HistoryView Pin()
     {
-        var count = (int)(((end + SlotMask) >> ChunkBits) - firstChunk);
-        var copies = Array.ConvertAll(chunks[..count], chunk => (KeyVersion?[])chunk.Clone());
-        return new HistoryView(copies, firstChunk, end);
+        var own = chunks[..(int)(((end + SlotMask) >> ChunkBits) - firstChunk)];
+        if (own.Length > 0)
+        {
+            own[^1] = [.. own[^1]];
+        }
+
+        return new HistoryView(own, firstChunk, end);
     }
 
     /// <summary>Returns the position of the first retained event at or after <paramref name="revision"/>.</summary>

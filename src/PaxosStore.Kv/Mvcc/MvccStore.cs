@@ -582,7 +582,7 @@ internal sealed class MvccStore
             Held -= version.Size;
         }
 
-        History.DropBelow(through);
+        History.DropBelow(through, _pinned.HasPins);
     }
 
     /// <summary>The counters and the leases before a command.</summary>

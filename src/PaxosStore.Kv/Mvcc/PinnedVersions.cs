@@ -24,6 +24,8 @@ internal sealed class PinnedVersions
 
     public bool IsEmpty => _byRange.Count == 0 && !HasReleased;
 
+    public bool HasPins => !_ranges.IsEmpty;
+
     public bool HasReleased => _released.Count > 0;
 
     /// <summary>Sets the present pins, and releases the versions of the others.</summary>

@@ -106,6 +106,32 @@ public class PinTests
         Assert.Equal(expected, Bytes.Snapshot(pin.View));
     }
 
+    /// <summary>The learner takes the pin of each snapshot, and applies no write meanwhile.</summary>
+    [Fact]
+    public void A_pin_copies_no_events_and_keeps_them_all_through_a_compaction()
+    {
+        const int Events = 20_000;
+        var machine = new StateMachineHarness();
+        machine.RunAll([.. Enumerable.Range(0, Events).Select(i => new WriteCommand(Put(i)))]);
+        machine.State.PinView().Dispose();
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        using var pin = machine.State.PinView(isOptional: false);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Events);
+
+        var expected = Bytes.Snapshot(pin.View);
+        machine.Run(new CompactCommand(machine.View.Revision));
+        while (machine.State.TrimHistory())
+        {
+            Assert.Equal(Events + 1, machine.View.Revision);
+        }
+
+        Assert.Null(machine.View.History[machine.View.History.Seek(machine.View.CompactRevision) - 1]);
+        Assert.Equal(expected, Bytes.Snapshot(pin.View));
+
+        static PutOp Put(int i) => new(Bytes.Of($"k{i % 50}"), Bytes.Of($"v{i}"));
+    }
+
     /// <summary>An idle store frees compacted memory without a new batch, and its state does not change.</summary>
     [Fact]
     public void Compacted_history_is_freed_between_batches()
