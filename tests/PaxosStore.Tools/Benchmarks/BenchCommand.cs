@@ -20,11 +20,15 @@ internal static class BenchCommand
           scripts/bench.sh --against consul                                 small requests
           scripts/bench.sh --loads put:100 --before old/paxosstore          the effect of a change
 
+        Beside etcd, both systems run as in production: with mutual TLS on all ports, and with users. Beside Consul and
+        ZooKeeper, they run without.
+
         A failed request or a wrong reply appears in the report, and the exit code is then 1.
 
         Operations of the profiles local and zones, all with values of 256 bytes:
           etcd       put, range (linearizable), range-serializable, txn (compare and put), mixed (80% range, 20% put),
-                     watch (put with 100 watchers), lease (grant and revoke). Ten clients share a connection.
+                     watch (put with 100 watchers), lease (grant and revoke), connect (a new connection with one
+                     serializable range). Otherwise ten clients share a connection.
           consul     put, get-consistent, get-stale. Each client has its own connection and key.
           zookeeper  getData, setData, multi (a check and two setData), create (sequential). Each client has its own
                      session and znode.
@@ -84,6 +88,7 @@ internal static class BenchCommand
         );
         var before = Flags.Text("--before", "FILE", "Also measures this other build: an executable or an assembly.");
         var charts = Flags.Text("--charts", "DIR", "Writes the ratios of speed to an SVG file in this directory.");
+        var plain = new Option<bool>("--plain") { Description = "Runs without TLS and users, also beside etcd." };
         var command = new Command("bench", Description)
         {
             against,
@@ -96,9 +101,12 @@ internal static class BenchCommand
             objects,
             before,
             charts,
+            plain,
         };
-        command.SetAction(parsed =>
-            RunAsync(
+        command.SetAction(async parsed =>
+        {
+            using var security = parsed.GetValue(against) == "etcd" && !parsed.GetValue(plain) ? new Security() : null;
+            return await RunAsync(
                 new Options
                 {
                     Against = parsed.GetRequiredValue(against),
@@ -111,9 +119,10 @@ internal static class BenchCommand
                     Objects = parsed.GetValue(objects),
                     Before = parsed.GetValue(before),
                     Charts = parsed.GetValue(charts),
+                    Security = security,
                 }
-            )
-        );
+            );
+        });
         return command;
     }
 
@@ -149,7 +158,7 @@ internal static class BenchCommand
 
         await Console.Error.WriteLineAsync($"[{stopwatch.Elapsed:mm\\:ss}] done");
         var report = profile.CreateReport(systems, results);
-        Console.Write(report.ToMarkdown(systems, options.Rounds, results.Errors));
+        Console.Write(report.ToMarkdown(systems, options, results.Errors));
         if (charts is not null)
         {
             var name = options.Profile == "local" ? options.Against : $"{options.Against}-{options.Profile}";

@@ -11,6 +11,9 @@ internal sealed record Options
 
     public required int Rounds { get; init; }
 
+    /// <summary>Gets the certificates; or null for plaintext without users.</summary>
+    public Security? Security { get; init; }
+
     public TimeSpan? Duration { get; init; }
 
     public TimeSpan? WarmUp { get; init; }

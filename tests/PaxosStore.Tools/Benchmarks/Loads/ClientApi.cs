@@ -15,6 +15,9 @@ internal abstract class ClientApi
     /// <summary>Gets the names of the operations.</summary>
     public abstract IReadOnlyList<string> Operations { get; }
 
+    /// <summary>Gets the certificates of the members and the clients; or null for plaintext without users.</summary>
+    public virtual Security? Security => null;
+
     /// <summary>Returns whether an exception reports a failed request or member, not a bug in this tool.</summary>
     public static bool IsFailure(Exception e) =>
         e
@@ -31,6 +34,9 @@ internal abstract class ClientApi
 
     /// <summary>Returns whether the member is the leader.</summary>
     public abstract Task<bool> IsLeaderAsync(MemberPlan member);
+
+    /// <summary>Creates the users of <see cref="Security"/>, and enables authentication.</summary>
+    public virtual Task AddUsersAsync(int port) => Task.CompletedTask;
 
     /// <summary>Writes the keys that all loads share.</summary>
     public virtual Task FillAsync(int port) => Task.CompletedTask;

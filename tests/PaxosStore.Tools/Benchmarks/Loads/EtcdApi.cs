@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Authpb;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
@@ -6,7 +7,7 @@ using Grpc.Core;
 namespace PaxosStore.Tools.Benchmarks;
 
 /// <summary>Loads for etcd's gRPC API. Each request picks one of <paramref name="keys"/> keys at random.</summary>
-internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.ValueBytes) : ClientApi
+internal sealed class EtcdApi(Security? security, int keys = 10_000, int valueBytes = ClientApi.ValueBytes) : ClientApi
 {
     private static readonly ByteString Prefix = ByteString.CopyFromUtf8("load/");
     private static readonly ByteString PrefixEnd = ByteString.CopyFromUtf8("load0");
@@ -14,7 +15,9 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
     private readonly ByteString _value = ByteString.CopyFrom(CreateValue(valueBytes));
 
     public override IReadOnlyList<string> Operations { get; } =
-    ["put", "range", "range-serializable", "txn", "mixed", "watch", "lease"];
+    ["put", "range", "range-serializable", "txn", "mixed", "watch", "lease", "connect"];
+
+    public override Security? Security => security;
 
     /// <summary>Gets the size of all keys and their current values.</summary>
     public long DataBytes => (long)keys * (Key(0).Length + valueBytes);
@@ -23,15 +26,41 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
 
     public override async Task ProbeAsync(MemberPlan member)
     {
-        using var connection = new EtcdConnection(member.ClientPort);
+        using var connection = new EtcdConnection(member.ClientPort, security);
         await ProbeAsync(connection);
     }
 
     public override async Task<bool> IsLeaderAsync(MemberPlan member)
     {
-        using var connection = new EtcdConnection(member.ClientPort);
+        using var connection = new EtcdConnection(member.ClientPort, security);
         var status = await connection.Maintenance.StatusAsync(new StatusRequest(), deadline: Deadline);
         return status.Leader == status.Header.MemberId;
+    }
+
+    public override async Task AddUsersAsync(int port)
+    {
+        if (security is null)
+        {
+            return;
+        }
+
+        using var connection = new EtcdConnection(port, security);
+        var auth = connection.Auth;
+        var permission = new Permission
+        {
+            PermType = Permission.Types.Type.Readwrite,
+            Key = Prefix,
+            RangeEnd = PrefixEnd,
+        };
+        await auth.RoleAddAsync(new() { Name = Security.App }, deadline: Deadline);
+        await auth.RoleGrantPermissionAsync(new() { Name = Security.App, Perm = permission }, deadline: Deadline);
+        foreach (var user in (string[])[Security.Root, Security.App])
+        {
+            await auth.UserAddAsync(new() { Name = user, Password = "secret" }, deadline: Deadline);
+            await auth.UserGrantRoleAsync(new() { User = user, Role = user }, deadline: Deadline);
+        }
+
+        await auth.AuthEnableAsync(new(), deadline: Deadline);
     }
 
     public override Task FillAsync(int port) => FillAsync(port, first: 0);
@@ -39,7 +68,7 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
     /// <summary>Writes the keys from an index on, with four writers and in transactions of 100 puts.</summary>
     public async Task FillAsync(int port, int first)
     {
-        using var connection = new EtcdConnection(port);
+        using var connection = new EtcdConnection(port, security);
         await Parallel.ForEachAsync(
             Enumerable.Range(first, keys - first).Chunk(100),
             new ParallelOptions { MaxDegreeOfParallelism = 4 },
@@ -54,7 +83,7 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
     /// <summary>Throws unless the store holds all keys.</summary>
     public async Task VerifyKeysAsync(int port)
     {
-        using var connection = new EtcdConnection(port);
+        using var connection = new EtcdConnection(port, security);
         var request = new RangeRequest
         {
             Key = Prefix,
@@ -105,7 +134,7 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
         [
             .. Enumerable
                 .Range(0, (load.Clients + ClientsPerConnection - 1) / ClientsPerConnection)
-                .Select(i => new EtcdConnection(ports[i % ports.Length])),
+                .Select(i => new EtcdConnection(ports[i % ports.Length], api.Security, Security.App)),
         ];
         private readonly List<Task> _watchers = [];
         private long _missingEvents;
@@ -141,6 +170,13 @@ internal sealed class EtcdApi(int keys = 10_000, int valueBytes = ClientApi.Valu
                     var leases = connection.Lease;
                     var lease = await leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 }, deadline: Deadline);
                     await leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease.ID }, deadline: Deadline);
+                    break;
+                case "connect":
+                    using (var opened = new EtcdConnection(ports[client % ports.Length], api.Security, Security.App))
+                    {
+                        await opened.Kv.RangeAsync(new() { Key = key, Serializable = true }, deadline: Deadline);
+                    }
+
                     break;
                 default:
                     var range = new RangeRequest { Key = key, Serializable = load.Operation == "range-serializable" };

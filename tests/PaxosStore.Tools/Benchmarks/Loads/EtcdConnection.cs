@@ -8,13 +8,13 @@ internal sealed class EtcdConnection : IDisposable
 {
     private readonly GrpcChannel _channel;
 
-    public EtcdConnection(int port)
+    public EtcdConnection(int port, Security? security, string user = Security.Root)
     {
         _channel = GrpcChannel.ForAddress(
-            $"http://127.0.0.1:{port}",
+            $"{(security is null ? "http" : "https")}://127.0.0.1:{port}",
             new GrpcChannelOptions
             {
-                HttpHandler = new SocketsHttpHandler { UseProxy = false },
+                HttpHandler = security?.CreateHandler(user) ?? new SocketsHttpHandler { UseProxy = false },
                 DisposeHttpClient = true,
                 MaxReceiveMessageSize = null,
             }
@@ -23,6 +23,8 @@ internal sealed class EtcdConnection : IDisposable
     }
 
     public KV.KVClient Kv { get; }
+
+    public Auth.AuthClient Auth => new(_channel);
 
     public Lease.LeaseClient Lease => new(_channel);
 

@@ -10,7 +10,7 @@ namespace PaxosStore.Tools.Benchmarks;
 /// The requests of a large Kubernetes cluster. The steps run in the order of their methods, and each throws if a reply
 /// is wrong or late.
 /// </summary>
-internal sealed class KubernetesWorkload(int objects, int[] ports) : IDisposable
+internal sealed class KubernetesWorkload(int objects, int[] ports, Security? security) : IDisposable
 {
     /// <summary>The number of objects with which every namespace still gets an update.</summary>
     public const int MinObjects = 1_000;
@@ -30,7 +30,10 @@ internal sealed class KubernetesWorkload(int objects, int[] ports) : IDisposable
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
     private static readonly byte[] RandomBytes = ClientApi.CreateValue(DistinctValues + ObjectBytes);
 
-    private readonly EtcdConnection[] _connections = [.. ports.Concat(ports).Select(port => new EtcdConnection(port))];
+    private readonly EtcdConnection[] _connections =
+    [
+        .. ports.Concat(ports).Select(port => new EtcdConnection(port, security)),
+    ];
     private long _loadedRevision;
 
     private static DateTime Deadline => TimeProvider.System.GetUtcNow().UtcDateTime + Patience;
@@ -156,7 +159,7 @@ internal sealed class KubernetesWorkload(int objects, int[] ports) : IDisposable
     /// <summary>Throws unless a member has all objects, the last update and all leases.</summary>
     public async Task VerifyAsync(int port)
     {
-        using var connection = new EtcdConnection(port);
+        using var connection = new EtcdConnection(port, security);
         await CheckCountAsync(connection);
         var updated = new RangeRequest { Key = ByteString.CopyFromUtf8(Key(Updates(objects) - 1)) };
         CheckObject((await connection.Kv.RangeAsync(updated, deadline: Deadline)).Kvs.Single(), version: 2);

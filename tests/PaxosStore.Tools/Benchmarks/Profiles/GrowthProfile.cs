@@ -12,11 +12,13 @@ internal sealed class GrowthProfile : IProfile
 
     private readonly int[] _sizes;
     private readonly TimeSpan _duration;
+    private readonly Security? _security;
 
     public GrowthProfile(Options options)
     {
         var keys = options.Keys ?? 1_000_000;
         _sizes = keys >= Factor ? [keys / Factor, keys] : throw new FormatException($"--keys needs at least {Factor}");
+        _security = options.Security;
         _duration = options.Duration ?? TimeSpan.FromSeconds(10);
     }
 
@@ -75,7 +77,7 @@ internal sealed class GrowthProfile : IProfile
             return $"With {Row(keys)}, the worst row is \"{worst}\" ({Ratio(ours, keys, worst):F2}).";
         }
 
-        var data = new EtcdApi(_sizes[^1], ValueBytes).DataBytes;
+        var data = new EtcdApi(_security, _sizes[^1], ValueBytes).DataBytes;
         return new Report(
             $"One member grows to {_sizes[0]:N0} and then to {_sizes[^1]:N0} keys of 1 KB ({data / 1e6:N0} MB of live "
                 + "data), in transactions of 100 puts. At each size, the clients overwrite random keys for "
@@ -96,7 +98,7 @@ internal sealed class GrowthProfile : IProfile
 
     private static string Row(int keys) => $"{keys:N0} keys";
 
-    private static async Task RunAsync(
+    private async Task RunAsync(
         StoreSystem system,
         Results results,
         int[] sizes,
@@ -104,13 +106,13 @@ internal sealed class GrowthProfile : IProfile
         Action<int, Run> record
     )
     {
-        using var cluster = new BenchmarkCluster(system, new EtcdApi(), size: 1);
+        using var cluster = new BenchmarkCluster(system, new EtcdApi(_security), size: 1);
         await cluster.StartAsync();
         var port = (await cluster.FindPortsAsync())[0];
         var present = 0;
         foreach (var keys in sizes)
         {
-            var api = new EtcdApi(keys, ValueBytes);
+            var api = new EtcdApi(_security, keys, ValueBytes);
             var stopwatch = Stopwatch.StartNew();
             await api.FillAsync(port, first: present);
             var loadedPerSecond = (keys - present) / stopwatch.Elapsed.TotalSeconds;

@@ -20,12 +20,13 @@ internal sealed class KubernetesProfile : IProfile
     private static readonly Figure Written = new("written MB", "N1", cost => cost.WrittenBytes / 1e6);
     private static readonly Figure Memory = new("peak MB", "N0", cost => cost.PeakBytes / 1e6);
 
-    private readonly EtcdApi _api = new();
+    private readonly EtcdApi _api;
     private readonly int _objects;
     private readonly Step[] _steps;
 
     public KubernetesProfile(Options options)
     {
+        _api = new EtcdApi(options.Security);
         _objects = options.Objects ?? 100_000;
         if (_objects < MinObjects)
         {
@@ -49,7 +50,8 @@ internal sealed class KubernetesProfile : IProfile
     {
         using var cluster = new BenchmarkCluster(system, _api, size: 3);
         await cluster.StartAsync();
-        using var workload = new KubernetesWorkload(Math.Min(_objects, 5_000), await cluster.FindPortsAsync());
+        var ports = await cluster.FindPortsAsync();
+        using var workload = new KubernetesWorkload(Math.Min(_objects, 5_000), ports, _api.Security);
         foreach (var step in _steps)
         {
             await step.RunAsync(workload);
@@ -61,7 +63,7 @@ internal sealed class KubernetesProfile : IProfile
         using var cluster = new BenchmarkCluster(system, _api, size: 3);
         await cluster.StartAsync();
         var ports = await cluster.FindPortsAsync();
-        using var workload = new KubernetesWorkload(_objects, ports);
+        using var workload = new KubernetesWorkload(_objects, ports, _api.Security);
         await SettleAsync(cluster);
         foreach (var step in _steps)
         {

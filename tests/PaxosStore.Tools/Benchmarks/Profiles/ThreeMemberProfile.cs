@@ -28,17 +28,17 @@ internal sealed class ThreeMemberProfile : IProfile
     public static ThreeMemberProfile Etcd(Options options) =>
         new(
             options,
-            new EtcdApi(),
+            new EtcdApi(options.Security),
             cold: "put:leader,put:100",
             warm: "range:follower,range:100,range-serializable:1000,put:leader,put:follower,put:100,put:1000,txn:100,"
-                + "watch:100",
+                + "watch:100,connect:6",
             seconds: 2
         );
 
     public static ThreeMemberProfile Zones(Options options) =>
         new(
             options,
-            new EtcdApi(),
+            new EtcdApi(options.Security),
             cold: "put:leader,put:100",
             warm: "range:follower,put:leader,put:follower,put:100",
             seconds: 2

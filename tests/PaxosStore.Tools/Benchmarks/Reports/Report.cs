@@ -6,14 +6,15 @@ namespace PaxosStore.Tools.Benchmarks;
 internal sealed partial record Report(string Method, string Table, string WorstRows, Chart Chart)
 {
     /// <summary>Returns the text for docs/internals/benchmarks.md.</summary>
-    public string ToMarkdown(Contestants systems, int rounds, IReadOnlyList<string> errors)
+    public string ToMarkdown(Contestants systems, Options options, IReadOnlyList<string> errors)
     {
         var before = systems.Before is null ? "" : $" and {systems.Before.Title}";
-        var runs = rounds == 1 ? "one round" : $"medians of {rounds} rounds";
+        var runs = options.Rounds == 1 ? "one round" : $"medians of {options.Rounds} rounds";
+        var security = options.Security is null ? "without TLS and users" : "with mutual TLS and users";
         var setting = $"{systems.Ours.Title}{before} beside {systems.Reference.Title}";
         string[] paragraphs =
         [
-            Wrap($"{setting} on {Environment.ProcessorCount} cores, {runs}. {Method}"),
+            Wrap($"{setting} on {Environment.ProcessorCount} cores, {security}, {runs}. {Method}"),
             Table,
             Wrap(WorstRows),
             errors.Count == 0 ? "No request failed." : "Errors:\n\n" + string.Join('\n', errors.Select(e => $"- {e}")),

@@ -34,22 +34,25 @@ internal sealed class BenchmarkCluster : IDisposable
             }
 
             var directory = Directory.CreateDirectory(Path.Combine(_directory, $"{id}")).FullName;
-            _members.Add(new MemberPlan(id, directory, FreePorts.One(), peerPort, advertisedPort, FreePorts.One()));
+            _members.Add(
+                new MemberPlan(id, directory, FreePorts.One(), peerPort, advertisedPort, FreePorts.One(), api.Security)
+            );
         }
 
         _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGINT, OnSignal));
         _resources.Add(PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal));
     }
 
-    /// <summary>Starts all members, and waits until they serve.</summary>
-    public Task StartAsync()
+    /// <summary>Starts all members, waits until they serve, and adds the users.</summary>
+    public async Task StartAsync()
     {
         foreach (var member in _members)
         {
             _processes.Add(Launch(member));
         }
 
-        return WaitUntilServingAsync();
+        await WaitUntilServingAsync();
+        await _api.AddUsersAsync(_members[0].ClientPort);
     }
 
     /// <summary>Kills the member of a client port with SIGKILL, and launches it on its data without waiting.</summary>

@@ -7,8 +7,6 @@ namespace PaxosStore.Tools.Benchmarks;
 /// <summary>A build of PaxosStore that serves the API <paramref name="api"/>: etcd, consul or zookeeper.</summary>
 internal sealed class PaxosStoreSystem(string name, string program, string api) : StoreSystem(name, Describe(program))
 {
-    private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false });
-
     public override string[] Prepare(MemberPlan member, IReadOnlyList<MemberPlan> members)
     {
         string[] apiFlags = api switch
@@ -22,7 +20,9 @@ internal sealed class PaxosStoreSystem(string name, string program, string api) 
 
     public override async Task<double> ReadAllocatedBytesAsync(MemberPlan member)
     {
-        var variables = await Http.GetFromJsonAsync<JsonElement>($"http://127.0.0.1:{EtcdPort(member)}/debug/vars");
+        using var http = new HttpClient(member.Security?.CreateHandler(Security.Root) ?? new() { UseProxy = false });
+        var url = $"{member.Scheme}://127.0.0.1:{EtcdPort(member)}/debug/vars";
+        var variables = await http.GetFromJsonAsync<JsonElement>(url);
         return variables.GetProperty("memstats").GetProperty("TotalAlloc").GetDouble();
     }
 

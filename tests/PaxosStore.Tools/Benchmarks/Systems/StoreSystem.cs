@@ -20,13 +20,14 @@ internal abstract class StoreSystem(string name, string version)
         [
             $"--name={member.Name}",
             $"--data-dir={member.DataDirectory}",
-            $"--listen-client-urls=http://127.0.0.1:{clientPort}",
-            $"--advertise-client-urls=http://127.0.0.1:{clientPort}",
-            $"--listen-peer-urls=http://127.0.0.1:{member.PeerPort}",
-            $"--initial-advertise-peer-urls=http://127.0.0.1:{member.AdvertisedPeerPort}",
+            $"--listen-client-urls={member.Scheme}://127.0.0.1:{clientPort}",
+            $"--advertise-client-urls={member.Scheme}://127.0.0.1:{clientPort}",
+            $"--listen-peer-urls={member.Scheme}://127.0.0.1:{member.PeerPort}",
+            $"--initial-advertise-peer-urls={member.Scheme}://127.0.0.1:{member.AdvertisedPeerPort}",
             "--initial-cluster="
-                + string.Join(',', members.Select(m => $"{m.Name}=http://127.0.0.1:{m.AdvertisedPeerPort}")),
+                + string.Join(',', members.Select(m => $"{m.Name}={member.Scheme}://127.0.0.1:{m.AdvertisedPeerPort}")),
             $"--quota-backend-bytes={4L << 30}",
+            .. member.Security?.MemberFlags ?? [],
         ];
 }
 
@@ -37,16 +38,20 @@ internal abstract class StoreSystem(string name, string version)
 /// <param name="PeerPort">The port on which it listens for the other members.</param>
 /// <param name="AdvertisedPeerPort">The port to which they connect: the peer port or its proxy.</param>
 /// <param name="ExtraPort">The port for gossip, for elections or for a second API.</param>
+/// <param name="Security">Its certificates; or null for plaintext.</param>
 internal sealed record MemberPlan(
     int Id,
     string Directory,
     int ClientPort,
     int PeerPort,
     int AdvertisedPeerPort,
-    int ExtraPort
+    int ExtraPort,
+    Security? Security
 )
 {
     public string Name => $"n{Id}";
+
+    public string Scheme => Security is null ? "http" : "https";
 
     public string DataDirectory => Path.Combine(Directory, "data");
 
