@@ -65,6 +65,9 @@ void ArchiveRelease()
         CopyFiles(new[] { "./README.md", "./CHANGELOG.md" }, root);
     });
 
+    if (IsRunningOnLinux())
+        Archive("symbols", root => CopyFiles($"{artifacts}/native-build/*/*.dbg", root));
+
     void Archive(string product, Action<string> fill)
     {
         var name = $"{product}-{releaseVersion.Value}-{runtime}";
