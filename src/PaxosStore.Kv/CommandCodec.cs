@@ -76,37 +76,36 @@ public static class CommandCodec
     }
 
     /// <summary>Reads the caller, then the command.</summary>
-    internal static KvCommand ReadCommand(ref ByteReader reader)
+    internal static KvCommand ReadCommand(ref ByteReader reader) => ReadCommand(ref reader, origin: null);
+
+    private static KvCommand ReadWithOrigin(ref ByteReader reader) =>
+        ReadCommand(ref reader, reader.Skip(From) ? Author.Read(ref reader) : null);
+
+    private static KvCommand ReadCommand(ref ByteReader reader, Author? origin)
+    {
+        var caller = ReadCaller(ref reader);
+        var command = CommandTable.ReadCommand(ref reader);
+        return caller is null && origin is null ? command : command with { Caller = caller, Origin = origin };
+    }
+
+    private static Caller? ReadCaller(ref ByteReader reader)
     {
         if (reader.Skip(ByNode))
         {
-            return CommandTable.ReadCommand(ref reader) with { Caller = Caller.Member };
+            return Caller.Member;
         }
 
         if (reader.Skip(ByGuest))
         {
-            var guest = Caller.Guest(reader.Enum<ClientApi>());
-            return CommandTable.ReadCommand(ref reader) with { Caller = guest };
+            return Caller.Guest(reader.Enum<ClientApi>());
         }
 
         if (!reader.Skip(ByUser))
         {
-            return CommandTable.ReadCommand(ref reader);
+            return null;
         }
 
         var caller = new Caller(reader.Text(), reader.Signed()) { Kind = reader.Enum<CallerKind>() };
-        return caller.IsMember
-            ? throw ByteReader.Malformed("caller has no name")
-            : CommandTable.ReadCommand(ref reader) with
-            {
-                Caller = caller,
-            };
-    }
-
-    private static KvCommand ReadWithOrigin(ref ByteReader reader)
-    {
-        var origin = reader.Skip(From) ? Author.Read(ref reader) : null;
-        var command = ReadCommand(ref reader);
-        return origin is null ? command : command with { Origin = origin };
+        return caller.IsMember ? throw ByteReader.Malformed("caller has no name") : caller;
     }
 }

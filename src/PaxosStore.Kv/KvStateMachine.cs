@@ -16,6 +16,7 @@ public sealed class KvStateMachine
     private static readonly Author Member = new(ChangeSource.Member);
 
     private readonly ViewPins _pins = new();
+    private readonly ByteWriter _counter = new(16, onlyCounts: true);
     private KvState _state;
 
     /// <summary>True after the state has been installed in another state machine.</summary>
@@ -410,7 +411,7 @@ public sealed class KvStateMachine
         var result = _state.Run(envelope.Command);
         Store.Leases.Grantee = null;
         recorder.Record(author);
-        var resultBytes = result.Measure();
+        var resultBytes = result.Measure(_counter);
         _state.Budget.RecordBytes(resultBytes);
         _state.BatchBudget.End();
         session.Acknowledge(envelope.AcknowledgedBelow);

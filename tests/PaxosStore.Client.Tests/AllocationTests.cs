@@ -17,9 +17,9 @@ namespace PaxosStore.Client.Tests;
 public sealed class AllocationTests(ITestOutputHelper output)
 {
     // Each budget lies about a fifth above its measurement.
-    private const int PutBudget = 67_000;
-    private const int LinearizableReadBudget = 29_000;
-    private const int SerializableReadBudget = 14_900;
+    private const int PutBudget = 65_000;
+    private const int LinearizableReadBudget = 26_300;
+    private const int SerializableReadBudget = 13_800;
     private const int WatchEventBudget = 1_630;
 
     private const int Watchers = 100;

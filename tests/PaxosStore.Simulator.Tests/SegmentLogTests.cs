@@ -32,6 +32,26 @@ public class SegmentLogTests
     }
 
     [Fact]
+    public void A_vote_is_encoded_in_the_buffer_of_the_log_without_another_copy()
+    {
+        const int CommandBytes = 100_000;
+        var disk = new SimulatedDisk();
+        var value = new Value(Ballot.None, TimeSpan.Zero, 0, [Enumerable.Repeat((byte)7, CommandBytes).ToArray()]);
+        var batch = new JournalBatch([new AcceptRecord(new Slot(1), Ballot.None, value)]);
+        using var log = SegmentLog.Open(disk, FileBytes);
+        log.Append(1, JournalCodec.Encode(batch, log.GetBuffer));
+
+        var before = GC.GetAllocatedBytesForCurrentThread();
+        var encoded = JournalCodec.Encode(batch, log.GetBuffer);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, CommandBytes / 10);
+
+        log.Append(2, encoded);
+        var read = new List<JournalRecord>();
+        SegmentLog.Read(disk, (_, bytes) => read.AddRange(JournalCodec.Decode(bytes.Span).Records));
+        Assert.Equal([batch.Records[0], batch.Records[0]], read);
+    }
+
+    [Fact]
     public void A_killed_process_loses_nothing_and_every_corrupt_record_byte_is_detected()
     {
         var noticed = 0;

@@ -9,7 +9,8 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 internal sealed class ClientSession
 {
-    private const int ChunkBits = 6;
+    // Each batch copies the chunk that it writes to, so a lone write pays for all its places.
+    private const int ChunkBits = 4;
     private const int ChunkSize = 1 << ChunkBits;
 
     private readonly long _edit;
@@ -128,8 +129,8 @@ internal sealed class ClientSession
 
         while (!_large.IsEmpty && _large.Min is var oldest && oldest.Number < number)
         {
-            // Release a large result now. Its chunk is dropped only when all of its 64 requests are acknowledged, which
-            // may take long for a quiet client.
+            // Release a large result now. Its chunk is dropped only when all of its requests are acknowledged, which may
+            // take long for a quiet client.
             Set(oldest.Number, null);
             _large = _large.Remove(oldest);
             _largeBytes -= oldest.Bytes;

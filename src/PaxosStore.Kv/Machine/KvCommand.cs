@@ -164,11 +164,13 @@ public abstract record KvResult : ILoadable<KvResult>
     internal abstract void Write(ByteWriter writer);
 
     /// <summary>Returns the memory of the result: its encoding, and an object for each item of a list.</summary>
-    internal long Measure()
+    /// <param name="counter">A writer that only counts, to use again; or null.</param>
+    internal long Measure(ByteWriter? counter = null)
     {
-        var counter = new ByteWriter(16, onlyCounts: true);
+        counter ??= new ByteWriter(16, onlyCounts: true);
+        var (bytes, items) = (counter.Count, counter.Items);
         Write(counter);
-        return counter.Count + (counter.Items * Costs.ResultItemBytes);
+        return counter.Count - bytes + ((counter.Items - items) * Costs.ResultItemBytes);
     }
 
     /// <summary>Returns the large values that the result refers to.</summary>

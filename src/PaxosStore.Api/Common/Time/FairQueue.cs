@@ -108,12 +108,16 @@ internal sealed class FairQueue(int cores)
             _callers.Add(flow.Caller, caller = new CallerQueue { DueAt = ThreadTurn.Now });
         }
 
-        if (caller.Flows.Find(known => known.Flow == flow) is not { } queue)
+        foreach (var known in caller.Flows)
         {
-            caller.Flows.Add(queue = new FlowQueue(flow, caller));
+            if (known.Flow == flow)
+            {
+                return known;
+            }
         }
 
-        return queue;
+        caller.Flows.Add(new FlowQueue(flow, caller));
+        return caller.Flows[^1];
     }
 
     private FlowQueue? FindNext()
@@ -124,7 +128,7 @@ internal sealed class FairQueue(int cores)
             var isEarlier = next is null || caller.DueAt < next.Caller.DueAt;
             if (isEarlier && Fairness.Admits(caller.RunningTurns, _maxTurns - _runningTurns))
             {
-                next = caller.Flows.Find(flow => flow.HasTickets && flow.RunningTurns < _maxTurnsOfFlow) ?? next;
+                next = caller.FindReadyFlow(_maxTurnsOfFlow) ?? next;
             }
         }
 
@@ -267,6 +271,19 @@ internal sealed class FairQueue(int cores)
         public TimeSpan DueAt { get; set; }
 
         public int RunningTurns { get; set; }
+
+        public FlowQueue? FindReadyFlow(int maxTurns)
+        {
+            foreach (var flow in Flows)
+            {
+                if (flow.HasTickets && flow.RunningTurns < maxTurns)
+                {
+                    return flow;
+                }
+            }
+
+            return null;
+        }
     }
 
     private sealed class FlowQueue(Flow flow, CallerQueue caller)

@@ -193,7 +193,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
     private void Append(SegmentLog log, long number, JournalBatch batch)
     {
         var identity = _directory.Identity;
-        var bytes = JournalCodec.Encode(batch);
+        var bytes = JournalCodec.Encode(batch, log.GetBuffer);
         if (log.WouldBeginFile(bytes.Length))
         {
             // Every file records its owner, so that startup detects a file from another journal.

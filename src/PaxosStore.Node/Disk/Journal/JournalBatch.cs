@@ -38,9 +38,17 @@ internal static class JournalCodec
 
     public static byte[] Encode(JournalBatch batch)
     {
+        byte[] bytes = [];
+        Encode(batch, length => bytes = new byte[length]);
+        return bytes;
+    }
+
+    /// <summary>Encodes into the buffer that <paramref name="getBuffer"/> returns for a length.</summary>
+    public static Span<byte> Encode(JournalBatch batch, Func<int, Span<byte>> getBuffer)
+    {
         WireJournalEntry[] entries = [.. batch.Records.Select(ToWire)];
-        var bytes = new byte[entries.Sum(entry => HeaderBytes + entry.CalculateSize())];
-        var rest = bytes.AsSpan();
+        var bytes = getBuffer(entries.Sum(entry => HeaderBytes + entry.CalculateSize()));
+        var rest = bytes;
         foreach (var entry in entries)
         {
             var content = rest.Slice(HeaderBytes, entry.CalculateSize());

@@ -214,6 +214,11 @@ internal sealed class SegmentLog : IDisposable
     /// <summary>Whether a record with that many bytes of content would be the first of its file.</summary>
     public bool WouldBeginFile(int bytes) => TailFirst > Last || NeedsNewFile(bytes);
 
+    /// <summary>
+    /// Returns the place to which the next <see cref="Append"/> would copy its content. Encoding there saves the copy.
+    /// </summary>
+    public Span<byte> GetBuffer(int bytes) => GetRecordBuffer(bytes).Slice(SegmentFormat.HeaderBytes, bytes);
+
     /// <summary>Writes a record and makes it durable.</summary>
     /// <param name="number">One more than <see cref="Last"/>.</param>
     /// <param name="bytes">The content, at least one byte.</param>
@@ -228,12 +233,7 @@ internal sealed class SegmentLog : IDisposable
             Begin(number, BlockBytes + size + BlockBytes);
         }
 
-        if (_buffer.Length < size + BlockBytes)
-        {
-            _buffer = new byte[Math.Max(size + BlockBytes, _buffer.Length * 2)];
-        }
-
-        var record = _buffer.AsSpan(0, size + BlockBytes);
+        var record = GetRecordBuffer(bytes.Length);
         _format.Write(record, number, bytes);
         _format.WriteEnd(record[size..], number);
 
@@ -295,6 +295,18 @@ internal sealed class SegmentLog : IDisposable
             out var first
         );
         return isNumber && name == GetFileName(first) ? first : null;
+    }
+
+    /// <summary>Returns the space for a record with that many bytes of content, and for its end block.</summary>
+    private Span<byte> GetRecordBuffer(int bytes)
+    {
+        var length = SegmentFormat.GetSize(bytes) + BlockBytes;
+        if (_buffer.Length < length)
+        {
+            _buffer = new byte[Math.Max(length, _buffer.Length * 2)];
+        }
+
+        return _buffer.AsSpan(0, length);
     }
 
     private void DropSegments(long through)

@@ -212,8 +212,10 @@ internal sealed class RequestTracker
         _view = view;
         _served.Clear();
         var hasDeferred = false;
-        foreach (var command in commands)
+        for (var i = 0; i < commands.Count; i++)
         {
+            var command = commands[i];
+
             // Skip duplicates: the write completed when its first copy was applied.
             if (command.ClientId != _clientId || command.Repeat)
             {
@@ -637,7 +639,7 @@ internal sealed class RequestTracker
     private void CompleteReads()
     {
         // The revision may still be below the old cluster's, and the jump would cancel a client's new watch.
-        if (_view.Cluster.AwaitsRevisionJump)
+        if (_view.Cluster.AwaitsRevisionJump || _fenced.Count == 0)
         {
             return;
         }
