@@ -63,6 +63,11 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
         State("etcd_debugging_mvcc_keys_total", "Number of keys.", view => view.Range(CountKeys).Count);
         State("etcd_debugging_mvcc_current_revision", "Revision of the store.", view => view.Revision);
         State("etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.", view => view.CompactRevision);
+        State("etcd_debugging_mvcc_db_compaction_last", "Unix time of the last compaction, or 0.", view =>
+            view.Activity.CompactedAtUnixMs / 1e3
+        );
+        State("etcd_mvcc_put_total", "Keys written.", view => view.Activity.Puts);
+        State("etcd_mvcc_delete_total", "Keys deleted.", view => view.Activity.Deletes);
         State("etcd_server_quota_backend_bytes", "The cluster's quota; +Inf for none.", Quota);
         State("paxosstore_key_memory_bytes", "Memory of the data without its large values.", view =>
             view.Charged.MemoryBytes

@@ -1,9 +1,11 @@
+using System.Diagnostics.Metrics;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Admin;
 using PaxosStore.Api.Etcd.Calls;
+using PaxosStore.Api.Etcd.Metrics;
 using PaxosStore.Api.Etcd.Routing;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv.Keys;
@@ -15,11 +17,12 @@ using KeyValue = PaxosStore.Kv.Primitives.KeyValue;
 namespace PaxosStore.Api.Etcd.Services;
 
 /// <summary>Implements etcd's KV service: reads, writes, transactions and compaction.</summary>
-internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> options)
+internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> options, IMeterFactory meters)
 {
     private const string Name = "etcdserverpb.KV";
 
     private readonly EtcdApiOptions _limits = options.Value;
+    private readonly StripedCounter _ranges = new(meters, "etcd_mvcc_range_total", "Ranges read.");
 
     /// <summary>Adds the methods. The generated binding would demand whole messages as their replies.</summary>
     public void Bind(EtcdMethods methods)
@@ -41,6 +44,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         var op = ToKv.ConvertOp(request);
         var view = await ReadAsync(op, request.Serializable, context);
         var selection = await context.Store().Account.SelectAsync(view, op, context.CancellationToken);
+        _ranges.Add(1);
         return FromKv.ToReply(selection, headers.At(view));
     }
 
@@ -62,6 +66,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         var view = await ReadAsync(op, request.Serializable, context);
         var header = headers.At(view);
         var (kvs, more, count) = await account.SelectAsync(view, op, context.CancellationToken);
+        _ranges.Add(1);
 
         account.Memory.KeepRead();
         using var pin = new ReplyPin(account.Connection, kvs.Select(kv => kv.Stored.Large).OfType<LargeValue>());
@@ -129,6 +134,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     {
         var view = await ReadAsync(op, serializable, context);
         var outcome = await context.Store().Account.EvaluateAsync(view, op, context.CancellationToken);
+        CountRanges(outcome);
         return FromKv.ToReply(outcome, headers.At(view));
     }
 
@@ -154,11 +160,27 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
             ? await context.Store().ExecuteAsync(command, context.CancellationToken)
             : await context.Store().ExecuteWithoutLoadingAsync(command, context.CancellationToken);
         var outcome = op.FinishValueSorts(((WriteResult)result).Op);
+        CountRanges(outcome);
 
         // A client that reuses a request number for a different request gets the cached result of the first one, which
         // may be of another type.
         var fits = (op, outcome) is (PutOp, PutResult) or (DeleteRangeOp, DeleteRangeResult) or (TxnOp, TxnResult);
         return fits ? FromKv.ToReply(outcome, headers.At(result)) : throw EtcdErrors.BadRequestNumber;
+    }
+
+    private void CountRanges(KvOpResult outcome)
+    {
+        if (outcome is TxnResult txn)
+        {
+            foreach (var response in txn.Responses)
+            {
+                CountRanges(response);
+            }
+        }
+        else if (outcome is not (PutResult or DeleteRangeResult))
+        {
+            _ranges.Add(1);
+        }
     }
 
     private static ValueTask<KvView> ReadAsync(KvOp op, bool serializable, ServerCallContext context) =>

@@ -28,7 +28,7 @@ internal sealed class WatchService(
 {
     private const int FlushBytes = 64 * 1024;
 
-    private readonly WatcherCount _watchers = new(meters);
+    private readonly WatchMetrics _metrics = new(meters);
 
     public void Bind(EtcdMethods methods) =>
         methods.AddDuplex(
@@ -50,7 +50,7 @@ internal sealed class WatchService(
         var sink = new FrameSink(writer, flush, FlushBytes, context.Store(), isJson: context is GatewayCall);
         try
         {
-            var stream = new WatchStream(store, context.Store(), headers, options.Value, sink, _watchers);
+            var stream = new WatchStream(store, context.Store(), headers, options.Value, sink, _metrics);
             await stream.RunAsync(reader, time, end);
         }
         catch (RpcException e) when (e.Status.Detail == EtcdErrors.FromStore(KvErrorCode.Overloaded).Status.Detail)

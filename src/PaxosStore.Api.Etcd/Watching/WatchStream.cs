@@ -25,7 +25,7 @@ internal sealed class WatchStream(
     ReplyHeaders headers,
     EtcdApiOptions options,
     FrameSink sink,
-    WatcherCount watcherCount
+    WatchMetrics metrics
 )
 {
     // Read only one request ahead. A stream is charged only for its largest message, so a longer queue would hold
@@ -90,7 +90,7 @@ internal sealed class WatchStream(
         {
             end.Cancel();
             await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            watcherCount.Add(-_watchers.Count);
+            metrics.AddWatchers(-_watchers.Count);
             foreach (var watcher in _watchers.Values)
             {
                 watcher.Dispose();
@@ -204,7 +204,7 @@ internal sealed class WatchStream(
         };
         var watcher = new StreamWatcher(id, request, spec.Range, caller.Watch(spec), Enqueue);
         _watchers.Add(id, watcher);
-        watcherCount.Add(1);
+        metrics.AddWatchers(1);
         await sink.WriteAsync(CreateFrame(id, watcher.CreatedRevision) with { Created = true }, cancellation);
         watcher.MarkReady();
     }
@@ -242,7 +242,7 @@ internal sealed class WatchStream(
     private void Close(StreamWatcher watcher, bool reservesId = false)
     {
         _watchers.Remove(watcher.Id);
-        watcherCount.Add(-1);
+        metrics.AddWatchers(-1);
         watcher.Dispose();
         caller.Account.Memory.Release(watcher.KeyBytes + (reservesId ? 0 : StreamWatcher.OverheadBytes));
         if (reservesId)
@@ -358,6 +358,7 @@ internal sealed class WatchStream(
 
             watcher.HasSentEvents = true;
             _newestEvent = Math.Max(_newestEvent, batch.Events[^1].Kv.ModRevision);
+            metrics.AddEvents(batch.Events.Count);
             await SendEventsAsync(watcher, batch, cancellation);
         }
 

@@ -46,6 +46,7 @@ public sealed class KvView
         DroppedDeletesTable = store.DroppedDeletes.Table;
         HistorySource = state.HistorySource;
         EarlyCompactRevision = store.EarlyCompactRevision;
+        Activity = store.Activity;
         WallClockUnixMs = store.WallClockUnixMs;
         DataBytes = store.Data.Bytes;
         Held = store.Held;
@@ -68,6 +69,9 @@ public sealed class KvView
     /// forgets it when it loads a state.
     /// </summary>
     public long EarlyCompactRevision { get; }
+
+    /// <inheritdoc cref="KeyActivity"/>
+    public KeyActivity Activity { get; }
 
     /// <summary>Highest ballot round of the log so far.</summary>
     public ulong Term { get; }

@@ -74,6 +74,9 @@ internal sealed class MvccStore
     /// <summary>The revision of the last <see cref="CompactToSize"/> since this node loaded the state, or 0.</summary>
     public long EarlyCompactRevision { get; private set; }
 
+    /// <summary>What has happened since this node loaded the state.</summary>
+    public KeyActivity Activity { get; private set; }
+
     /// <summary>Takes the large values of new versions, or null to keep them in memory.</summary>
     public IValueWriter? Files { get; set; }
 
@@ -192,7 +195,9 @@ internal sealed class MvccStore
 
         while (History.End > _savedEnd)
         {
-            Root = KeyTree.Revert(Root!, History.RemoveLast(), Edit);
+            var undone = History.RemoveLast();
+            Root = KeyTree.Revert(Root!, undone, Edit);
+            Activity = Activity.Add(undone, -1);
         }
 
         Revision = saved.Revision;
@@ -255,6 +260,7 @@ internal sealed class MvccStore
         Count(version, previous);
         Reattach(version, previous);
         Append(version, Author);
+        Activity = Activity.Add(version, 1);
         return previous;
     }
 
@@ -269,6 +275,7 @@ internal sealed class MvccStore
         Count(tombstone, live);
         Reattach(tombstone, live);
         Append(tombstone, Author);
+        Activity = Activity.Add(tombstone, 1);
     }
 
     /// <summary>
@@ -332,6 +339,7 @@ internal sealed class MvccStore
         CompactedBytes += (before - Superseded).MemoryBytes;
         CompactRevision = revision;
         LastTombstoneBytes = MeasureLastTombstones();
+        Activity = Activity with { CompactedAtUnixMs = WallClockUnixMs };
         return KvErrorCode.None;
     }
 
@@ -433,6 +441,7 @@ internal sealed class MvccStore
         Edit = replaced.Edit;
         WallClockUnixMs = replaced.WallClockUnixMs;
         WrittenUnits = replaced.WrittenUnits;
+        Activity = replaced.Activity;
         _otherUnits += replaced.Work - Work;
         CompactedBytes = replaced.CompactedBytes + (replaced.Data + replaced.Superseded).MemoryBytes;
         Files = replaced.Files;

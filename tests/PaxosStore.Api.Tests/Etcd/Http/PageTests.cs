@@ -66,6 +66,49 @@ public sealed class PageTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Puts_deletes_ranges_and_events_are_counted_also_inside_transactions()
+    {
+        var kv = _api.Client.Kv;
+        using var stream = _api.Client.Watch.Watch();
+        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes("a") } });
+        Assert.True(await stream.ResponseStream.MoveNext());
+        var read = new RequestOp { RequestRange = new() { Key = Bytes("a") } };
+        var write = new RequestOp { RequestPut = new() { Key = Bytes("b") } };
+        var nested = new RequestOp { RequestTxn = new() { Success = { read } } };
+
+        await kv.PutAsync(new PutRequest { Key = Bytes("a") });
+        await kv.PutAsync(new PutRequest { Key = Bytes("a") });
+        await kv.RangeAsync(read.RequestRange);
+        await kv.TxnAsync(new TxnRequest { Success = { write, read, nested }, Failure = { write, read } });
+        await kv.TxnAsync(new TxnRequest { Success = { read, read } });
+        await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("a"), RangeEnd = Bytes("z") });
+        await kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("missing") });
+        for (var events = 0; events < 3; events += stream.ResponseStream.Current.Events.Count)
+        {
+            Assert.True(await stream.ResponseStream.MoveNext());
+        }
+
+        var page = await MetricsAsync();
+        Assert.Equal(3, page["etcd_mvcc_put_total"]);
+        Assert.Equal(2, page["etcd_mvcc_delete_total"]);
+        Assert.Equal(5, page["etcd_mvcc_range_total"]);
+        Assert.Equal(3, page["etcd_debugging_mvcc_events_total"]);
+    }
+
+    [Fact]
+    public async Task The_time_of_the_last_compaction_is_zero_until_there_is_one()
+    {
+        const string Name = "etcd_debugging_mvcc_db_compaction_last";
+        var put = await _api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("a") });
+        Assert.Equal(0, (await MetricsAsync())[Name]);
+        var before = DateTimeOffset.UtcNow.ToUnixTimeSeconds();
+
+        await _api.Client.Kv.CompactAsync(new CompactionRequest { Revision = put.Header.Revision });
+
+        Assert.InRange((await MetricsAsync())[Name], before, DateTimeOffset.UtcNow.ToUnixTimeSeconds() + 1);
+    }
+
+    [Fact]
     public async Task A_stuck_slot_fails_livez()
     {
         _api.Store.StuckSlot = 42;
