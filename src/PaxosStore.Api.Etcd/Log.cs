@@ -16,7 +16,7 @@ internal static partial class Log
         EventId = 2020,
         Level = LogLevel.Warning,
         Message = "refused a keep-alive from {Peer} without valid credentials, so its lease will expire; the client "
-            + "must sign in again. Patroni 3.0 does not: restart it, then upgrade it or use --auth-token simple"
+            + "must sign in again. Patroni before 4.0.8, and 4.1.0, do not: restart it, and then upgrade it"
     )]
     internal static partial void KeepAliveRefused(this ILogger logger, string peer);
 }

@@ -107,8 +107,16 @@ internal static class CallClient
         }
     }
 
+    /// <summary>
+    /// A restore or a new password ends Patroni's token. Before 4.0.8 and 4.1.1, Patroni signs in again after every
+    /// refusal but that of a keep-alive, and an idle one sends nothing else. It would demote its primary, and stay
+    /// without one until its restart. So its certificate may renew its lease.
+    /// </summary>
     private static Credentials GetCredentials(ServerCallContext context) =>
-        new(GetToken(context), CertifiedUser: GetCertifiedUser(context));
+        new(GetToken(context), CertifiedUser: GetCertifiedUser(context))
+        {
+            FallsBackToCertificate = context is GatewayCall { Method: "/etcdserverpb.Lease/LeaseKeepAlive" },
+        };
 
     /// <summary>
     /// Returns the token from <c>token</c> (clients in Go and Python, jetcd) or <c>authorization</c> (dotnet-etcd,

@@ -59,7 +59,7 @@ public sealed class EtcdReplacementTests : IDisposable
         }
 
         Assert.Equal(0, await server.StopAsync());
-        Assert.Single(server.Log.Split('\n'), line => line.Contains("Patroni 3.0", StringComparison.Ordinal));
+        Assert.Single(server.Log.Split('\n'), line => line.Contains("Patroni before", StringComparison.Ordinal));
         Assert.Empty(TestOptions.From(flags[0], "--listen-peer-urls=http://0.0.0.0:2380").Notices);
     }
 

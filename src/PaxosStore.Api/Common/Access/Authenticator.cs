@@ -186,7 +186,7 @@ internal sealed class Authenticator(
             }
 
             var signed = await _jwt.ReadAsync(token, view.Cluster);
-            return new CallerView(view, signed ?? throw new KvException(KvErrorCode.AuthFailed));
+            return new CallerView(view, signed ?? FallBack(view, credentials));
         }
 
         var id = Tokens.Id(token);
@@ -206,10 +206,7 @@ internal sealed class Authenticator(
             return new CallerView(view, null);
         }
 
-        return new CallerView(view, ByToken(view, id) ?? throw new KvException(KvErrorCode.AuthFailed))
-        {
-            TokenId = id,
-        };
+        return new CallerView(view, ByToken(view, id) ?? FallBack(view, credentials)) { TokenId = id };
     }
 
     /// <summary>
@@ -261,6 +258,13 @@ internal sealed class Authenticator(
             throw new KvException(error);
         }
     }
+
+    /// <summary>Returns the caller whose token is invalid. It gains nothing that it lacks without the token.</summary>
+    /// <exception cref="KvException"><see cref="KvErrorCode.AuthFailed"/>.</exception>
+    private static Caller FallBack(KvView view, Credentials credentials) =>
+        credentials is { FallsBackToCertificate: true, CertifiedUser: { } name } && view.Auth.Users.ContainsKey(name)
+            ? new Caller(name, view.Auth.Revision)
+            : throw new KvException(KvErrorCode.AuthFailed);
 
     /// <summary>Returns the incarnation. A restored store has none until it applies a command.</summary>
     private async ValueTask<ulong> GetIncarnationAsync(KvView view, CancellationToken cancellation)

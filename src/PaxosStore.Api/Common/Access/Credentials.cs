@@ -38,6 +38,9 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
     /// <summary>Gets whether <see cref="Secret"/> is a default token, which the client has not sent.</summary>
     internal bool IsDefault { get; init; }
 
+    /// <summary>Gets whether <see cref="CertifiedUser"/> counts if <see cref="Token"/> is invalid.</summary>
+    internal bool FallsBackToCertificate { get; init; }
+
     /// <summary>Gets the API that received the credentials. It decides whether the client needs any.</summary>
     internal ClientApi Api { get; init; }
 

@@ -5,6 +5,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Common;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
@@ -58,6 +59,30 @@ public sealed class CertificateTests
             "etcdserver: permission denied",
             api.Client.Kv.RangeAsync(new RangeRequest { Key = Bytes("x") })
         );
+    }
+
+    [Theory]
+    [InlineData("CN=cn", "lease/keepalive", true)]
+    [InlineData("CN=stranger", "lease/keepalive", false)]
+    [InlineData(null, "lease/keepalive", false)]
+    [InlineData("CN=cn", "lease/timetolive", false)]
+    public async Task Only_a_keep_alive_of_the_gateway_falls_back_from_an_ended_token_to_the_certificate(
+        string? subject,
+        string path,
+        bool isServed
+    )
+    {
+        using var certificate = subject is null ? null : Certificate(subject);
+        await using var api = await OpenAsync(certificate);
+        await api.Store.ExecuteAsync(new LeaseGrantCommand(7, 60) { Caller = Caller.Member }, default);
+        using var client = new HttpClient();
+        client.DefaultRequestHeaders.Add("Authorization", "ABCDEFGHIJKLMNOP.1");
+        using var lease = new StringContent("""{"ID":7}""");
+
+        using var answer = await client.PostAsync(new Uri($"{api.Endpoint}/v3/{path}"), lease);
+
+        var expected = isServed ? "\"TTL\":\"60\"" : "invalid auth token";
+        Assert.Contains(expected, await answer.Content.ReadAsStringAsync(), StringComparison.Ordinal);
     }
 
     /// <summary>The gateway refuses a caller without a user with 400, as etcd does.</summary>
