@@ -17,6 +17,7 @@
     - { name: ZooKeeper's clients, href: use/zookeeper.md }
     - { name: Kubernetes, href: use/kubernetes.md }
     - { name: Patroni, href: use/patroni.md }
+    - { name: Autobase and Pigsty, href: use/playbooks.md }
 - name: Use from .NET
   items:
     - { name: Client, href: use/dotnet/client.md }
