@@ -37,7 +37,8 @@ install_packages() {
 }
 
 # install_from SUITES DIRECTORY PROGRAMS PACKAGE...
-# Installs programs from another Debian release, without changing the system's programs or package lists.
+# Installs programs from another Debian release, without changing the system's programs or package lists. Their Python
+# modules go into DIRECTORY/python.
 install_from() (
   suites=$1 directory=$2 programs=$3
   shift 3
@@ -57,6 +58,10 @@ install_from() (
   apt-get "${options[@]}" download "$@"
   for package in *.deb; do dpkg -x "$package" unpacked; done
   for program in $programs; do $sudo install -D -t "$directory" "unpacked/usr/bin/$program"; done
+  if [ -d unpacked/usr/lib/python3/dist-packages ]; then
+    $sudo cp -rT unpacked/usr/lib/python3/dist-packages "$directory/python"
+    $sudo /usr/bin/python3 -m compileall -q "$directory/python"
+  fi
 )
 
 missing=()
@@ -64,12 +69,14 @@ for tool in "${tools[@]}"; do
   [ -e "${tool%%=*}" ] || command -v "${tool%%=*}" >/dev/null || missing+=("${tool##*=}")
 done
 
-# Debian 12 has no etcd 3.5, no Consul, and a Prometheus without Consul support, so use packages from other releases.
+# Debian 12 has no etcd 3.5, Patroni 4 or Consul, and its Prometheus can't use Consul, so use other releases' packages.
 etcd35=/opt/etcd-3.5/bin
 prometheus224=/opt/prometheus-2.24/bin
+patroni4=/opt/patroni-4
 seaweedfs=/opt/seaweedfs
 others=()
 [ -x $etcd35/etcdutl ] || others+=(etcd-3.5)
+[ -d $patroni4/python ] || others+=(patroni-4)
 command -v consul >/dev/null || others+=(consul)
 [ -x $prometheus224/prometheus ] || others+=(prometheus-2.24)
 
@@ -90,6 +97,7 @@ fi
 [ -z "$sudo" ] || command -v sudo >/dev/null || { echo "test tools: ${missing[*]} ${others[*]} missing, and there is no sudo; run this script as root" >&2; exit 1; }
 [ ${#missing[@]} -eq 0 ] || install_packages "${missing[@]}"
 [[ " ${others[*]} " != *" etcd-3.5 "* ]] || install_from 'trixie sid' $etcd35 'etcd etcdctl etcdutl' 'etcd-client=3.5.*' 'etcd-server=3.5.*'
+[[ " ${others[*]} " != *" patroni-4 "* ]] || install_from sid $patroni4 'patroni patronictl' 'patroni=4.*'
 [[ " ${others[*]} " != *" consul "* ]] || install_from bullseye /usr/local/bin consul consul
 [[ " ${others[*]} " != *" prometheus-2.24 "* ]] || install_from bullseye $prometheus224 prometheus prometheus
 [[ " ${others[*]} " != *" seaweedfs "* ]] ||

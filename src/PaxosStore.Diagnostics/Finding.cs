@@ -18,6 +18,9 @@ public enum Verdict
 /// <param name="Message">The observation. It never begins with a name, so a display may capitalize it.</param>
 public sealed record Finding(Verdict Verdict, string Message)
 {
+    /// <summary>The sentence, without its period, for all advice that makes an operator restart a client.</summary>
+    public const string PatroniRestart = "Pause Patroni before you restart it, or it fails over (docs/use/patroni.md)";
+
     /// <summary>Gets the name of the check, such as <c>quorum</c>.</summary>
     public string Check { get; init; } = "";
 

@@ -118,7 +118,7 @@ internal static class AuthCommands
             throw new CtlException(
                 $"nothing was changed, because that would lock out {names}. First give each a user and its "
                     + "credentials, and restart it. A member can't see a password while authentication is disabled, so "
-                    + $"then add {ClientCensus.AllowLockout.Name}"
+                    + $"then add {ClientCensus.AllowLockout.Name}. {Finding.PatroniRestart}"
             );
         }
     }

@@ -134,7 +134,7 @@ internal static class SecurityChecks
         {
             yield return Problem(
                 $"the rotation of the CA is unfinished, so the old CA is still trusted by {Names(members)}",
-                "Give the clients their new files, and run 'paxosctl tls rotate-ca' again.",
+                $"Give the clients their new files, and run 'paxosctl tls rotate-ca' again. {PatroniRestart}.",
                 members
             );
         }
@@ -223,7 +223,7 @@ internal static class SecurityChecks
         {
             const string Advice =
                 "First give each client a user and its credentials, because a Patroni without them would demote its "
-                + "primary. Then run 'paxosctl user add root' and 'paxosctl auth enable'.";
+                + $"primary. {PatroniRestart}. Then run 'paxosctl user add root' and 'paxosctl auth enable'.";
             return [Problem("authentication is disabled, so every client that can connect has full access", Advice)];
         }
 
@@ -266,7 +266,10 @@ internal static class SecurityChecks
             CertificateKind.PeerPort => ($"--peer-cert-file of {member?.Name}", CopyToMember),
             CertificateKind.ClientCa => ($"--trusted-ca-file of {member?.Name}", ReplaceAuthority),
             CertificateKind.PeerCa => ($"--peer-trusted-ca-file of {member?.Name}", ReplaceAuthority),
-            _ => ($"the certificate of a client{caller}", Renew + "make the client connect with the new file."),
+            _ => (
+                $"the certificate of a client{caller}",
+                Renew + $"make the client connect with the new file. {PatroniRestart}."
+            ),
         };
         return Problem($"{name} {DescribeExpiry(file, cluster)}", advice, member is null ? [] : [member]);
     }

@@ -210,7 +210,8 @@ internal static class StorageChecks
             LimitKind.Leases => Problem(
                 $"{(part.Name is null ? "one client" : $"the user {part.Name}")} holds {part.Used} leases, and gets "
                     + $"no more than {part.Max}",
-                $"Revoke those that it has leaked ('paxosctl lease list'), or {RaiseBoth}"
+                "A revoked lease frees its locks, such as Patroni's. Revoke only those that the client has leaked "
+                    + $"('paxosctl lease list'), or {RaiseBoth}"
             ),
             LimitKind.Catalog => Problem(
                 $"Consul's catalog takes {used} of its share of {max}",
@@ -219,7 +220,8 @@ internal static class StorageChecks
             _ => Problem(
                 $"{part.Name ?? "a prefix"} takes {used} of its {(isMemory ? "memory quota" : "quota")} of {max}"
                     + (part.HasRefused ? ", which has refused a write" : ""),
-                $"Delete its keys, or raise the quota with 'paxosctl quota set{(isMemory ? " --memory" : "")}'."
+                $"Raise the quota with 'paxosctl quota set{(isMemory ? " --memory" : "")}', or delete keys that its "
+                    + "application no longer uses."
             ) with
             {
                 Command = "paxosctl quota list",

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using PaxosStore.Cluster.Tests.Patroni;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
@@ -16,6 +15,7 @@ public sealed class DeployTests
     private const string N1 = "10.0.0.1";
     private const string N2 = "10.0.0.2";
     private const string N3 = "10.0.0.3";
+    private const string Spare = "10.0.0.4";
     private const string S3 = "10.0.0.9";
     private const string Bucket = $"'s3://backups/production?endpoint=http://{S3}:8333'";
     private const string Events = "/var/lib/paxosstore/events";
@@ -42,6 +42,8 @@ public sealed class DeployTests
             "patroni-check",
             "change-option",
             "upgrade",
+            "drill",
+            "lost-directory",
             "rotate-begin",
             "restart-patroni",
             "rotate-end",
@@ -53,7 +55,7 @@ public sealed class DeployTests
     public async Task Deploy_installs_changes_and_restores_a_cluster_under_Patroni()
     {
         Skip.If(Target.UnderTest.IsEtcd, "the pages install PaxosStore");
-        PatroniCluster.RequirePrograms();
+        PatroniHosts.RequirePrograms();
         foreach (var program in (string[])[SeaweedFs.Program, "curl", "etcdctl"])
         {
             Programs.Require(program);
@@ -63,6 +65,9 @@ public sealed class DeployTests
         {
             var patroni = await InstallAsync(runner);
             var started = await patroni.ReadStartTimeAsync();
+            await runner.ShellAsync($"boot {Spare}");
+            Assert.Contains("/service/demo/config", await runner.FollowAsync("drill"), StringComparison.Ordinal);
+            await runner.ShellAsync($"destroy {Spare}");
             await runner.FollowAsync("auth");
             var writers = new Writers(runner, patroni.Endpoints, [N1]);
             await writers.StartAsync(N1);
@@ -125,9 +130,13 @@ public sealed class DeployTests
 
     private static async Task RotateAsync(DocumentRunner runner, PatroniHosts patroni, Writers writers)
     {
-        await runner.ShellAsync("cp -r tls old; rm tls/ca.key");
+        await runner.ShellAsync("mv tls old; rm cluster.conf deploy.history paxosctl.conf *.env backup.signing.key");
+        Assert.Equal("nothing differs", await runner.FollowAsync("lost-directory"));
+
+        // The rotation replaces the certificates that the directory has, so this user needs no 'tls issue'.
+        await runner.ShellAsync("cp old/writer.* tls");
         await runner.FollowAsync("rotate-begin");
-        await runner.ShellAsync("cp -r tls halfway");
+        await runner.ShellAsync("paxosctl tls issue patroni; cp -r tls halfway");
         await writers.CopyCertificatesAsync();
         await patroni.CopyCertificatesAsync("tls");
         await runner.FollowAsync("restart-patroni", N1);

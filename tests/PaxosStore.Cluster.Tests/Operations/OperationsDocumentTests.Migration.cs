@@ -39,6 +39,7 @@ public partial class OperationsDocumentTests
             export PATH=$PWD:$PATH
             paxosctl init --dir etcd-pki n1={N1} n2={N2} n3={N3}
             paxosctl tls issue --dir etcd-pki/tls patroni client
+            echo unused-without-authentication >patroni.password
             mkdir etcd-tls
             cp etcd-pki/tls/ca.crt etcd-pki/tls/n?.* etcd-pki/tls/client.* etcd-tls
             for host in {N1} {N2} {N3}; do scp -r etcd-tls root@$host:/etc; done

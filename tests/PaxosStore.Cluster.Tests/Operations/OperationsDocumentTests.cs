@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Text.Json;
-using PaxosStore.Cluster.Tests.Patroni;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -42,7 +41,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
             Programs.Require(program);
         }
 
-        PatroniCluster.RequirePrograms();
+        PatroniHosts.RequirePrograms();
         RealConsul.Require();
         RealZooKeeper.Require();
 
@@ -76,9 +75,11 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         await runner.ShellAsync("paxosctl --user root:first-secret put first 1");
         await UseCertificatesAsync(runner);
         await ChangeMembersAsync(runner);
-        await MaintainAsync(runner);
+        await runner.FollowAsync("nospace");
         var patroni = await StartPatroniAsync(runner);
+        await ChangePasswordsAsync(runner, patroni);
         await RenewAsync(runner, patroni);
+        await LockPatroniOutAsync(runner, patroni);
         await RestoreAsync(runner, patroni);
         await RestoreWithoutMajorityAsync(runner, patroni);
         await LoseMajorityAsync(runner);
@@ -142,14 +143,48 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         await AssertVotersAsync(runner, "n1", "n2", "n3");
     }
 
-    private static async Task MaintainAsync(DocumentRunner runner)
+    private static async Task ChangePasswordsAsync(DocumentRunner runner, PatroniHosts patroni)
     {
-        await runner.FollowAsync("nospace");
+        var started = await patroni.ReadStartTimeAsync();
         await runner.FollowAsync("auth-off", N1);
         await runner.ShellAsync("paxosctl auth status | grep 'is enabled'");
         await runner.FollowAsync("auth-off", N2);
         await runner.FollowAsync("auth-reset", N2);
         await runner.AssertFailsAsync("paxosctl --user root:first-secret get first", "invalid user ID or password");
+
+        await runner.ShellAsync("echo next-secret >patroni.password");
+        foreach (var host in (string[])[patroni.Primary, patroni.Replica])
+        {
+            await runner.ShellAsync("sed -i 's/^  password:.*/  password: next-secret/' /etc/patroni/config.yml", host);
+            await runner.FollowAsync("reload-patroni", host);
+        }
+
+        await runner.FollowAsync("patroni-password");
+        await patroni.WaitForRenewalsAsync();
+        Assert.NotEmpty(started);
+        Assert.Equal(started, await patroni.ReadStartTimeAsync());
+    }
+
+    /// <summary>Without its password, Patroni 4 would need a restart after the first refusal.</summary>
+    private static async Task LockPatroniOutAsync(DocumentRunner runner, PatroniHosts patroni)
+    {
+        var processes = await patroni.ReadProcessIdsAsync();
+        await runner.ShellAsync("paxosctl role revoke-permission patroni /service/ --prefix");
+        await runner.ShellAsync(
+            "until journalctl -u patroni | grep 'permission denied'; do sleep 1; done",
+            patroni.Primary
+        );
+        await runner.ShellAsync("echo other-secret | paxosctl user passwd patroni");
+        await runner.ShellAsync(
+            "until (paxosctl doctor || true) | grep 'patroni .* can no longer sign in'; do sleep 1; done"
+        );
+
+        await runner.FollowAsync("patroni-password");
+        await runner.ShellAsync("paxosctl role grant-permission patroni readwrite /service/ --prefix");
+
+        await patroni.WaitForOnePrimaryAsync();
+        await patroni.WaitForRenewalsAsync();
+        Assert.Equal(processes, await patroni.ReadProcessIdsAsync());
     }
 
     private static async Task RestoreAsync(DocumentRunner runner, PatroniHosts patroni)

@@ -3,9 +3,10 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
 
-/// <summary>Debian's Patroni service on two machines of a <see cref="DocumentRunner"/>.</summary>
+/// <summary>Debian's Patroni service, with Patroni 4, on two machines of a <see cref="DocumentRunner"/>.</summary>
 internal sealed class PatroniHosts(DocumentRunner runner, string first, string second)
 {
+    private const string Patroni4 = "/opt/patroni-4";
     private const string DocumentedEndpoints = "10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379";
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
@@ -19,14 +20,21 @@ internal sealed class PatroniHosts(DocumentRunner runner, string first, string s
 
     public string Replica => _isSecondPrimary ? first : second;
 
-    /// <summary>Starts both. They sign in by certificate and have no password.</summary>
+    public static void RequirePrograms()
+    {
+        PatroniCluster.RequirePrograms();
+        Programs.Require($"{Patroni4}/patroni");
+    }
+
+    /// <summary>Starts both, with the password in the operator's file patroni.password.</summary>
     /// <param name="tls">The operator's directory with ca.crt, patroni.crt and patroni.key.</param>
     public async Task StartAsync(string tls)
     {
         await CopyCertificatesAsync(tls);
-        await runner.ShellAsync(FormatInstallation(first), first);
+        var password = await runner.ShellAsync("cat patroni.password");
+        await runner.ShellAsync(FormatInstallation(first, password), first);
         await Poll.UntilAsync("the first is the primary", () => HoldsLockAsync(first), Timeout);
-        await runner.ShellAsync(FormatInstallation(second), second);
+        await runner.ShellAsync(FormatInstallation(second, password), second);
         await WaitForOnePrimaryAsync();
     }
 
@@ -77,19 +85,38 @@ internal sealed class PatroniHosts(DocumentRunner runner, string first, string s
     /// <summary>Returns when the primary's PostgreSQL has started. A demotion restarts it.</summary>
     public Task<string> ReadStartTimeAsync() => QueryAsync(Primary, "pg_postmaster_start_time()");
 
+    public Task<string[]> ReadProcessIdsAsync() =>
+        Task.WhenAll(
+            new[] { first, second }.Select(host => runner.ShellAsync("systemctl show -P MainPID patroni", host))
+        );
+
+    /// <summary>Waits until the primary has renewed its lease twice, so that one whole cycle has succeeded.</summary>
+    public Task WaitForRenewalsAsync() =>
+        runner.ShellAsync(
+            """
+            count() { journalctl -u patroni | grep -c 'the leader with the lock'; }
+            wanted=$(($(count) + 2))
+            until [ "$(count)" -ge $wanted ]; do sleep 0.5; done
+            """,
+            Primary
+        );
+
     private string ReadStoreSection() =>
         File.ReadAllText(Path.Combine(Repository.Root, "docs/operate/install.md"))
             .Split("```yaml\n")[1]
             .Split("\n```")[0]
             .Replace(DocumentedEndpoints, Endpoints, StringComparison.Ordinal);
 
-    private string FormatInstallation(string host) =>
+    private string FormatInstallation(string host, string password) =>
         $$"""
+            rm -r /usr/lib/python3/dist-packages/patroni*
+            ln -s {{Patroni4}}/python/* /usr/lib/python3/dist-packages
+            cp {{Patroni4}}/patroni* /usr/bin
             cat >/etc/patroni/config.yml <<'EOF'
             scope: demo
             name: pg{{host[^1]}}
             restapi: { listen: "{{host}}:8008", connect_address: "{{host}}:8008" }
-            {{ReadStoreSection()}}
+            {{ReadStoreSection().Replace("PASSWORD", password, StringComparison.Ordinal)}}
             bootstrap:
               dcs: { ttl: 30, loop_wait: 1, retry_timeout: 10 }
               initdb: [no-sync]

@@ -140,7 +140,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: An application has nearly used up its quota.
-          description: 'The application {{ $labels.application }} takes {{ $value }} % of the {{ $labels.resource }} quota of {{ $labels.prefix }} in {{ $labels.job }}; at 100 % its writes are refused. Delete its keys, or run paxosctl quota set.'
+          description: 'The application {{ $labels.application }} takes {{ $value }} % of the {{ $labels.resource }} quota of {{ $labels.prefix }} in {{ $labels.job }}; at 100 % its writes are refused. Run paxosctl quota set, or delete keys that it no longer uses.'
 
       # The checks flush and backup have rules of their own, and the findings of access may be intended.
       - alert: paxosstoreProblem

@@ -111,8 +111,8 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
         if (Names(Members.Where(host => HasOtherAddress(host) && !ReplacesLostHost(host))) is { } moved)
         {
             return $"the cluster knows {moved} at another address. If an empty host is to take its place, stop the "
-                + $"member on the old host first. Otherwise correct {ClusterDirectory.FileName}, or see 'Changing "
-                + "addresses' in docs/operate/members.md";
+                + $"member on the old host first, and wait ten seconds. Otherwise correct {ClusterDirectory.FileName}, "
+                + "or see 'Changing addresses' in docs/operate/members.md";
         }
 
         if (Names(Members.Where(IsOutsider)) is { } outsiders)
@@ -166,7 +166,7 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
         if (Cluster is null && Names(installed.Where(host => host.HasOtherCa)) is { } foreign)
         {
             return $"{foreign} and this directory have no CA in common. Use the cluster's own directory, or see "
-                + "'A lost directory' in docs/operate/tls.md";
+                + "'A lost directory' in docs/operate/recovery.md";
         }
 
         if (Overwrites)
@@ -180,8 +180,8 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
         {
             return $"this directory is outdated: another copy was deployed at {ahead[0].Found.LastDeploy}. This one "
                 + $"would replace{string.Concat(ahead.Select(host => $"\n  {host.Describe()}"))}\nUse the newest copy. "
-                + $"If that is lost, fetch what must stay from {Installation.ConfigDirectory} on a host, and add "
-                + "--overwrite";
+                + "If that is lost, see 'A lost directory' in docs/operate/recovery.md. --overwrite overrides this "
+                + "check";
         }
 
         var edits = string.Concat(

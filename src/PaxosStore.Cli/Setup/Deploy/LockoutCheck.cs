@@ -38,7 +38,7 @@ internal sealed record LockoutCheck(
         if (ClientCensus.Describe(users) is { } names)
         {
             return $"only a certificate signs in {names}, and without {CertificateAuth} it no longer would. First give "
-                + "each a password, and restart it with that";
+                + $"each a password, and restart it with that. {Finding.PatroniRestart}";
         }
 
         return HasRootPassword
@@ -51,7 +51,8 @@ internal sealed record LockoutCheck(
     private string? FindWithoutCertificate() =>
         Hosts.Any(host => host.Adds(TrustedCa)) && ClientCensus.Describe(Clients.Where(c => c.IsRunning)) is { } names
             ? $"with {TrustedCa} every client needs a certificate, and the members can't see whether {names} has one. "
-                + "First give each a certificate from 'paxosctl tls issue', and restart it with that"
+                + "First give each a certificate from 'paxosctl tls issue', and restart it with that. "
+                + Finding.PatroniRestart
             : null;
 
     private string? FindWithoutApi() =>

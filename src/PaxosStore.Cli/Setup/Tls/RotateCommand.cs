@@ -113,6 +113,7 @@ internal static class RotateCommand
         return $"""
             Now give every client the new {trust} from {authority.Files.Path}, and each user its own files. Then make it
             connect again. Its old files work until the next run.
+            {Finding.PatroniRestart}.
               {trust}{string.Concat(files)}
 
             Then run 'paxosctl deploy' to complete the rotation.
