@@ -21,7 +21,7 @@ internal sealed class KubernetesWorkload(int objects, int[] ports, Security? sec
     public const int Renewals = 3;
 
     private const int ObjectBytes = 4096;
-    private const int DistinctValues = 1 << 20;
+    private const int DistinctValues = 1 << 26;
     private const int IndexDigits = 10;
     private const int LeaseSeconds = 3600;
     private const string Pods = "/registry/pods/";
@@ -178,8 +178,9 @@ internal sealed class KubernetesWorkload(int objects, int[] ports, Security? sec
 
     private static RangeRequest AllPods() => new() { Key = ByteString.CopyFromUtf8(Pods), RangeEnd = End(Pods) };
 
+    /// <summary>Neighbours share no bytes. The history files would otherwise compress them to almost nothing.</summary>
     private static ReadOnlyMemory<byte> Value(int index, int version) =>
-        RandomBytes.AsMemory((int)((2L * index + version) % DistinctValues), ObjectBytes);
+        RandomBytes.AsMemory((int)((2L * index + version) * (ObjectBytes + 1) % DistinctValues), ObjectBytes);
 
     private static void Require(bool condition, string failure)
     {
