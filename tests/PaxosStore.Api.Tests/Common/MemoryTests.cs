@@ -173,6 +173,9 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         await PutAsync(keys: 3, valueBytes: MiB / 2);
         using var znodes = await ZkClient.ConnectAsync(_others.Port);
         await znodes.DoAsync(ZkRequest.Create("/large"), ZkRequest.SetData("/large", new string('x', 1_000_000)));
+
+        // The member releases the memory of that request only after it has sent the reply.
+        await WaitUntilReleasedAsync();
         (IServiceProvider Services, string Operation, Func<Task> Run) read = api switch
         {
             "etcd" => (_others.Services, "/etcdserverpb.KV/Range", () => _etcd.Kv.RangeAsync(AllKeys).ResponseAsync),
