@@ -151,7 +151,7 @@ internal readonly struct Quota(KvState state)
         }
 
         // The alarm stays until the refused write would fit. Cap that amount: otherwise one refused write of 30 MiB
-        // would fail the health checks while 20 MiB are free.
+        // would keep the alarm raised while 20 MiB are free.
         var cap = Limit.Select(static limit => Math.Clamp(limit / 2, 1, Costs.MaxRequiredFreeBytes));
         var required =
             growth.Bytes > Math.Max(0, Free.Bytes)

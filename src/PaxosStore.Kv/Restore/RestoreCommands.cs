@@ -51,8 +51,8 @@ public sealed record RestoreBeginCommand(RestoreOffer Offer) : RestoreStepComman
             return new RefusedResult(KvErrorCode.StoreInUse);
         }
 
-        // Refuse an oversized restore without raising the NOSPACE alarm. The current data still fits, and the alarm
-        // would fail the health checks of all members.
+        // Refuse an oversized restore without raising the NOSPACE alarm. The current data still fits, so the alarm
+        // would mislead the operator.
         var max = state.Quota.MaxRestore;
         if (!Offer.Size.IsWithin(max))
         {
