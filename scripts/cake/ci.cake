@@ -25,7 +25,7 @@ void RunAllChecks()
             Parallel.Invoke(
                 () => RunDotNet($"cake --target=Publish --configuration={configuration} --analyzed", niceness: 10),
                 () => RunTests(inProcessTests));
-            RunNativeTests();
+            Parallel.Invoke(RunNativeTests, () => RunTests(computingTests, atATime: 2, niceness: 15));
         },
         () =>
         {
@@ -45,7 +45,7 @@ void RunNativeTests()
     const string NotExclusive = "Load!=Light&Load!=Medium&Load!=Heavy";
     InParallel<FilePath>([clusterTests, .. programTests, sampleTests], atATime: 2, project =>
         RunProject(project, project == clusterTests ? NotExclusive : BothSuites));
-    Parallel.Invoke(() => RunTests(computingTests, atATime: 2, niceness: 15), RunExclusiveTests);
+    RunExclusiveTests();
 }
 
 // A test host runs its exclusive tests one by one, so classes that may share the machine need several hosts.

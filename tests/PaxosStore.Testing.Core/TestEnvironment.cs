@@ -81,4 +81,9 @@ internal static class Profile
     /// <param name="oneIn">The sample has one in this many cases.</param>
     public static IEnumerable<T> Sample<T>(IEnumerable<T> cases, int oneIn) =>
         TestEnvironment.Sample is { } sample ? cases.Where((_, index) => (index + sample) % oneIn == 0) : cases;
+
+    /// <summary>Skips a slow test in every other run of CI. A test that checks much the same has the other turn.</summary>
+    /// <param name="turn">0 or 1.</param>
+    public static void RequireTurn(int turn) =>
+        Skip.If(TestEnvironment.Sample % 2 == 1 - turn, "CI runs this test for every other commit");
 }

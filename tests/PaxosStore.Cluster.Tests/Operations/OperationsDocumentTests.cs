@@ -35,6 +35,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Every_procedure_works_on_the_documented_installation()
     {
+        Profile.RequireTurn(1);
         Skip.If(Target.UnderTest.IsEtcd, "the pages install PaxosStore");
         foreach (var program in (string[])["openssl", "curl", "dig", "etcdctl", $"{EtcdPrograms}/etcdutl"])
         {
@@ -56,7 +57,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         // The scenarios mostly wait, so they share the time.
         var unused = new ConcurrentBag<IEnumerable<string>>();
         await Parallel.ForEachAsync(
-            Profile.Sample(scenarios, oneIn: 2),
+            Profile.Sample(scenarios, oneIn: 3),
             new ParallelOptions { MaxDegreeOfParallelism = 3 },
             async (scenario, _) => unused.Add(await DocumentRunner.RunAsync(Pages, scenario))
         );

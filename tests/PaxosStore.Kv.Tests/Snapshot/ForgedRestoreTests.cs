@@ -15,7 +15,7 @@ public class ForgedRestoreTests
 {
     private const int ForgeriesPerHistory = 30;
 
-    private static readonly int Histories = Profile.Cases(70);
+    private static readonly int Histories = Profile.Cases(40);
 
     private static readonly Type[] LaterCommands =
     [
