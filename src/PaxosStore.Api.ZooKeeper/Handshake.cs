@@ -94,7 +94,7 @@ internal sealed class Handshake(
         }
         catch (Exception e) when (e is KvException or FormatException or IOException or OperationCanceledException)
         {
-            if (e is KvException { Code: KvErrorCode.NoSpace })
+            if (e is KvException { Code: KvErrorCode.ShareExceeded })
             {
                 refusals.TableFull(connection.RemoteEndPoint, "ZooKeeper sessions");
             }

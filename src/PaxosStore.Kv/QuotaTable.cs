@@ -1,4 +1,5 @@
 using System.Text;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
@@ -46,7 +47,10 @@ internal static class QuotaTable
         var path = quota.Prefix;
         if (quota.Space == KeySpace.User)
         {
-            return [Under(KeyRange.InternalKey(KeySpace.User, Encoding.UTF8.GetBytes(path)))];
+            // The end of a Consul session can't be refused, and copies the name of each locked key into a lock delay.
+            // If those copies did not count, a client could fill the store by locking keys and ending its sessions.
+            var prefix = Encoding.UTF8.GetBytes(path);
+            return [Under(KeyRange.InternalKey(KeySpace.User, prefix)), Under(CatalogKeys.Delay(prefix))];
         }
 
         if (path == ZnodePaths.Root)

@@ -6,6 +6,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Znodes;
 using Repository = PaxosStore.Testing.Processes.Repository;
 
 namespace PaxosStore.Kv.Tests;
@@ -51,7 +52,14 @@ public class RecordedLogTests
     {
         var accepted = new List<Type>();
         var missing = CommandGenerator.Subtypes(typeof(KvCommand)).Except(accepted);
-        List<List<LogBatch>> logs = [RecordRestores(accepted), RecordShares(), RecordExpiries(), RecordFullStore()];
+        List<List<LogBatch>> logs =
+        [
+            RecordRestores(accepted),
+            RecordShares(),
+            RecordExpiries(),
+            RecordFullStore(),
+            RecordOverfullStore(),
+        ];
         for (var seed = 0; seed < Histories || (missing.Any() && seed < 5 * Histories); seed++)
         {
             logs.Add([]);
@@ -125,6 +133,33 @@ public class RecordedLogTests
 
         static WriteCommand Put(string key, long lease = 0, int bytes = 7_000) =>
             new(new PutOp(Bytes.Of(key), new byte[bytes]) { Lease = lease });
+    }
+
+    /// <summary>Takes a prefix beyond its quota with lock delays, and the store beyond its reserve.</summary>
+    private static List<LogBatch> RecordOverfullStore()
+    {
+        var log = new List<LogBatch>();
+        var store = new StateMachineHarness(log);
+        store.Run(new QuotaSetCommand(new(KeySpace.User, "consul/", "", Footprint.InMemory(10_000))));
+        store.Run(ExtremeCommandTests.RegisterNode);
+        var create = new SessionCreateCommand(new(0, "", "a", TimeSpan.FromSeconds(60), false, "", default, [], []));
+        var session = Assert.IsType<SessionResult>(store.Run(create)).Session.Id;
+        var acquire = new ConsulKvOp(ConsulVerb.Lock, new byte[7_000]) { Session = session };
+        store.Run(new ConsulTxnCommand([acquire]));
+        store.Run(new SessionDestroyCommand(session));
+        var clear = new ConsulKvOp(ConsulVerb.DeleteTree, default);
+        var swap = new ConsulTxnCommand([clear, new ConsulKvOp(ConsulVerb.Set, new byte[6_000])]);
+        Assert.Equal(KvErrorCode.QuotaExceeded, store.Try(swap));
+
+        store.Run(new QuotaRemoveCommand(KeySpace.User, "consul/"));
+        store.Run(new WriteCommand(new PutOp(Bytes.Of("large"), new byte[1_200_000])));
+        store.Configure(quotaBytes: 100_000, Retention.Default);
+        var connect = new ZnodeConnectCommand(0, new byte[32], 10_000);
+        var first = Assert.IsType<ZnodeConnectResult>(store.Run(connect)).Session;
+        Assert.Equal(KvErrorCode.NoSpace, store.Try(swap));
+        Assert.Equal(KvErrorCode.NoSpace, store.RunUntilRefused(_ => connect));
+        Assert.IsType<ZnodeConnectResult>(store.Run(connect with { Id = first.Id, IsUnadmitted = true }));
+        return log;
     }
 
     private static KvCommand From(int host, KvCommand command) =>

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Consul;
@@ -36,7 +37,7 @@ internal static class CatalogKeys
     public const byte Bindings = (byte)'b';
 
     /// <summary>Active lock delays, keyed by user key.</summary>
-    public const byte Delays = (byte)'d';
+    public const byte Delays = MvccStore.LockDelayTable;
 
     /// <summary>The servers that run checks, keyed by member ID. Each entry has a lease and no value.</summary>
     public const byte Runners = (byte)'r';

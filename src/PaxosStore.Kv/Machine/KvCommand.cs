@@ -60,6 +60,12 @@ public abstract record KvCommand
     internal virtual QuotaRule QuotaRule => QuotaRule.Limited;
 
     /// <summary>
+    /// Returns whether a command that has just run may stay although the store is beyond its reserve, for example after
+    /// its quota was lowered. Something else must bound the sum of such writes.
+    /// </summary>
+    internal virtual bool PassesFullReserve(KvState state) => false;
+
+    /// <summary>
     /// Gets whether the command may run while the <see cref="AlarmKind.Corrupt"/> alarm is active. Such a command must
     /// not change keys or leases.
     /// </summary>

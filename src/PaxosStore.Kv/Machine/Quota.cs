@@ -72,6 +72,9 @@ internal readonly struct Quota(KvState state)
     /// <summary>The most that Consul's catalog may take without the reserve. It has no prefix either.</summary>
     public long MaxCatalogBytes => Math.Max(Limit.MemoryBytes / Costs.CatalogShareDivisor, Costs.MinCatalogBytes);
 
+    /// <summary>The part of the reserve that any small write may use.</summary>
+    public Footprint CommonReserve => GetQuarters(1);
+
     /// <summary>Whether a check may store a new output, although the quota can't refuse its command.</summary>
     public bool AllowsCheckOutput => Excess.IsWithin(CommonReserve) && CatalogExcess.IsWithin(CommonReserve);
 
@@ -103,9 +106,6 @@ internal readonly struct Quota(KvState state)
     private Footprint Reserve =>
         Limit.Select(static limit => Math.Max(limit / Costs.ReserveDivisor, Costs.MinReserveBytes));
 
-    /// <summary>The part of the reserve that any small write may use.</summary>
-    private Footprint CommonReserve => GetQuarters(1);
-
     /// <summary>Returns whether the current caller may have so many more leases of etcd's API.</summary>
     public bool AdmitsLeases(int count)
     {
@@ -136,7 +136,9 @@ internal readonly struct Quota(KvState state)
             return KvErrorCode.ShareExceeded;
         }
 
-        return Admits(command, growth, Excess) ? KvErrorCode.None : Error;
+        // Without automatic compaction, nothing would bound the history of writes that always pass.
+        var fits = Admits(command, growth, Excess) && !CreatesBeyondReserve();
+        return fits || (CompactsAutomatically && command.PassesFullReserve(state)) ? KvErrorCode.None : Error;
     }
 
     /// <summary>
@@ -156,7 +158,7 @@ internal readonly struct Quota(KvState state)
         var required =
             growth.Bytes > Math.Max(0, Free.Bytes)
                 ? new Footprint(Math.Min(growth.Bytes, cap.Bytes), 0)
-                : new Footprint(0, Math.Min(growth.MemoryBytes, cap.MemoryBytes));
+                : new Footprint(0, Math.Clamp(growth.MemoryBytes, 0, cap.MemoryBytes));
         state.Cluster = state.Cluster with { RequiredFree = required };
     }
 
@@ -188,6 +190,18 @@ internal readonly struct Quota(KvState state)
     private bool Admits(KvCommand command, Footprint growth, Footprint excess) =>
         growth.Fits(default(Footprint) - excess)
         || growth.Fits(GetAllowance(command, growth) - Footprint.Max(excess, default));
+
+    /// <summary>Returns whether the running command has created a key in a store that is beyond its reserve.</summary>
+    /// <remarks>
+    /// Such a command is refused even if it deletes as much as it creates. The same holds for a prefix. Otherwise:
+    /// <list type="number">
+    /// <item>One transaction replaces a full store's keys by new ones of the same size, and locks them.</item>
+    /// <item>Their session ends, which nothing may refuse, and adds a lock delay for each name.</item>
+    /// <item>The client repeats both steps, until every member is out of memory.</item>
+    /// </list>
+    /// The timers of containers are a like case. Every such growth needs a new key, so this rule bounds them all.
+    /// </remarks>
+    private bool CreatesBeyondReserve() => !Excess.IsWithin(Reserve) && state.Store.FindCreated().Any();
 
     /// <summary>Returns how much of the reserve may be in use after a command that has just run.</summary>
     /// <remarks>

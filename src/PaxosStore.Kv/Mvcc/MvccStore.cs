@@ -23,6 +23,12 @@ internal readonly record struct Compaction(
 /// </summary>
 internal sealed class MvccStore
 {
+    /// <summary>
+    /// The catalog's table of lock delays. They count like the keys that they guard, and not as a part of
+    /// <see cref="CatalogBytes"/>, where one application's delays would take the space for all sessions.
+    /// </summary>
+    public const byte LockDelayTable = (byte)'d';
+
     private const int MinTrimPerBatch = 512;
 
     // For each 64 bytes that a batch writes, the next batch frees one more compacted version. The smallest version is
@@ -517,8 +523,8 @@ internal sealed class MvccStore
         _supersededVersions += SupersededBy(version);
         var growth = version.LiveSize - (previous?.Size ?? default);
         Data += growth;
-        CatalogBytes += version.Space == KeySpace.Catalog ? growth.Bytes : 0;
-        Prefixes.Add(version.Key, growth);
+        CatalogBytes += version.Key is [(byte)KeySpace.Catalog, not LockDelayTable, ..] ? growth.Bytes : 0;
+        Prefixes.Add(version.Key, growth, isNew: version.Version == 1);
         if (previous is not null)
         {
             Sum -= previous.Hash;

@@ -15,6 +15,11 @@ internal sealed class PrefixCounters(PrefixQuotas quotas, KeyNode? root)
     private readonly List<int> _changed = [];
     private readonly Footprint?[] _saved = new Footprint?[quotas.All.Length];
 
+    // What the clients' own keys have added since then. A full prefix must not refuse the end of a session, or a failed
+    // holder would keep its locks, so lock delays are no part of that.
+    private readonly Footprint[] _growth = new Footprint[quotas.All.Length];
+    private readonly bool[] _hasNewKey = new bool[quotas.All.Length];
+
     public PrefixQuotas Quotas => quotas;
 
     public IReadOnlyList<Footprint> Used => _used;
@@ -23,7 +28,7 @@ internal sealed class PrefixCounters(PrefixQuotas quotas, KeyNode? root)
     public ImmutableDictionary<int, Footprint> Refused { get; private set; } =
         ImmutableDictionary<int, Footprint>.Empty;
 
-    public void Add(byte[] key, Footprint growth)
+    public void Add(byte[] key, Footprint growth, bool isNew)
     {
         var index = growth == default ? -1 : quotas.IndexOf(key);
         if (index < 0)
@@ -38,6 +43,11 @@ internal sealed class PrefixCounters(PrefixQuotas quotas, KeyNode? root)
         }
 
         _used[index] += growth;
+        if (key[0] != (byte)KeySpace.Catalog)
+        {
+            _growth[index] += growth;
+            _hasNewKey[index] |= isNew;
+        }
     }
 
     public void Save()
@@ -45,6 +55,8 @@ internal sealed class PrefixCounters(PrefixQuotas quotas, KeyNode? root)
         foreach (var index in _changed)
         {
             _saved[index] = null;
+            _growth[index] = default;
+            _hasNewKey[index] = false;
         }
 
         _changed.Clear();
@@ -58,14 +70,16 @@ internal sealed class PrefixCounters(PrefixQuotas quotas, KeyNode? root)
         }
     }
 
-    /// <summary>Returns false if a prefix has grown since <see cref="Save"/>, and is now beyond its quota.</summary>
+    /// <summary>
+    /// Returns false if a prefix is beyond its quota, and has grown or got a new key since <see cref="Save"/>.
+    /// </summary>
     public bool TryAdmit()
     {
         foreach (var index in _changed)
         {
-            var growth = _used[index] - _saved[index]!.Value;
+            var growth = _growth[index];
             var limit = quotas.All[index].Limit;
-            if (growth.Fits(limit - _used[index]))
+            if (_hasNewKey[index] ? _used[index].IsWithin(limit) : growth.Fits(limit - _used[index]))
             {
                 continue;
             }

@@ -106,17 +106,9 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 
     public ReadOnlyMemory<byte>? OptionalBytes() => Flag() ? Bytes() : default(ReadOnlyMemory<byte>?);
 
-    public ulong Fixed64()
-    {
-        if (Remaining < 8)
-        {
-            throw Malformed("ends too early");
-        }
+    public uint Fixed32() => BinaryPrimitives.ReadUInt32LittleEndian(Take(sizeof(uint)));
 
-        var value = BinaryPrimitives.ReadUInt64LittleEndian(_span[_position..]);
-        _position += 8;
-        return value;
-    }
+    public ulong Fixed64() => BinaryPrimitives.ReadUInt64LittleEndian(Take(sizeof(ulong)));
 
     /// <summary>Reads an item count, and checks that at least one byte per item remains.</summary>
     public int Count()
@@ -268,4 +260,15 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
     }
 
     public static FormatException Malformed(string why) => new($"Malformed command: {why}.");
+
+    private ReadOnlySpan<byte> Take(int count)
+    {
+        if (Remaining < count)
+        {
+            throw Malformed("ends too early");
+        }
+
+        _position += count;
+        return _span.Slice(_position - count, count);
+    }
 }

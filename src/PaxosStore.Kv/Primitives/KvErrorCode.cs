@@ -45,7 +45,7 @@ public enum KvErrorCode
     /// <summary>The write would take a prefix beyond its quota.</summary>
     QuotaExceeded = 18,
 
-    /// <summary>The caller's leases, or Consul's catalog, would take more than their share of the store.</summary>
+    /// <summary>The caller's leases or sessions, or Consul's catalog, would exceed their share of the store.</summary>
     ShareExceeded = 19,
 
     /// <summary>The prefix, the name or a limit of a quota is invalid, or the store has too many quotas.</summary>

@@ -53,7 +53,7 @@ public sealed class KvException : Exception
             KvErrorCode.QuotaExceeded =>
                 "The prefix has reached its quota. Delete keys under it, or raise it with 'paxosctl quota set'.",
             KvErrorCode.ShareExceeded =>
-                "The leases or the catalog have reached their share of the store. Run 'paxosctl doctor'.",
+                "The leases, the sessions or the catalog have reached their share of the store. Run 'paxosctl doctor'.",
             KvErrorCode.QuotaInvalid =>
                 $"A quota needs a prefix, or a valid znode path outside /zookeeper. Prefix and name may have "
                     + $"{PrefixQuota.MaxTextBytes} bytes each, and a store may have {PrefixQuota.MaxCount} quotas.",

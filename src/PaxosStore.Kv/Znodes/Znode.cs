@@ -184,11 +184,11 @@ public sealed record Znode(ReadOnlyMemory<byte>? Data, PackedAcl Acl)
         return new Znode(reader.OptionalBytes(), new PackedAcl(reader.Bytes()))
         {
             Czxid = reader.Signed(),
-            Mzxid = reader.Signed(),
+            Mzxid = (long)reader.Fixed64(),
             Ctime = reader.Signed(),
-            Mtime = reader.Signed(),
-            Version = reader.Int(),
-            Aversion = reader.Int(),
+            Mtime = (long)reader.Fixed64(),
+            Version = (int)reader.Fixed32(),
+            Aversion = (int)reader.Fixed32(),
             Owner = reader.Signed(),
             TtlMs = reader.Signed(),
             IsContainer = reader.Flag(),
@@ -196,17 +196,21 @@ public sealed record Znode(ReadOnlyMemory<byte>? Data, PackedAcl Acl)
         };
     }
 
+    /// <summary>
+    /// Numbers that a write changes have a fixed width. Otherwise a higher revision could make the record one byte
+    /// longer, and a full quota would refuse a write that adds nothing.
+    /// </summary>
     internal ReadOnlyMemory<byte> Encode(ZnodeChange change) =>
-        new ByteWriter(Length + Acl.Bytes.Length + 48)
+        new ByteWriter(Length + Acl.Bytes.Length + 64)
             .Byte((byte)change)
             .OptionalBytes(Data)
             .Bytes(Acl.Bytes.Span)
             .Signed(Czxid)
-            .Signed(Mzxid)
+            .Fixed64((ulong)Mzxid)
             .Signed(Ctime)
-            .Signed(Mtime)
-            .Signed(Version)
-            .Signed(Aversion)
+            .Fixed64((ulong)Mtime)
+            .Fixed32((uint)Version)
+            .Fixed32((uint)Aversion)
             .Signed(Owner)
             .Signed(TtlMs)
             .Flag(IsContainer)
@@ -222,8 +226,8 @@ internal readonly record struct ChildCounters(int Created, int Count, long Zxid)
     public static ChildCounters Decode(KeyVersion version)
     {
         var reader = new ByteReader(version.Value.Read());
-        return new ChildCounters(reader.Int(), reader.Int(), version.ModRevision);
+        return new ChildCounters((int)reader.Fixed32(), (int)reader.Fixed32(), version.ModRevision);
     }
 
-    public ReadOnlyMemory<byte> Encode() => new ByteWriter(16).Signed(Created).Signed(Count).WrittenMemory;
+    public ReadOnlyMemory<byte> Encode() => new ByteWriter(8).Fixed32((uint)Created).Fixed32((uint)Count).WrittenMemory;
 }

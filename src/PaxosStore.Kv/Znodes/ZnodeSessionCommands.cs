@@ -9,8 +9,8 @@ namespace PaxosStore.Kv.Znodes;
 /// <summary>
 /// Opens a ZooKeeper session, or moves an existing session to a new connection. Fails with
 /// <see cref="KvErrorCode.SessionNotFound"/> if the session has ended or the secret is wrong. It may use the quota
-/// reserve, because a client must connect before it can delete data. Fails with <see cref="KvErrorCode.NoSpace"/> if
-/// its owner already has its fair share of the sessions, which together may take an eighth of the quota.
+/// reserve, because a client must connect before it can delete data. Fails with <see cref="KvErrorCode.ShareExceeded"/>
+/// if its owner already has its fair share of the sessions, which together may take an eighth of the quota.
 /// </summary>
 /// <param name="Id">The session to resume or to open; 0 opens one with a generated ID.</param>
 /// <param name="Secret">The hash of the session's password.</param>
@@ -18,6 +18,8 @@ namespace PaxosStore.Kv.Znodes;
 public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, int LifetimeMs) : KvCommand
 {
     internal const byte Tag = 25;
+
+    private const int SessionBytes = Costs.ZnodeSessionBytes + Costs.LeaseBytes;
 
     /// <summary>
     /// Gets the user or address for which a session with this <see cref="Id"/> is opened. It is empty for a session
@@ -41,6 +43,10 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
     internal override void Write(ByteWriter writer) =>
         writer.Byte(Tag).Signed(Id).Bytes(Secret.Span).Signed(LifetimeMs).Text(Owner).Flag(IsUnadmitted);
 
+    /// <summary>A client needs a session even to read or to delete, so any store takes some sessions.</summary>
+    internal override bool PassesFullReserve(KvState state) =>
+        Resumes || CountSessions(state) * SessionBytes <= state.Quota.CommonReserve.MemoryBytes;
+
     internal override KvResult Apply(KvState state)
     {
         var store = state.Store;
@@ -55,7 +61,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
 
         if (!Resumes && !HasCapacityForSession(state))
         {
-            return new RefusedResult(KvErrorCode.NoSpace);
+            return new RefusedResult(KvErrorCode.ShareExceeded);
         }
 
         // A member opens the session in its own name, before the client has signed in.
@@ -80,16 +86,17 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
         return new ZnodeConnectResult(new ZnodeSession(id, store.Revision));
     }
 
+    private static long CountSessions(KvState state) =>
+        state.Store.Reader.CountUnder(ZnodeKeys.Of(ZnodeKeys.Sessions, ""));
+
     /// <summary>
     /// Returns whether the owner may open another session. Evicting a session would release its locks early, so the
     /// table refuses a large owner before it is full.
     /// </summary>
     private bool HasCapacityForSession(KvState state)
     {
-        var reader = state.Store.Reader;
-        var capacity = state.Quota.MaxSessionBytes / (Costs.ZnodeSessionBytes + Costs.LeaseBytes);
-        var free = capacity - reader.CountUnder(ZnodeKeys.Of(ZnodeKeys.Sessions, ""));
-        return Fairness.Admits(reader.CountUnder(ZnodeKeys.SessionsOf(Owner)), free);
+        var free = (state.Quota.MaxSessionBytes / SessionBytes) - CountSessions(state);
+        return Fairness.Admits(state.Store.Reader.CountUnder(ZnodeKeys.SessionsOf(Owner)), free);
     }
 }
 
@@ -160,6 +167,9 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
 
     internal override void Write(ByteWriter writer) =>
         Session.Write(writer.Byte(Tag)).Signed(LifetimeMs).Flag(IsUnadmitted);
+
+    /// <summary>A renewal adds at most one mark for each session.</summary>
+    internal override bool PassesFullReserve(KvState state) => true;
 
     internal override KvResult Apply(KvState state)
     {

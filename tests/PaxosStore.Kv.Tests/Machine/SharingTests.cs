@@ -210,7 +210,7 @@ public sealed class SharingTests
     }
 
     [Fact]
-    public void A_prefix_above_its_lowered_quota_takes_all_writes_that_do_not_grow_it()
+    public void A_prefix_above_its_lowered_quota_takes_deletes_and_overwrites_that_do_not_grow_it()
     {
         var session = Connect();
         Accept(Put("a/1", 1_000), Put("a/2", 1_000), Create(session, "/a"), Create(session, "/a/b"));
@@ -219,10 +219,104 @@ public sealed class SharingTests
 
         Assert.Equal(QuotaExceeded, _store.Try(Put("a/1", 1_001)));
         Assert.Equal(QuotaExceeded, _store.Try(Create(session, "/b")));
-        Accept(Put("a/1", 1_000), Put("a/1", 900), Txn(Put("a/3", 1_000), delete));
+        Assert.Equal(QuotaExceeded, _store.Try(Txn(Put("a/3", 1_000), delete)));
+        Accept(Put("a/1", 1_000), Put("a/1", 900), Txn(Put("a/1", 1_500), delete));
         Accept(new ZnodeWriteCommand(session, [], [new ZnodeDelete("/a/b")]));
         Accept(new QuotaRemoveCommand(KeySpace.User, "a/"), Put("a/1", 5_000));
         Assert.Equal(QuotaNotFound, _store.Try(new QuotaRemoveCommand(KeySpace.User, "a/")));
+    }
+
+    [Fact]
+    public void An_overwrite_of_a_znode_does_not_grow_with_its_revision_or_its_version()
+    {
+        var session = Connect();
+        Accept(Create(session, "/a", 10), Set("/a", 1, KeySpace.Znodes));
+
+        Accept([.. Enumerable.Repeat(new ZnodeWriteCommand(session, [], [new ZnodeSetData("/a", new byte[10])]), 200)]);
+    }
+
+    [Fact]
+    public void The_lock_delays_of_ended_sessions_count_against_the_quota_of_their_keys()
+    {
+        Accept(ExtremeCommandTests.RegisterNode, Set("consul/a/", 10_000));
+        var create = new SessionCreateCommand(
+            CreateSession.Session with
+            {
+                DeletesKeys = true,
+                LockDelay = TimeSpan.FromSeconds(60),
+            }
+        );
+
+        var errors = Enumerable.Range(0, 20).Select(LockAndEnd).ToList();
+
+        Assert.Equal((None, QuotaExceeded), (errors[0], errors[^1]));
+        Assert.InRange(_store.View.Charged.Bytes, 0, 20_000);
+        _store.Tick(61);
+        Assert.Equal(None, LockAndEnd(0));
+
+        KvErrorCode LockAndEnd(int number)
+        {
+            var session = Assert.IsType<SessionResult>(_store.Run(create)).Session.Id;
+            var op = new ConsulKvOp(ConsulVerb.Lock, Bytes.Of($"a/{number, 2_000}")) { Session = session };
+            var error = _store.Try(new ConsulTxnCommand([op]));
+            Accept(new SessionDestroyCommand(session));
+            return error;
+        }
+    }
+
+    [Fact]
+    public void A_full_prefix_does_not_keep_a_failed_check_from_ending_a_session()
+    {
+        var check = new CatalogCheck("a", "alive", "c") { Status = CheckStatus.Passing };
+        Accept(ExtremeCommandTests.RegisterNode with { Checks = [check] });
+        var bound = CreateSession.Session with { LockDelay = TimeSpan.FromSeconds(15), NodeChecks = [check.Id] };
+        var session = Assert.IsType<SessionResult>(_store.Run(new SessionCreateCommand(bound))).Session.Id;
+        Accept(new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("lock")) { Session = session }]));
+        Accept(Set("consul/", 1));
+
+        Accept(ExtremeCommandTests.RegisterNode with { Checks = [check with { Status = CheckStatus.Critical }] });
+
+        Assert.Equal(0, _store.Get("consul/lock").Kvs[0].Lease);
+    }
+
+    [Theory]
+    [InlineData(true, 200_000)]
+    [InlineData(false, 2 * MiB)]
+    public void Lock_delays_stay_bounded_when_each_round_replaces_the_keys_without_growing(bool hasQuota, int limit)
+    {
+        Accept(ExtremeCommandTests.RegisterNode, Set(hasQuota ? "consul/" : "other/", limit));
+        var create = new SessionCreateCommand(CreateSession.Session with { LockDelay = TimeSpan.FromSeconds(60) });
+        var sessions = Enumerable.Range(0, 50).Select(_ => ((SessionResult)_store.Run(create)).Session.Id).ToList();
+
+        foreach (var session in sessions)
+        {
+            var locks = Enumerable
+                .Range(0, 20)
+                .Select(i => new ConsulKvOp(ConsulVerb.Lock, Bytes.Of($"{session, 20}{i, 8_000}")));
+            var clear = new ConsulKvOp(ConsulVerb.DeleteTree, Bytes.Of(""));
+            _store.Run(new ConsulTxnCommand([clear, .. locks.Select(op => op with { Session = session })]));
+            Accept(new SessionDestroyCommand(session));
+        }
+
+        Assert.InRange(_store.View.Charged.Bytes, limit, 2 * limit);
+        Assert.InRange(_store.View.CatalogBytes, 0, 10_000);
+    }
+
+    [Fact]
+    public void A_store_beyond_its_reserve_lets_clients_of_ZooKeeper_resume_connect_and_delete()
+    {
+        _store.Configure(8 * MiB, Retention.Default);
+        var old = Connect();
+        Accept([.. Enumerable.Range(0, 4).Select(i => Create(old, $"/{i}", 900_000))]);
+        _store.Configure(MiB, Retention.Default);
+
+        Accept(new ZnodeConnectCommand(old.Id, new byte[32], 10_000) { IsUnadmitted = true });
+        var session = Connect();
+        Assert.Equal(NoSpace, _store.RunUntilRefused(_ => new ZnodeConnectCommand(0, new byte[32], 10_000)));
+
+        Assert.InRange(_store.View.LeaseCount, 300, 400);
+        Accept(new ZnodeRenewCommand(session, 10_000) { IsUnadmitted = true });
+        Accept(new ZnodeWriteCommand(session, [], [new ZnodeDelete("/0")]));
     }
 
     [Theory]

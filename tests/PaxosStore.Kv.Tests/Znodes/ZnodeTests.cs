@@ -82,7 +82,12 @@ public class ZnodeTests
         AssertWrite(Create("/a", "v", CreateMode.Ttl) with { TtlMs = 300 });
         var stored = _machine.View.Range(new RangeOp(Bytes.AllKeys with { Space = KeySpace.Znodes })).Kvs;
         Assert.Equal(
-            ["632F=0204", "6E0061=01010176000606D60FD60F000000D80400", $"73{_session.Id:X16}=736563726574", "742F61="],
+            [
+                "632F=0100000002000000",
+                "6E0061=0101017600060300000000000000D60FEB03000000000000000000000000000000D80400",
+                $"73{_session.Id:X16}=736563726574",
+                "742F61=",
+            ],
             stored.Select(kv => $"{Convert.ToHexString(kv.Key.Span)}={Convert.ToHexString(kv.Value.Span)}")
         );
     }

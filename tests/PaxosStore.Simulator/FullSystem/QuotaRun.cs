@@ -77,23 +77,38 @@ internal sealed class QuotaRun(ulong seed, Trace trace) : IRun
         return reader.Complete();
     }
 
-    /// <summary>Visits every key, with the sizes that the documentation gives. It uses no range of the store.</summary>
-    private static Footprint Recount(KvView view, PrefixQuota quota)
+    private static Footprint Recount(KvView view, PrefixQuota quota) =>
+        Measure(ListKeys(view, quota).Concat(ListLockDelays(view, quota)));
+
+    private static IEnumerable<KeyVersion> ListLockDelays(KvView view, PrefixQuota quota) =>
+        from key in KeyTree.Heads(view.Root)
+        where !key.IsTombstone && key.Space == KeySpace.Catalog && quota.Space == KeySpace.User
+        where Encoding.UTF8.GetString(key.Name.Span).StartsWith($"d{quota.Prefix}", StringComparison.Ordinal)
+        select key;
+
+    /// <summary>Adds the sizes that the documentation gives.</summary>
+    private static Footprint Measure(IEnumerable<KeyVersion> keys)
     {
         var sum = default(Footprint);
-        foreach (var key in KeyTree.Heads(view.Root).Where(key => !key.IsTombstone && key.Space == quota.Space))
+        foreach (var key in keys)
         {
-            var name = Encoding.UTF8.GetString(key.Name.Span);
-            var isUserKey = key.Space == KeySpace.User;
-            if (isUserKey ? name.StartsWith(quota.Prefix, StringComparison.Ordinal) : IsInSubtree(name, quota.Prefix))
-            {
-                var inMemory = isUserKey && key.Value.Length > 256 ? 24 : key.Value.Length;
-                sum += Footprint.InMemory(200 + key.Name.Length) + new Footprint(key.Value.Length, inMemory);
-            }
+            var inMemory = key.Space == KeySpace.User && key.Value.Length > 256 ? 24 : key.Value.Length;
+            sum += Footprint.InMemory(200 + key.Name.Length) + new Footprint(key.Value.Length, inMemory);
         }
 
         return sum;
     }
+
+    /// <summary>Visits every key. It uses no range of the store.</summary>
+    private static IEnumerable<KeyVersion> ListKeys(KvView view, PrefixQuota quota) =>
+        from key in KeyTree.Heads(view.Root)
+        where !key.IsTombstone && key.Space == quota.Space
+        let name = Encoding.UTF8.GetString(key.Name.Span)
+        where
+            key.Space == KeySpace.User
+                ? name.StartsWith(quota.Prefix, StringComparison.Ordinal)
+                : IsInSubtree(name, quota.Prefix)
+        select key;
 
     /// <summary>The first letter of a record's name is its table. Those of sessions have no path.</summary>
     private static bool IsInSubtree(string name, string top) =>
@@ -204,8 +219,14 @@ internal sealed class QuotaRun(ulong seed, Trace trace) : IRun
         Counters.Refused += isRefused ? 1 : 0;
         return result;
 
-        bool IsExceeded(PrefixQuota quota) =>
-            !Recount(unlimited.View, quota).IsWithin(Footprint.Max(quota.Limit, Recount(before, quota)));
+        bool IsExceeded(PrefixQuota quota)
+        {
+            var keys = ListKeys(unlimited.View, quota).ToList();
+            var growth = Measure(keys) - Measure(ListKeys(before, quota));
+            var used = Recount(unlimited.View, quota);
+            var hasNewKey = keys.Exists(key => key.CreateRevision > before.Revision);
+            return !used.IsWithin(hasNewKey ? quota.Limit : Footprint.Max(quota.Limit, used - growth));
+        }
     }
 
     private LogBatch CreateBatch(KvCommand? command)
