@@ -61,6 +61,9 @@ internal sealed class KvFacadeActor(
             case PeerDown(var peer):
                 outages.OnPeerDown(peer, now);
                 break;
+            case PeerSilent(var peer):
+                outages.OnPeerSilent(peer);
+                break;
             case Tick:
                 OnTick(now);
                 break;

@@ -72,6 +72,12 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
         _downAt[peer] = now;
     }
 
+    /// <summary>
+    /// Notes that a peer's address no longer refuses connections, but is silent. The peer may have started again on
+    /// the other side of a partition.
+    /// </summary>
+    public void OnPeerSilent(MemberId peer) => _downAt.Remove(peer);
+
     /// <summary>Judges the member again. Returns true if it has just gone out of service.</summary>
     public bool Tick(TimeSpan now)
     {
@@ -158,8 +164,15 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
     }
 
     /// <summary>
+    /// Returns whether a peer names a leader that answers it. A follower names a silent leader until its election
+    /// timeout, so with a long one, two followers would each take the other for a part of a serving majority.
+    /// </summary>
+    private static bool ReachesLeader(MemberStatus status) =>
+        status.LeaderId != 0 && !status.Links.Any(link => link.Peer == status.LeaderId && link.State != LinkState.Up);
+
+    /// <summary>
     /// Returns whether the member lacks a leader while a quorum of the others may have one. A voter that is silent may
-    /// be on the other side of a partition. One that has stopped, or that reports no leader either, serves nobody.
+    /// be on the other side of a partition. One that has stopped, or that reaches no leader either, serves nobody.
     /// </summary>
     private bool IsPartitioned()
     {
@@ -169,7 +182,8 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
         }
 
         var mayServe = member.Newest.Voters.Count(voter =>
-            FindLivePeer(voter) is { IsUnreachable: true } or { Last.Status.LeaderId: not 0 }
+            FindLivePeer(voter) is { } peer
+            && (peer.IsUnreachable || (peer.Last is { Status: var status } && ReachesLeader(status)))
         );
         return mayServe >= member.Newest.QuorumSize;
     }

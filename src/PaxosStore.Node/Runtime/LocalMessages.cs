@@ -22,6 +22,9 @@ internal sealed record ConfigurationDecided(Configuration Configuration, bool Is
 /// <summary>The member's log has been found to match the others', or may differ again.</summary>
 internal sealed record ServingChange(bool MayServe) : INoSerializationVerificationNeeded;
 
+/// <summary>Tells the facade that a new connection to a peer was neither accepted nor refused.</summary>
+internal sealed record PeerSilent(MemberId Peer) : INoSerializationVerificationNeeded;
+
 /// <summary>The snapshot or the journal is damaged, so the member must take a new snapshot.</summary>
 internal sealed record SnapshotNeeded : INoSerializationVerificationNeeded;
 

@@ -144,6 +144,15 @@ internal sealed class Routes(MemberFacts facts, string ownUrl)
         }
     }
 
+    /// <summary>Tells the facade that an address has neither accepted nor refused a connection.</summary>
+    public void OnPeerSilent(Address address)
+    {
+        foreach (var peer in FindPeersAt(address))
+        {
+            Forward(new PeerSilent(peer), Role.Facade);
+        }
+    }
+
     /// <summary>Makes all roles ignore every later message of the protocol, also those of this member.</summary>
     public void Close() => _isClosed = true;
 

@@ -51,6 +51,19 @@ public sealed class StartupGateTests : IDisposable
     }
 
     [Fact]
+    public async Task A_new_connection_waits_through_a_catch_up_of_many_timeouts()
+    {
+        _store.Stall = null;
+        _store.Fault = new KvException(KvErrorCode.Timeout);
+        var reads = 0;
+        _store.BeforeRead = () => _store.IsReading = ++reads < 20;
+
+        await new StartupGate(_store, _time).WaitUntilOpenAsync(default);
+
+        Assert.Equal(20, reads);
+    }
+
+    [Fact]
     public async Task A_ZooKeeper_client_that_connects_early_gets_its_session()
     {
         _store.LeaderId = 0;

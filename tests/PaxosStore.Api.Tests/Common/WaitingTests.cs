@@ -63,6 +63,24 @@ public sealed class WaitingTests : IDisposable
     }
 
     [Fact]
+    public async Task Slow_lists_in_a_full_account_hold_up_only_their_own_caller()
+    {
+        Request(host: 1, "watch").Memory.ChargeReply(55 * MiB);
+        Request(host: 3, "watch").Memory.ChargeReply(55 * MiB);
+        var slow = Reply(host: 1, 5 * MiB);
+        var own = WaitAsync(Request(host: 1));
+        var other = WaitAsync(Request(host: 2));
+        Assert.Equal(2, _accounts.Replies.WaitingCount);
+
+        _time.Advance(TimeSpan.FromSeconds(1));
+        await other;
+
+        Assert.False(own.IsCompleted);
+        slow.Memory.EndReply();
+        await own;
+    }
+
+    [Fact]
     public async Task An_unread_reply_is_evicted_but_not_one_that_waits_for_the_member()
     {
         var unread = Reply(host: 1, 40 * MiB);
@@ -117,6 +135,16 @@ public sealed class WaitingTests : IDisposable
     }
 
     [Fact]
+    public async Task A_crowd_that_never_ends_delays_a_list_by_a_second()
+    {
+        Reply(host: 1, 2 * MiB);
+        _time.Advance(TimeSpan.FromSeconds(1));
+        _accounts.Replies.OnHandshakeDone(others: 50);
+
+        await WaitAsync(Request(host: 1));
+    }
+
+    [Fact]
     public async Task A_client_that_leaves_gives_up_its_place()
     {
         Reply(host: 1, 60 * MiB);
@@ -167,6 +195,19 @@ public sealed class WaitingTests : IDisposable
 
         Enter("valid", 1, isSilent: false);
         Pass(2 * HandshakeQueue.MaxPatience);
+
+        Assert.Equal(["silent"], _evicted);
+    }
+
+    [Fact]
+    public void An_address_with_all_places_gives_one_to_another_within_a_second()
+    {
+        Enter("silent", _handshakes.Places + 10, isSilent: true);
+        Pass(TimeSpan.FromSeconds(2));
+        Assert.Empty(_evicted);
+
+        Enter("valid", 1, isSilent: false);
+        Pass(TimeSpan.FromSeconds(1));
 
         Assert.Equal(["silent"], _evicted);
     }

@@ -101,6 +101,31 @@ public class OutageRulesTests
     }
 
     [Fact]
+    public void A_stopped_peer_may_serve_again_once_its_host_is_silent()
+    {
+        _rules.OnPeerDown(new MemberId(3), _now);
+        _writers.Leadership.Publish(new LeaderFacts());
+        Assert.Equal(Outage.None, Run(seconds: 60));
+
+        _rules.OnPeerSilent(new MemberId(3));
+
+        Assert.Equal(Outage.Partitioned, Run(seconds: 2.5));
+    }
+
+    [Theory]
+    [InlineData(LinkState.Up, Outage.Partitioned)]
+    [InlineData(LinkState.Unknown, Outage.None)]
+    [InlineData(LinkState.Down, Outage.None)]
+    public void A_silent_leader_is_a_partition_only_if_it_answers_the_other_follower(LinkState link, Outage outage)
+    {
+        var leader = _facts.GetPeer(new(2)).OnAsked(_now).OnAsked(_now + TimeSpan.FromSeconds(5));
+        var status = _facts.GetPeer(new(3)).Last!.Value.Status with { Links = [new PeerLink(2, link)] };
+        _writers.Peers.Publish(_facts.Peers.SetItem(new(2), leader).SetItem(new(3), new() { Last = (status, _now) }));
+
+        Assert.Equal(outage, Run(seconds: 5));
+    }
+
+    [Fact]
     public void A_member_stays_partitioned_when_the_network_rejects_its_connections_to_silent_peers()
     {
         _writers.Leadership.Publish(new LeaderFacts());

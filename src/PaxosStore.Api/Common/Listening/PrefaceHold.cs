@@ -26,7 +26,7 @@ internal static class PrefaceHold
     {
         if (connection.Features.Get<StartupGate>() is { IsOpen: false } gate)
         {
-            return end => gate.PassAsync(StartupGate.MaxHold, end).AsTask();
+            return gate.WaitUntilOpenAsync;
         }
 
         return connection.Features.Get<OutageMonitor>() is { } outages && outages.Refuses(acceptsStale: false)

@@ -103,21 +103,28 @@ internal sealed class HandshakeQueue(MemoryAccount memory, Func<Task> nextTick)
     }
 
     /// <summary>
-    /// Returns at most one silent peer for each waiting one. An address with fewer places than the average keeps the
-    /// full patience, so that a flood from elsewhere does not lock out a client on a slow link.
+    /// Returns a silent peer for each waiting one, if there are so many. An address with fewer places than the average
+    /// keeps the full patience, so that a flood from elsewhere does not lock out a client on a slow link.
     /// </summary>
     private List<Entry> FindEvicted()
     {
         var places = _running.CountBy(entry => entry.Address).ToDictionary();
         var average = _running.Count / Math.Max(1, places.Count);
-        return
-        [
-            .. _running
-                .Where(entry => !entry.IsEvicted && entry.WaitsForPeer())
-                .Where(entry => entry.Silence > (places[entry.Address] < average ? MaxPatience : _patience))
-                .OrderByDescending(entry => entry.Silence)
-                .Take(_waiting.Count - _running.Count(entry => entry.IsEvicted)),
-        ];
+        var leaving = _running.Count(entry => entry.IsEvicted);
+        var silent = _running
+            .Where(entry => !entry.IsEvicted && entry.WaitsForPeer())
+            .OrderByDescending(entry => entry.Silence)
+            .ToList();
+        var overdue = silent
+            .Where(entry => entry.Silence > (places[entry.Address] < average ? MaxPatience : _patience))
+            .Take(_waiting.Count - leaving);
+
+        // A peer that replaces its connections within the patience is never overdue, and could keep all places. So an
+        // address with many places must soon give one to each waiting address that has none.
+        var yielding = silent
+            .Where(entry => places[entry.Address] > Math.Max(1, Places / 32) && entry.Silence > MinPatience)
+            .Take(_waiting.Keys.Count(address => !places.ContainsKey(address)) - leaving);
+        return [.. overdue.Union(yielding)];
     }
 
     private void AdmitWaiting()

@@ -17,9 +17,15 @@ internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
 {
     // A client can leave one stream unread while its connection stays busy. Nobody waits longer for such a reply.
     private static readonly TimeSpan MaxStandstill = TimeSpan.FromSeconds(10);
+
+    // A flow that holds nothing waits only for replies that are younger than this. Without that:
+    // 1. Connections fill the account, so no memory becomes free.
+    // 2. One user reads a few large lists slowly, for an hour.
+    // 3. Patroni's list of one key waits for that hour, although the account could evict the large user for it.
+    private static readonly TimeSpan RecentAge = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
 
-    // A flow may have only so many bytes of unfinished replies while a crowd connects. Without this limit:
+    // A flow may have only so many bytes of recent replies while a crowd connects. Without this limit:
     // 1. 500 clients reconnect, and each lists its keys as soon as its handshake is done.
     // 2. The lists of the first take most of the CPU time from the handshakes of the last.
     // 3. Those can't renew their leases before they are connected, and give them up.
@@ -130,25 +136,28 @@ internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
         }
     }
 
-    private static void Add<TKey>(Dictionary<TKey, Usage> table, TKey key, long bytes, int replies)
+    private static void Add<TKey>(Dictionary<TKey, Usage> table, TKey key, Reply reply, int sign)
         where TKey : notnull
     {
         var before = table.GetValueOrDefault(key);
-        if (before.Replies + replies == 0)
+        if (before.Replies + sign == 0)
         {
             table.Remove(key);
         }
         else
         {
-            table[key] = new Usage(before.Bytes + bytes, before.Replies + replies);
+            var bytes = sign * reply.Bytes;
+            var recentBytes = reply.IsRecent ? bytes : 0;
+            table[key] = new Usage(before.Bytes + bytes, before.RecentBytes + recentBytes, before.Replies + sign);
         }
     }
 
     private bool Admits(Flow flow)
     {
-        var heldBytes = _byFlow.GetValueOrDefault(flow).Bytes;
-        var isSmall = _byOperation.GetValueOrDefault(flow.Operation).Bytes < MinOperationBytes;
-        var delaysCrowd = heldBytes >= BytesBesideCrowd && HasCrowd;
+        var (heldBytes, recentBytes, _) = _byFlow.GetValueOrDefault(flow);
+        var operation = _byOperation.GetValueOrDefault(flow.Operation);
+        var isSmall = (heldBytes == 0 ? operation.RecentBytes : operation.Bytes) < MinOperationBytes;
+        var delaysCrowd = recentBytes >= BytesBesideCrowd && HasCrowd;
         return !delaysCrowd && (isSmall || Fairness.Admits(heldBytes, FreeBytes));
     }
 
@@ -184,6 +193,7 @@ internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
         reply.Bytes = bytes;
         reply.IsStalled = false;
         reply.UpdatedAt = time.GetTimestamp();
+        reply.BeganAt ??= reply.UpdatedAt;
         _replies.Add(reply);
         Count(reply, +1);
     }
@@ -207,11 +217,11 @@ internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
         }
 
         _activeBytes += bytes;
-        Add(_byFlow, reply.Flow, bytes, sign);
-        Add(_byOperation, reply.Flow.Operation, bytes, sign);
+        Add(_byFlow, reply.Flow, reply, sign);
+        Add(_byOperation, reply.Flow.Operation, reply, sign);
     }
 
-    /// <summary>Finds stalled replies, and memory that others have freed, for as long as anybody waits.</summary>
+    /// <summary>Finds stalled and old replies, and memory that others have freed, while anybody waits.</summary>
     private async Task CheckAsync()
     {
         do
@@ -229,6 +239,7 @@ internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
                 Count(reply, -1);
                 reply.IsStalled =
                     reply.Connection.IsClientStalled || time.GetElapsedTime(reply.UpdatedAt) > MaxStandstill;
+                reply.IsRecent = time.GetElapsedTime(reply.BeganAt!.Value) < RecentAge;
                 Count(reply, +1);
             }
 
@@ -257,10 +268,14 @@ internal sealed class ReplyQueue(MemoryAccount memory, TimeProvider time)
 
         public long Bytes { get; set; }
 
+        public long? BeganAt { get; set; }
+
         public long UpdatedAt { get; set; }
+
+        public bool IsRecent { get; set; } = true;
 
         public bool IsStalled { get; set; }
     }
 
-    private readonly record struct Usage(long Bytes, int Replies);
+    private readonly record struct Usage(long Bytes, long RecentBytes, int Replies);
 }

@@ -10,6 +10,9 @@ internal sealed class WaitingLines<TKey, TItem>
 
     public int Count { get; private set; }
 
+    /// <summary>Gets the keys of the lines in which items wait.</summary>
+    public IEnumerable<TKey> Keys => _byKey.Keys;
+
     /// <summary>Adds an item to the end of its line, and returns its place for <see cref="Remove"/>.</summary>
     public LinkedListNode<TItem> Add(TKey key, TItem item)
     {

@@ -20,6 +20,24 @@ internal sealed class StartupGate(IKvStore store, TimeProvider time)
     internal ValueTask PassAsync(TimeSpan limit, CancellationToken cancellation) =>
         store.HasState ? ValueTask.CompletedTask : HoldAsync(limit, cancellation);
 
+    /// <summary>Waits until the member has its state, however long it needs to catch up.</summary>
+    /// <exception cref="KvException">Too many requests wait, or the member stops.</exception>
+    internal async Task WaitUntilOpenAsync(CancellationToken cancellation)
+    {
+        while (!store.HasState)
+        {
+            try
+            {
+                cancellation.ThrowIfCancellationRequested();
+                await store.ReadAsync(ReadConsistency.Serializable, cancellation);
+            }
+            catch (KvException e) when (e.Code == KvErrorCode.Timeout)
+            {
+                // A connection that got its answer now would receive a third of its client's calls, and fail them.
+            }
+        }
+    }
+
     private async ValueTask HoldAsync(TimeSpan limit, CancellationToken cancellation)
     {
         using var timeout = new CancellationTokenSource(limit, time);

@@ -87,6 +87,9 @@ internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
     /// <summary>Reports a peer that has closed its connection and accepts no new one.</summary>
     public void OnPeerDown(Address peer) => context.Routes.OnPeerDown(peer);
 
+    /// <summary>Reports a peer whose host does not answer a new connection.</summary>
+    public void OnPeerSilent(Address peer) => context.Routes.OnPeerSilent(peer);
+
     /// <inheritdoc/>
     public void OnOtherAddress(Member member, string senderUrl)
     {

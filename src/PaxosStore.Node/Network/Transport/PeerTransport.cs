@@ -81,6 +81,11 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         catch (Exception e)
         {
             socket?.Dispose();
+            if (IsSilence(e))
+            {
+                _links?.OnPeerSilent(remoteAddress);
+            }
+
             throw new InvalidAssociationException(Describe(e));
         }
     }
@@ -136,6 +141,11 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 
         throw new SocketException((int)SocketError.AddressNotAvailable);
     }
+
+    private static bool IsSilence(Exception connectError) =>
+        connectError
+            is OperationCanceledException
+                or SocketException { SocketErrorCode: SocketError.HostUnreachable or SocketError.NetworkUnreachable };
 
     /// <summary>Tells an operator why a connection to a peer has failed.</summary>
     internal static string Describe(Exception connectError) =>
