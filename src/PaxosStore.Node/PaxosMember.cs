@@ -90,7 +90,7 @@ public sealed class PaxosMember : IAsyncDisposable
             SnapshotNeeded = () => _context.Routes.Forward(new SnapshotNeeded(), Role.Learner),
         };
         _scrubber = new Scrubber(_context.Routes, start.Files, _state, log);
-        _lostFiles = new LostFileMonitor(_context, _store, directory, start.Files, _writers.LostFiles, log);
+        _lostFiles = new LostFileMonitor(_context, _store, directory, start.Files, _writers.LostFiles, log, Fail);
         _tls = PeerTls.Open(_settings, log, TimeProvider.System);
         _guard = new SplitBrainGuard(_context, _writers.Fencing, directory, _tls, log, Fail, _stopping.Token);
         _status = new StatusBuilder(_context, _store, directory.Space, _history.Worker, _values, _repair, _tls)

@@ -8,6 +8,7 @@ using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Tests.Lifecycle.Startup;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.MultiNode;
 
@@ -108,6 +109,26 @@ public sealed class DisasterScenarios
         cluster.Start("a", ["a"]);
         Assert.Equal(large, await cluster.GetAsync("a", "before"));
         Assert.Equal(large, await cluster.GetAsync("a", "after"));
+    }
+
+    [SkippableFact]
+    public async Task A_member_whose_directory_is_replaced_by_a_copy_stops_and_never_votes_from_that_copy()
+    {
+        Skip.If(OperatingSystem.IsWindows(), "Windows renames no directory with open files");
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
+        var directory = cluster.DirectoryOf("c");
+        await Programs.RunAsync("cp", ["-a", directory, $"{directory}.copy"]);
+        await cluster.PutAsync("c", "key", "after the copy");
+
+        Directory.Move(directory, $"{directory}.old");
+        Directory.Move($"{directory}.copy", directory);
+
+        Assert.Contains("was replaced", await cluster.FailureAsync("c"), StringComparison.Ordinal);
+        await cluster.StopAsync("c");
+        cluster.Start("c", Three);
+        await cluster.LogsAsync("c", "asks the others to replace it");
+        await cluster.VotesAsync("c", voters: 3);
+        Assert.Equal("after the copy", await cluster.GetAsync("c", "key"));
     }
 
     [Fact]

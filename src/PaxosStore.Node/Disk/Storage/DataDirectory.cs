@@ -21,6 +21,10 @@ internal sealed class DataDirectory : IDisposable
 
     private readonly Lock _gate = new();
     private FileStream? _lock;
+
+    // Some file systems ignore locks.
+    private bool _hasWorkingLock;
+    private bool _isReplaced;
     private volatile DirectoryIdentity? _identity;
 
     private DataDirectory(string path)
@@ -86,7 +90,11 @@ internal sealed class DataDirectory : IDisposable
     /// process opened it.
     /// </summary>
     /// <exception cref="MemberStartupException">The directory is not writable, or another process uses it.</exception>
-    public void Claim() => _lock ??= TakeLock(Path, FileMode.CreateNew);
+    public void Claim()
+    {
+        _lock ??= TakeLock(Path, FileMode.CreateNew);
+        _hasWorkingLock = IsLocked() == true;
+    }
 
     /// <summary>Makes the names durable that a start has found. Call it before the member relies on them.</summary>
     /// <remarks>
@@ -123,6 +131,20 @@ internal sealed class DataDirectory : IDisposable
         // The member forgets a file before it deletes it, so only a file that is still listed afterwards is lost.
         var absent = ListNeededFiles().Where(name => !Has(name)).ToList();
         return absent.Count == 0 ? absent : [.. absent.Intersect(ListNeededFiles())];
+    }
+
+    /// <summary>
+    /// Returns whether the path now leads to another directory with the same file names, such as a copy or a disk that
+    /// was mounted over it. The member then no longer writes its identity there.
+    /// </summary>
+    /// <remarks>The member has locked its own lock file, so one that it can lock again is another file.</remarks>
+    public bool IsReplaced()
+    {
+        lock (_gate)
+        {
+            _isReplaced |= _hasWorkingLock && _lock is not null && IsLocked() == false;
+            return _isReplaced;
+        }
     }
 
     /// <summary>
@@ -214,7 +236,7 @@ internal sealed class DataDirectory : IDisposable
     {
         lock (_gate)
         {
-            if (identity == _identity)
+            if (identity == _identity || _isReplaced)
             {
                 return;
             }
@@ -398,6 +420,21 @@ internal sealed class DataDirectory : IDisposable
             ? new FileSystemEnumerable<long>(directory, (ref FileSystemEntry entry) => entry.Length).Sum()
             : 0;
 
+    /// <summary>Tries to lock the lock file. Returns null if that fails for another reason than a lock.</summary>
+    private bool? IsLocked()
+    {
+        try
+        {
+            File.OpenHandle(PathOf(DataFileNames.Lock), FileMode.Open, FileAccess.Read, FileShare.None).Dispose();
+            return false;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // EWOULDBLOCK on Linux and on macOS. Windows replaces no directory with open files.
+            return e.HResult is 11 or 35 ? true : null;
+        }
+    }
+
     private static FileStream TakeLock(string path, FileMode mode)
     {
         // EROFS on Linux and macOS.
@@ -417,8 +454,11 @@ internal sealed class DataDirectory : IDisposable
         catch (IOException e) when (e.HResult == ReadOnlyFileSystem)
         {
             throw new MemberStartupException(
-                $"data directory {path} is on a read-only file system: check its mount, and under systemd the unit's "
-                    + "ReadWritePaths"
+                Directory.Exists(path)
+                    ? $"data directory {path} is on a read-only file system: check its mount, and under systemd the "
+                        + "unit's ReadWritePaths"
+                    : $"data directory {path} does not exist, and the member may not create it: mount its disk, or "
+                        + "create it for the member's user, as 'paxosctl deploy' does"
             );
         }
         catch (IOException e)

@@ -20,6 +20,8 @@ namespace PaxosStore.Node.Lifecycle.Maintenance;
 /// <item>All members go on, and acknowledge writes into files that have no name.</item>
 /// <item>After the next restart, no member has the data.</item>
 /// </list>
+/// The same happens if somebody replaces the whole directory by a copy. The member then stops, because it can't tell
+/// what is in the new files.
 /// </remarks>
 internal sealed partial class LostFileMonitor(
     MemberContext context,
@@ -27,7 +29,8 @@ internal sealed partial class LostFileMonitor(
     DataDirectory directory,
     SnapshotFiles snapshots,
     FactWriter<LostFiles?> findings,
-    ILogger log
+    ILogger log,
+    Action<string> fail
 )
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
@@ -66,6 +69,12 @@ internal sealed partial class LostFileMonitor(
 
     private async Task CheckAsync(CancellationToken stopping)
     {
+        if (await UseDiskAsync(directory.IsReplaced, stopping).ConfigureAwait(false))
+        {
+            await StopAsync(stopping).ConfigureAwait(false);
+            return;
+        }
+
         if (await UseDiskAsync(FindMissing, stopping).ConfigureAwait(false) is not [var first, ..] missing)
         {
             OnComplete();
@@ -82,6 +91,23 @@ internal sealed partial class LostFileMonitor(
         if (context.Elapsed >= _retryAt && await UseDiskAsync(directory.TryMend, stopping).ConfigureAwait(false))
         {
             await RewriteAsync(stopping).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>The new directory lacks the latest votes, so the next start must not vote from it.</summary>
+    private async Task StopAsync(CancellationToken stopping)
+    {
+        try
+        {
+            await OwnThread.RunAsync(directory.MarkAsLost, stopping).WaitAsync(stopping).ConfigureAwait(false);
+        }
+        finally
+        {
+            fail(
+                $"{directory.Path} was replaced, or covered by a mount, while the member ran. Only the former "
+                    + "directory has all writes: put it back, or start the member to let it replace itself. Without "
+                    + "a majority, see 'Lost majority' in docs/operate/recovery.md"
+            );
         }
     }
 

@@ -138,7 +138,8 @@ internal static class Refusals
         new(
             store == ForeignStore.Etcd
                 ? $"{flags.Directory} holds the data of etcd. Import it with 'paxosctl offline restore "
-                    + $"{flags.Directory} --data-dir {flags.Directory}.paxosstore', then start with that --data-dir"
+                    + $"{flags.Directory} --data-dir NEW', then start with that --data-dir. Choose NEW outside "
+                    + "/var/lib/etcd, which a purge of etcd's package deletes"
                 : $"{flags.Directory} holds the data of {store}, whose files PaxosStore can't read: start with "
                     + $"an empty --data-dir, then copy the data from the running {store}"
         );
