@@ -5,6 +5,7 @@
 #load "scripts/cake/tally.cake"
 #load "scripts/cake/checks.cake"
 #load "scripts/cake/ci.cake"
+#load "scripts/cake/notices.cake"
 #load "scripts/cake/release.cake"
 
 Task("Build")

@@ -28,6 +28,7 @@ install -D -m 644 -t "$root/lib/systemd/system" "$files"/config/*.service
 install -m 644 "$files/config/paxosstore.conf" "$docs/examples"
 install -m 644 "$debian/copyright" "$docs"
 install -D -m 644 "$debian/lintian-overrides" "$root/usr/share/lintian/overrides/paxosstore"
+gzip -9n <"$files/THIRD-PARTY-NOTICES.txt" >"$docs/THIRD-PARTY-NOTICES.txt.gz"
 gzip -9n <"$files/CHANGELOG.md" >"$docs/NEWS.gz"
 gzip -9n >"$docs/changelog.gz" <<TEXT
 paxosstore ($version) unstable; urgency=medium

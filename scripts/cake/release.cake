@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 
 var releaseOutput = MakeAbsolute(Directory("./artifacts/release"));
 var releaseWork = MakeAbsolute(Directory("./artifacts/release-build"));
+var notices = releaseWork.CombineWithFilePath("THIRD-PARTY-NOTICES.txt");
 var releaseVersion = new Lazy<string>(() => Argument<string>("release-version", null) ?? MinVer());
 
 // The commit with the tag v1.2.3 is 1.2.3. Every other one is a prerelease of the next version. Only releases run
@@ -34,12 +35,14 @@ void PackRelease()
 {
     Information($"Version {releaseVersion.Value}");
     CleanDirectory(releaseOutput);
+    DotNetRestore("./PaxosStore.sln", new DotNetRestoreSettings { MSBuildSettings = ReleaseProperties() });
+    WriteNotices(notices, releaseWork);
     DotNetPack("./PaxosStore.sln", new DotNetPackSettings
     {
         Configuration = "Release",
         OutputDirectory = releaseOutput.Combine("packages"),
         Verbosity = DotNetVerbosity.Quiet,
-        MSBuildSettings = ReleaseProperties(),
+        MSBuildSettings = ReleaseProperties().WithProperty("ThirdPartyNotices", notices.FullPath),
     });
 }
 
@@ -76,7 +79,7 @@ void ArchiveRelease()
         CleanDirectory(stage);
         CreateDirectory(root);
         fill(root);
-        CopyFileToDirectory("./LICENSE", root);
+        CopyFiles(new[] { "./LICENSE", notices.FullPath }, root);
 
         // When root unpacks an archive, the files keep the recorded owner.
         var owner = IsRunningOnLinux() ? "--owner=0 --group=0" : "";
