@@ -9,6 +9,7 @@ HomeDirectory.EnsureSet();
 using var stop = new CancellationTokenSource();
 using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, Stop);
 using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, Stop);
+using var hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, Stop);
 var environment = Environment
     .GetEnvironmentVariables()
     .Cast<DictionaryEntry>()

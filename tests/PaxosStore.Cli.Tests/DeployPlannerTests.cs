@@ -147,6 +147,23 @@ public sealed class DeployPlannerTests
     }
 
     [Fact]
+    public void The_data_directory_may_change_once_the_data_is_there()
+    {
+        _files["paxosstore.conf"] = "data-dir = elsewhere";
+        var moved = new HostDifference(
+            Describe(1),
+            _hosts[1] with
+            {
+                HasMovedData = true,
+                IsRunning = false,
+            },
+            _release
+        );
+
+        Assert.Equal("Start n1", Show(Planner with { Hosts = [moved], IsPartial = true }));
+    }
+
+    [Fact]
     public void An_empty_host_at_a_new_address_replaces_a_member_only_if_that_is_lost()
     {
         var successor = new HostDifference(Describe(4) with { Name = "n3" }, new HostState(), _release);

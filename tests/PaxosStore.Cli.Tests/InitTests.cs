@@ -1,6 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Cli.Setup;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cli.Tests;
 
@@ -46,6 +47,9 @@ public sealed class InitTests : IDisposable
     [InlineData("paxosstore.backup-bucket = s3://b", "quotation marks")]
     [InlineData("backup-keep = 1", "options belong in paxosstore")]
     [InlineData("paxosstore.auto-bootstrap = true", "which deploy sets itself")]
+    [InlineData("paxosstore.backup-dir = /var/tmp/backups", "backup-dir must be an absolute path outside")]
+    [InlineData("members.n1.data-dir = data", "data-dir must be an absolute path")]
+    [InlineData("paxosstore.backup.keep = 1", "'backup' is no section")]
     [InlineData("members.n2.ui = true", "n2 needs one address")]
     [InlineData("paxosstore.cert-file = \"/etc/paxosstore/absent.crt\"", "n1 needs /")]
     [InlineData("members.n1.role = agent", "the role of n1 must be")]
@@ -288,6 +292,7 @@ public sealed class InitTests : IDisposable
         await EditAsync(text =>
             text.Replace("10.0.0.11", "10.0.0.1", StringComparison.Ordinal)
             + "\nmembers.n2.host = \"10.0.0.2\"\nmembers.n2.data-dir = \"/data/store\"\n"
+            + "members.n2.backup-dir = \"/mnt/share\"\n"
         );
 
         (await Run.Async("render", _folder.At("hosts"), "--dir", _folder.Path)).AssertSuccess();
@@ -303,11 +308,29 @@ public sealed class InitTests : IDisposable
             );
         }
 
-        Assert.False(File.Exists(_folder.At($"hosts/n1/{Installation.DropInName}")));
-        Assert.Contains(
-            "ReadWritePaths=\"-/data/store\"",
-            await File.ReadAllLinesAsync(_folder.At($"hosts/n2/{Installation.DropInName}"))
-        );
+        Assert.Single(await File.ReadAllLinesAsync(_folder.At($"hosts/n1/{Installation.DropInName}")));
+        var dropIn = await File.ReadAllLinesAsync(_folder.At($"hosts/n2/{Installation.DropInName}"));
+        Assert.Contains("ReadWritePaths=\"-/data/store\" \"-/mnt/share\"", dropIn);
+        Assert.Contains("RequiresMountsFor=\"/data/store\"", dropIn);
+    }
+
+    [Fact]
+    public async Task Credentials_in_the_syntax_of_a_shell_reach_no_host()
+    {
+        (await InitAsync("n1=10.0.0.1")).AssertSuccess();
+        await File.WriteAllTextAsync(_folder.At(Installation.EnvironmentName), "export AWS_SECRET_ACCESS_KEY=x\n");
+
+        (await Run.Async("deploy", "--dir", _folder.Path)).AssertFailure(Ctl.Failure, "remove each 'export'");
+    }
+
+    [SkippableFact]
+    public async Task A_description_in_a_directory_that_all_users_share_is_not_obeyed()
+    {
+        (await InitAsync("n1=10.0.0.1")).AssertSuccess();
+        Skip.If(OperatingSystem.IsWindows(), "Windows has no sticky bit");
+        await Programs.RunAsync("chmod", ["1777", _folder.Path]);
+
+        (await Run.InAsync(_folder.Path, [], "get", "key")).AssertFailure(Ctl.Failure, "any user can create files");
     }
 
     [Fact]

@@ -96,6 +96,17 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_save_replaces_no_file_but_a_backup()
+    {
+        var key = _folder.At("backup.key");
+        await File.WriteAllTextAsync(key, "secret");
+
+        (await Run.Async(_api, "snapshot", "save", key)).AssertFailure(Ctl.Failure, "is no plain backup");
+
+        Assert.Equal("secret", await File.ReadAllTextAsync(key));
+    }
+
+    [Fact]
     public async Task An_invalid_backup_is_not_saved()
     {
         _api.Store.Backup = () => new PlainBackup(new byte[1000]);

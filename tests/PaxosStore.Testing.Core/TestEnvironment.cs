@@ -82,7 +82,7 @@ internal static class Profile
     public static IEnumerable<T> Sample<T>(IEnumerable<T> cases, int oneIn) =>
         TestEnvironment.Sample is { } sample ? cases.Where((_, index) => (index + sample) % oneIn == 0) : cases;
 
-    /// <summary>Skips a slow test in every other run of CI. A test that checks much the same has the other turn.</summary>
+    /// <summary>Skips a slow test in every other run of CI. A similar test has the other turn.</summary>
     /// <param name="turn">0 or 1.</param>
     public static void RequireTurn(int turn) =>
         Skip.If(TestEnvironment.Sample % 2 == 1 - turn, "CI runs this test for every other commit");

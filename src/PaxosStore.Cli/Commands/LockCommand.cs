@@ -84,6 +84,7 @@ internal static class LockCommand
         // No repeated signal may end paxosctl, because the program would then run without the lock.
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, signal => signal.Cancel = true);
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, signal => signal.Cancel = true);
+        using var hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
         using var kill = CancellationTokenSource.CreateLinkedTokenSource(held.Lost);
         using var grace = context.Cancellation.Register(() => kill.CancelAfter(InterruptGrace));
         using var process = Start(start);

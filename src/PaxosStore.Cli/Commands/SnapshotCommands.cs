@@ -141,6 +141,7 @@ internal static class SnapshotCommands
             throw new CtlException($"{Path.GetDirectoryName(file)} does not exist: create it first");
         }
 
+        SnapshotFile.RequireReplaceable(file);
         var probe = await FindSourceAsync(context);
         var member = (await MemberList.ReadNamesAsync(context, [probe])).GetName(probe.Status!.MemberId);
         var part = file + ".part";

@@ -128,7 +128,12 @@ internal static class UserCommands
     internal static async Task<string> ReadPasswordAsync(CommandContext context, string user)
     {
         var password = context.GetVariable("PAXOSCTL_NEW_PASSWORD");
-        if (password is null && context.Prompts.CanAsk)
+        if (password is not null)
+        {
+            // The variable may be left from an earlier command, and takes the place of standard input.
+            context.Output.Warn($"the password for {user} comes from PAXOSCTL_NEW_PASSWORD");
+        }
+        else if (context.Prompts.CanAsk)
         {
             password = await context.Prompts.AskSecretAsync($"New password for {user}:");
             if (password != await context.Prompts.AskSecretAsync("Repeat the password:"))
@@ -136,7 +141,7 @@ internal static class UserCommands
                 throw new CtlException("the passwords differ, so nothing was changed: try again");
             }
         }
-        else if (password is null)
+        else
         {
             using var input = new StreamReader(context.Terminal.Input, leaveOpen: true);
             password = await input.ReadLineAsync(context.Cancellation).AsTask().WaitAsync(context.Cancellation);

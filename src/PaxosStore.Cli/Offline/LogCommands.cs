@@ -142,6 +142,7 @@ internal static class LogCommands
     /// <summary>Writes a backup durably, and verifies it.</summary>
     internal static async Task SaveAsync(KvBackup backup, string file, CancellationToken cancellation)
     {
+        SnapshotFile.RequireReplaceable(file);
         var part = file + ".part";
         try
         {

@@ -36,7 +36,7 @@ internal sealed class ClusterDirectory(string path)
         "The directory that describes the cluster (default: the current one)."
     );
 
-    internal string Path { get; } = System.IO.Path.GetFullPath(path);
+    internal string Path { get; } = RequirePrivate(System.IO.Path.GetFullPath(path));
 
     internal CertificateAuthority Authority => new(PathOf(Installation.TlsName));
 
@@ -164,5 +164,16 @@ internal sealed class ClusterDirectory(string path)
         {
             throw new CtlException($"can't lock {Path} ({e.Message}): if another deploy runs, wait for its end");
         }
+    }
+
+    /// <summary>Anybody could put a description into /tmp, and get the passwords of commands run there.</summary>
+    private static string RequirePrivate(string path)
+    {
+        const UnixFileMode Shared = UnixFileMode.StickyBit | UnixFileMode.OtherWrite;
+        return !OperatingSystem.IsWindows() && Directory.Exists(path) && File.GetUnixFileMode(path).HasFlag(Shared)
+            ? throw new CtlException(
+                $"any user can create files in {path}, so paxosctl trusts no {FileName} there: use another directory"
+            )
+            : path;
     }
 }

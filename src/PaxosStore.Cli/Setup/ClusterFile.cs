@@ -84,7 +84,12 @@ internal sealed record ClusterFile(string SshUser, List<HostSpec> Hosts)
     private static Dictionary<string, HoconValue> ReadItems(HoconValue? section) => section?.GetObject()?.Items ?? [];
 
     private static Dictionary<string, string> ReadTexts(HoconValue? section) =>
-        ReadItems(section).ToDictionary(item => item.Key, item => ConfigFile.GetText(item.Value) ?? "");
+        ReadItems(section).ToDictionary(item => item.Key, item => ReadText(item.Key, item.Value));
+
+    private static string ReadText(string key, HoconValue value) =>
+        value.IsObject()
+            ? throw Invalid($"'{key}' is no section; the words of an option's name are joined by hyphens, not by dots")
+            : ConfigFile.GetText(value) ?? "";
 
     private static string TakeAddress(string name, Dictionary<string, string> values)
     {

@@ -96,32 +96,41 @@ internal sealed partial class HostFiles(
         return $"{Notice}\n{name} {{\n{string.Concat(lines)}}}\n";
     }
 
-    /// <summary>Returns the settings of the unit for directories elsewhere, or null if the member has none.</summary>
-    private static string? FormatDropIn(HostSpec member)
+    /// <summary>
+    /// Returns the settings of the unit for directories elsewhere. Every member gets the file, so that it replaces one
+    /// that names a former directory.
+    /// </summary>
+    private static string FormatDropIn(HostSpec member)
     {
-        var paths = member
-            .WritableDirectories.Where(path =>
-                !UsualDirectories.Any(usual => $"{path}/".StartsWith(usual, StringComparison.Ordinal))
-            )
-            .Select(path => path.Replace("%", "%%", StringComparison.Ordinal))
-            .ToList();
-        if (paths.Count == 0)
-        {
-            return null;
-        }
+        // Before its disk is mounted, a member would find an empty directory, and replace itself. The backups' disk is
+        // not required: if all members share it, systemd would stop the whole cluster with it.
+        var writable = FormatPaths(
+            member.RequiredDirectories.Append(member.Options.GetValueOrDefault("backup-dir")),
+            "-"
+        );
+        return writable.Length == 0
+            ? $"{Notice}\n"
+            : $"""
+                {Notice}
+                [Unit]
+                RequiresMountsFor={FormatPaths(member.RequiredDirectories, "")}
+                After=remote-fs.target
 
-        // Before its disk is mounted, a member would find an empty directory, and replace itself.
-        return $"""
-            {Notice}
-            [Unit]
-            RequiresMountsFor={string.Join(' ', paths.Select(path => $"\"{path}\""))}
+                [Service]
+                ReadWritePaths={writable}
+                ProtectHome=read-only
 
-            [Service]
-            ReadWritePaths={string.Join(' ', paths.Select(path => $"\"-{path}\""))}
-            ProtectHome=read-only
-
-            """;
+                """;
     }
+
+    private static string FormatPaths(IEnumerable<string?> paths, string prefix) =>
+        string.Join(
+            ' ',
+            paths
+                .OfType<string>()
+                .Where(path => !UsualDirectories.Any(usual => $"{path}/".StartsWith(usual, StringComparison.Ordinal)))
+                .Select(path => $"\"{prefix}{path.Replace("%", "%%", StringComparison.Ordinal)}\"")
+        );
 
     // No part begins with a dot, so a path can't leave the directory.
     [GeneratedRegex(Installation.ConfigDirectory + @"/(?<name>\w[\w@.-]*(/\w[\w@.-]*)*)")]
@@ -134,13 +143,9 @@ internal sealed partial class HostFiles(
         {
             [Installation.ServerFileName] = FormatSection("paxosstore", member.Options),
             [Installation.ClientFileName] = FormatClientFile(isForHost: true),
-            [Installation.EnvironmentName] = ReadOptional(Installation.EnvironmentName),
+            [Installation.EnvironmentName] = ReadEnvironment(),
+            [Installation.DropInName] = FormatDropIn(member),
         };
-        if (FormatDropIn(member) is { } dropIn)
-        {
-            texts[Installation.DropInName] = dropIn;
-        }
-
         var named = member
             .Options.Values.SelectMany(value => FileRegex().Matches(value))
             .Select(match => match.Groups["name"].Value);
@@ -192,6 +197,15 @@ internal sealed partial class HostFiles(
                     + $"{ClusterDirectory.FileName}, or rename the file if it is only for earlier backups"
             );
         }
+    }
+
+    /// <summary>systemd would ignore a line in the syntax of a shell, and log it with its secret.</summary>
+    private string ReadEnvironment()
+    {
+        var text = ReadOptional(Installation.EnvironmentName);
+        return text.Split('\n').Any(line => line.TrimStart().StartsWith("export ", StringComparison.Ordinal))
+            ? throw new CtlException($"{Installation.EnvironmentName} must have lines NAME=VALUE: remove each 'export'")
+            : text;
     }
 
     private string ReadOptional(string name) =>

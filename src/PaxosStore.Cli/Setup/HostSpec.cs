@@ -21,6 +21,9 @@ internal sealed record HostSpec(string Name, string Address, HostRole Role, IRea
     /// <summary>The start of an agent's name. The name of its node follows.</summary>
     internal const string AgentPrefix = "agent-";
 
+    // The unit gives the member its own /tmp and /var/tmp, and deletes them at each stop. The others are in memory.
+    private static readonly string[] TemporaryDirectories = ["/tmp/", "/var/tmp/", "/run/", "/var/run/", "/dev/"];
+
     /// <summary>Gets the content of its files, by their paths in the service's configuration directory.</summary>
     internal IReadOnlyDictionary<string, byte[]> Files { get; init; } = ImmutableDictionary<string, byte[]>.Empty;
 
@@ -41,9 +44,8 @@ internal sealed record HostSpec(string Name, string Address, HostRole Role, IRea
         Options.GetValueOrDefault("peer-cert-file")
         == $"{Installation.ConfigDirectory}/{Installation.TlsName}/{Name}.crt";
 
-    /// <summary>Gets the directories to which its member writes.</summary>
-    internal IEnumerable<string> WritableDirectories =>
-        ((string?[])[DataDirectory, Options.GetValueOrDefault("backup-dir"), AuditDirectory]).OfType<string>();
+    /// <summary>Gets the directories without which its member can't start.</summary>
+    internal string[] RequiredDirectories => AuditDirectory is { } audit ? [DataDirectory, audit] : [DataDirectory];
 
     private string? AuditDirectory =>
         Options.GetValueOrDefault("audit-log") is ['/', ..] file ? file[..Math.Max(1, file.LastIndexOf('/'))] : null;
@@ -52,4 +54,20 @@ internal sealed record HostSpec(string Name, string Address, HostRole Role, IRea
 
     /// <summary>Puts an IPv6 address in brackets, so that a colon may follow it.</summary>
     internal static string Bracket(string host) => host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host;
+
+    /// <exception cref="CtlException">Under the unit, the member would lose its data or its backups.</exception>
+    internal void RequirePermanentDirectories()
+    {
+        foreach (var (key, path) in Options.Where(option => option.Key is "data-dir" or "backup-dir"))
+        {
+            var isTemporary = TemporaryDirectories.Any(start => $"{path}/".StartsWith(start, StringComparison.Ordinal));
+            if (isTemporary || !path.StartsWith('/'))
+            {
+                throw new CtlException(
+                    $"{ClusterDirectory.FileName}: {key} must be an absolute path outside "
+                        + string.Join(", ", TemporaryDirectories)
+                );
+            }
+        }
+    }
 }

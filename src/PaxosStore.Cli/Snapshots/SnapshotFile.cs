@@ -76,6 +76,22 @@ internal sealed class SnapshotFile : IDisposable
         }
     }
 
+    /// <summary>A new backup may replace an earlier one, but no other file, such as the key of the backups.</summary>
+    /// <exception cref="CtlException">The file has other content.</exception>
+    internal static void RequireReplaceable(string path)
+    {
+        if (!File.Exists(path))
+        {
+            return;
+        }
+
+        using var stream = OpenStream(path);
+        if (stream.Length > 0 && !KvBackupReader.BeginsLikeBackup(stream))
+        {
+            throw new CtlException($"{path} exists, and is no plain backup: choose another file, or delete it");
+        }
+    }
+
     /// <summary>Opens a file or a pipe, or the database in an etcd's data directory.</summary>
     /// <exception cref="CtlException">It is missing or in use.</exception>
     internal static FileStream OpenStream(string path)

@@ -63,6 +63,14 @@ public sealed class KvBackupReader
     /// </summary>
     public static bool HasHash(long length) => length % 512 == SHA256.HashSizeInBytes;
 
+    /// <summary>Reads the start of a stream, and returns whether it has the magic number of a plain backup.</summary>
+    public static bool BeginsLikeBackup(Stream stream)
+    {
+        Span<byte> start = stackalloc byte[Bolt.HeaderBytes + sizeof(uint)];
+        return stream.ReadAtLeast(start, start.Length, throwOnEndOfStream: false) == start.Length
+            && BinaryPrimitives.ReadUInt32LittleEndian(start[Bolt.HeaderBytes..]) == Bolt.Magic;
+    }
+
     /// <summary>Checks the SHA-256 at the end of a snapshot.</summary>
     /// <exception cref="FormatException">The hash does not match, or there is none.</exception>
     public static void CheckHash(ReadAt read, long length)

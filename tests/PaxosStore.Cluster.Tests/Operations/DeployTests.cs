@@ -1,4 +1,5 @@
 using System.Text.Json;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Operations;
@@ -156,14 +157,17 @@ public sealed class DeployTests
     private static async Task UpgradeAsync(DocumentRunner runner)
     {
         await RecordRestartsAsync(runner);
-        await OnAllAsync(runner, "touch /opt/paxosstore/old-release");
+        await OnAllAsync(runner, "ln /opt/paxosstore/paxosstore /opt/paxosstore/kept");
         await runner.ShellAsync("mkdir spare; cp -r cluster.conf deploy.history *.env *.key tls *.tar.gz spare");
         await runner.ShellAsync("mv paxosstore-{test,next}.tar.gz; gzip </dev/null >>paxosstore-next.tar.gz");
 
         var output = await runner.FollowAsync("upgrade", prelude: Killer);
 
         Assert.Contains("is in s3://backups/production/", output, StringComparison.Ordinal);
-        await OnAllAsync(runner, "[ ! -e /opt/paxosstore/old-release ]");
+        await OnAllAsync(
+            runner,
+            "[ -e /opt/paxosstore/kept ] && ! [ /opt/paxosstore/kept -ef /opt/paxosstore/paxosstore ]"
+        );
         Assert.Equal("down up down up down up", await TakeRestartsAsync(runner, Hosts));
         await runner.AssertFailsAsync("paxosctl deploy --yes --dir spare", "this directory is outdated");
     }

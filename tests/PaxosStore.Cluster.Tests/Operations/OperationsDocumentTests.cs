@@ -91,7 +91,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
     {
         await runner.FollowAsync("unpack");
         await runner.ShellAsync(
-            $"paxosctl init n1={N1} n2={N2} n3={N3}; PAXOSCTL_NEW_PASSWORD=first-secret paxosctl deploy --yes"
+            $"paxosctl init n1={N1} n2={N2} n3={N3}; PAXOSCTL_ROOT_PASSWORD=first-secret paxosctl deploy --yes"
         );
     }
 

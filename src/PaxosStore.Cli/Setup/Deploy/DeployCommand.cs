@@ -75,6 +75,7 @@ internal static class DeployCommand
         CompleteCertificates(context, directory.Authority);
         var rendering = directory.Render(TlsCommands.GetDays(context));
         var hosts = rendering.Hosts;
+        hosts.ForEach(host => host.RequirePermanentDirectories());
         context.UseDirectory(directory, hosts);
         using var backup = await OpenBackupAsync(context);
         var deployment = new Deployment(context, directory)

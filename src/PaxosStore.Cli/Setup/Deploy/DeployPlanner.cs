@@ -8,9 +8,6 @@ namespace PaxosStore.Cli.Setup.Deploy;
 /// <param name="Cluster">What the members report, or null if none answers.</param>
 internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagnosis? Cluster)
 {
-    // A deploy must not change these options: the member would start as another member, or with an empty directory.
-    private static readonly string[] FixedOptions = ["name", "data-dir"];
-
     internal BootstrapPhase Phase { get; init; }
 
     /// <summary>Gets whether the operator has left out some hosts.</summary>
@@ -84,6 +81,10 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
 
     private static bool IsEmpty(HostDifference host) => host.Found.Data == DataState.Empty;
 
+    /// <summary>Returns whether the member would start as another member, or with an empty directory.</summary>
+    private static bool WouldLoseData(HostDifference host) =>
+        host.Options.Contains("name") || (host.Options.Contains("data-dir") && !host.Found.HasMovedData);
+
     private static DeployStep[] Together(StepKind kind, IEnumerable<HostDifference> hosts) =>
         hosts.ToArray() is [_, ..] some ? [new(kind, some)] : [];
 
@@ -129,8 +130,9 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
         // A second bootstrap would give the clients an empty store, in which every lock is free.
         if (!IsPartial && !Members.Any(HasData))
         {
-            return "no host has data, and a cluster is bootstrapped only once. Restore a backup with 'paxosctl deploy "
-                + "--restore BACKUP --replace'. Only if the cluster has never run, write 'New' into the file "
+            return "no host has data, and a cluster is bootstrapped only once. If the data has disks of its own, "
+                + "check that they are mounted. If it is lost, restore a backup with 'paxosctl deploy --restore BACKUP "
+                + "--replace'. Only if the cluster has never run, write 'New' into the file "
                 + $"'{ClusterDirectory.BootstrapName}'";
         }
 
@@ -156,10 +158,11 @@ internal sealed record DeployPlanner(IReadOnlyList<HostDifference> Hosts, Diagno
     private string? FindFileConflict()
     {
         var installed = Members.Where(host => HasData(host) && host.Found.Options.Length > 0).ToList();
-        if (Names(installed.Where(host => host.Options.Intersect(FixedOptions).Any())) is { } moved)
+        if (Names(installed.Where(WouldLoseData)) is { } moved)
         {
             return $"the name or the data-dir of {moved} would change, and the member would lose its data. Check the "
-                + "addresses, or stop the member and move its data directory first";
+                + "addresses. To move the data, stop one member at a time, move its data directory to the new place, "
+                + "and run 'paxosctl deploy NAME'";
         }
 
         // A new 'init' for old hosts would replace their CA at once, and lock out every client.

@@ -293,7 +293,7 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
         if (!(await auth.ListUsersAsync(context.Cancellation)).Contains(Root))
         {
             // A user that is created without a password can never get one, so root gets a random one if none is given.
-            var password = context.GetVariable("PAXOSCTL_NEW_PASSWORD")
+            var password = context.GetVariable("PAXOSCTL_ROOT_PASSWORD")
                 ?? context.Cluster.Credentials?.Password
                 ?? RandomNumberGenerator.GetHexString(32);
             await auth.AddUserAsync(Root, password, context.Cancellation);

@@ -24,9 +24,12 @@ internal sealed record HostState
 {
     internal DataState Data { get; init; }
 
+    /// <summary>Gets whether the data is already in the wanted data-dir, although the host names another.</summary>
+    internal bool HasMovedData { get; init; }
+
     internal bool IsRunning { get; init; }
 
-    /// <summary>Gets whether an earlier run has changed files, and has not restarted the service.</summary>
+    /// <summary>Gets whether the service runs on older files than the host has, or is not enabled.</summary>
     internal bool AwaitsRestart { get; init; }
 
     /// <summary>Gets the ID of the last deploy that has changed the host, or null.</summary>
@@ -57,6 +60,7 @@ internal sealed record HostState
         line.Split(' ', 3) switch
         {
             ["data", var data] => state with { Data = Enum.Parse<DataState>(data, ignoreCase: true) },
+            ["moved"] => state with { HasMovedData = true },
             ["running"] => state with { IsRunning = true },
             ["restart"] => state with { AwaitsRestart = true },
             ["deploy", var id] => state with { LastDeploy = id },

@@ -12,7 +12,7 @@ config=/etc/$service
 packaged=/lib/systemd/system/$service.service
 
 # Has the release, the digest of each file as it was written, and the mark "restart" until the service uses them.
-# The file "deploy" identifies the last deploy that has changed this host.
+# The file "deploy" identifies the last deploy that has changed this host, and "mount" names the data's mount point.
 record=$config/.deployed
 
 fail() {
@@ -47,14 +47,40 @@ describe_data() {
   fi
 }
 
+# find_mount PATH, which need not exist
+find_mount() {
+  path=$1
+  until [ -e "$path" ]; do path=$(dirname "$path"); done
+  findmnt --noheadings --output TARGET --target "$path" | tail -n 1
+}
+
+# The data on an unmounted disk is not lost. A cluster that was restored beneath the mount point would vanish as soon as
+# somebody mounts the disk, and the old cluster would serve again without meeting its successor.
+require_disk() {
+  [ -n "$data" ] && [ -s "$record/mount" ] || return 0
+  before=$(cat "$record/mount") now=$(find_mount "$data")
+  [ "$now" = "$before" ] || fail "the data was on the disk at $before, but $data is now empty and on the disk at $now:" \
+    "correct the mounts. If the data is lost for good, delete $record/mount"
+}
+
+# Somebody may have installed another version since the last deploy.
+describe_program() { program=$(command -v paxosstore) && stat --dereference --format '%s %Y' "$program"; }
+has_release() { [ -s "$record/release" ] && [ "$(describe_program)" = "$(cat "$record/program")" ]; }
+
 # inspect DATA-DIRECTORY FILE...
 inspect() {
-  echo "data $(describe_data "${data:-$1}")"
+  if [ -n "$data" ] && [ ! -e "$data/identity" ] && [ -e "$1/identity" ]; then
+    echo moved
+    data=$1
+  fi
+  state=$(describe_data "${data:-$1}")
+  [ "$state" != empty ] || require_disk
+  echo "data $state"
   shift
   ! is_running || echo running
-  [ ! -e "$record/restart" ] || echo restart
+  [ ! -e "$record/restart" ] && { ! is_running || systemctl is-enabled --quiet "$service"; } || echo restart
   [ ! -s "$record/deploy" ] || echo "deploy $(cat "$record/deploy")"
-  [ ! -s "$record/release" ] || ! command -v paxosstore >/dev/null || echo "release $(cat "$record/release")"
+  ! has_release || echo "release $(cat "$record/release")"
   [ ! -e "$config/paxosstore.conf" ] || echo "options $(base64 -w 0 "$config/paxosstore.conf")"
   [ ! -s "$config/tls/ca.crt" ] || echo "authorities $(base64 -w 0 "$config/tls/ca.crt")"
   for name; do
@@ -91,6 +117,7 @@ release() {
     *) unpack "$stage/$2" ;;
   esac
   record_deploy "$3"
+  describe_program >"$record/program"
   echo "$1 $2" >"$record/release"
 }
 
@@ -106,8 +133,10 @@ unpack() {
   tar -xzf "$1" --no-same-owner --strip-components=1 -C "$stage/new"
   "$stage/new/paxosstore" --version || fail "the archive has no paxosstore that runs on this host"
   forget_release
-  [ ! -e /opt/paxosstore ] || mv /opt/paxosstore "$stage/old"
-  mv "$stage/new" /opt/paxosstore
+
+  # The directory may also hold the operator's files, even the member's data.
+  mkdir -p /opt/paxosstore
+  mv -f "$stage/new/paxosstore" "$stage/new/paxosctl" /opt/paxosstore
   ln -sf /opt/paxosstore/paxosstore /opt/paxosstore/paxosctl /usr/local/bin/
   sync --file-system /opt/paxosstore
 }
@@ -152,12 +181,19 @@ option() {
 
 # A directory with content keeps its owner and its mode, because other programs may use it too.
 create_directories() {
-  install -d -o paxosstore -g paxosstore -m 700 /var/lib/paxosstore /var/backups/paxosstore
+  for directory in /var/lib/paxosstore /var/backups/paxosstore; do
+    [ -L $directory ] || install -d -o paxosstore -g paxosstore -m 700 $directory
+  done
   for directory in "$data" "$(option backup-dir)" "$(dirname "$(option audit-log)")"; do
-    case $directory in /*) ;; *) continue ;; esac
-    if [ -z "$(find "$directory" -mindepth 1 -maxdepth 1 ! -name lost+found 2>/dev/null)" ]; then
-      install -d -o paxosstore -g paxosstore -m 700 "$directory"
-    fi
+    [ -z "$(find -H "$directory" -mindepth 1 -maxdepth 1 ! -name lost+found 2>/dev/null)" ] || continue
+    case $directory in
+      # The member creates these itself. Its user could put a link there, which root must not follow.
+      /var/lib/paxosstore/* | /var/backups/paxosstore/* | /var/log/paxosstore/*)
+        [ ! -d "$directory" ] || chown --no-dereference paxosstore: "$directory"
+        ;;
+      # A member serves without its backups, and doctor reports them.
+      /*) install -d -o paxosstore -g paxosstore -m 700 "$directory" || [ "$directory" = "$(option backup-dir)" ] ;;
+    esac
   done
 }
 
@@ -175,6 +211,7 @@ offline() {
 
 restart_member() {
   create_directories
+  find_mount "$data" >"$record/mount"
   systemctl restart "$service" ||
     fail "the service did not start: $(journalctl --unit "$service" --lines 8 --output cat)"
 }
@@ -215,6 +252,9 @@ trap '[ -z "$stage" ] || rm -rf "$stage"' EXIT
 exec 9>/run/paxosstore-deploy.lock
 flock --wait 300 9 || fail "an earlier deploy still works on this host"
 data=$(option data-dir)
+
+# The user's shell may have printed text without a newline.
+echo
 if is_running && { [ -z "$data" ] || [ -e "$data/identity" ]; }; then
   echo "paxosctl: may vote"
 else
