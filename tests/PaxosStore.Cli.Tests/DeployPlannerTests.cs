@@ -86,8 +86,8 @@ public sealed class DeployPlannerTests
         AssertRefused("there is data on n3", Planner with { Restores = true });
 
         _hosts[3] = new HostState();
-        AssertRefused("Restore a backup", Planner);
-        AssertRefused("Restore a backup", Planner with { Phase = BootstrapPhase.Marked });
+        AssertRefused("restore a backup", Planner);
+        AssertRefused("restore a backup", Planner with { Phase = BootstrapPhase.Marked });
         AssertRefused("needs all its hosts", Planner with { Phase = BootstrapPhase.New, IsPartial = true });
         Assert.Equal("Bootstrap n1 n2 n3, Secure, Backup, Doctor", Show(Planner with { Phase = BootstrapPhase.New }));
         Assert.Equal("Restore n1 n2 n3, Backup", Show(Planner with { Phase = BootstrapPhase.New, Restores = true }));

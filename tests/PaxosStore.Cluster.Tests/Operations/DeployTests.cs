@@ -87,6 +87,7 @@ public sealed class DeployTests
 
             await LoseAllHostsAsync(runner);
             await LoseQuorumAsync(runner);
+            await HideDataAsync(runner);
         });
 
         Assert.Empty(unused.Intersect(Procedures));
@@ -232,6 +233,13 @@ public sealed class DeployTests
         await runner.ShellAsync("paxosctl deploy --yes --overwrite --allow-downtime");
 
         Assert.Equal("1", await runner.ShellAsync("paxosctl get kept"));
+    }
+
+    private static async Task HideDataAsync(DocumentRunner runner)
+    {
+        await runner.ShellAsync("systemctl stop paxosstore; mount -t tmpfs tmpfs /var/lib/paxosstore/data", N3);
+
+        await runner.AssertFailsAsync("paxosctl deploy --yes", "correct the mounts");
     }
 
     /// <summary>Such a run mostly waits for its timeouts, so <see cref="Killer"/> would repeat it for long.</summary>

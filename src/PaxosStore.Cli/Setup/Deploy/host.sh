@@ -59,8 +59,9 @@ find_mount() {
 require_disk() {
   [ -n "$data" ] && [ -s "$record/mount" ] || return 0
   before=$(cat "$record/mount") now=$(find_mount "$data")
-  [ "$now" = "$before" ] || fail "the data was on the disk at $before, but $data is now empty and on the disk at $now:" \
-    "correct the mounts. If the data is lost for good, delete $record/mount"
+  [ "$now" = "$before" ] ||
+    fail "the data was on the disk at $before, but $data is now empty and on the disk at $now: correct the mounts." \
+      "If the data is lost for good, delete $record/mount"
 }
 
 # Somebody may have installed another version since the last deploy.
