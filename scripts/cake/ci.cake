@@ -22,10 +22,17 @@ void RunAllChecks()
     Parallel.Invoke(
         () =>
         {
+            // The native compiler ends on one core, so the computing tests do not wait for it.
+            var publishing = System.Threading.Tasks.Task.Run(() =>
+                RunDotNet($"cake --target=Publish --configuration={configuration} --analyzed", niceness: 10));
+            RunTests(inProcessTests);
             Parallel.Invoke(
-                () => RunDotNet($"cake --target=Publish --configuration={configuration} --analyzed", niceness: 10),
-                () => RunTests(inProcessTests));
-            Parallel.Invoke(RunNativeTests, () => RunTests(computingTests, atATime: 2, niceness: 15));
+                () =>
+                {
+                    publishing.Wait();
+                    RunNativeTests();
+                },
+                () => RunTests(computingTests, atATime: 2, niceness: 15));
         },
         () =>
         {
@@ -44,8 +51,15 @@ void RunNativeTests()
     // This filter is the complement of those in RunExclusiveTests, so each test runs once, whatever its trait.
     const string NotExclusive = "Load!=Light&Load!=Medium&Load!=Heavy";
     InParallel<FilePath>([clusterTests, .. programTests, sampleTests], atATime: 2, project =>
-        RunProject(project, project == clusterTests ? NotExclusive : BothSuites));
+        RunProject(project, project == clusterTests ? NotExclusive : ChooseSuites(project)));
     RunExclusiveTests();
+}
+
+// The long suites of two projects need much CPU time, so they take turns, like the tests with Profile.RequireTurn.
+string ChooseSuites(FilePath project)
+{
+    var resting = FirstSeed() % 2 == 0 ? "PaxosStore.Akka.Tests" : "PaxosStore.Dashboard.Tests";
+    return project.GetFilenameWithoutExtension().ToString() == resting ? "Suite!=Long" : BothSuites;
 }
 
 // A test host runs its exclusive tests one by one, so classes that may share the machine need several hosts.
