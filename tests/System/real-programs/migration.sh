@@ -26,9 +26,10 @@ ask() {
   on c etcdctl --endpoints "$1" --cacert tls/ca.crt --cert tls/root.crt --key tls/root.key "${@:2}"
 }
 
-# etcd's JSON gateway refuses a client certificate with a common name.
+# etcd's JSON gateway refuses a client certificate with a common name. The members start from flags, so the description
+# of "init" would name another cluster.
 create_certificates() {
-  ctl init m1=10.0.0.1,m1 m2=10.0.0.2,m2 m3=10.0.0.3,m3 &&
+  ctl init m1=10.0.0.1,m1 m2=10.0.0.2,m2 m3=10.0.0.3,m3 && rm cluster.conf &&
     openssl req -x509 -CA tls/ca.crt -CAkey tls/ca.key -newkey rsa:2048 -nodes -subj /O=clients -days 1 \
       -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth -keyout tls/app.key -out tls/app.crt
 }
