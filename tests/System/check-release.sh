@@ -94,6 +94,9 @@ check_alone() {
   install -D "$work/install/paxosctl" "$work/alone/client/paxosctl"
   alone() { env -i -C "$work/alone" PAXOSCTL_ENDPOINTS=https://127.0.0.1:12379 PAXOSCTL_CACERT="$tls/ca.crt" client/paxosctl "$@"; }
   alone init n1=127.0.0.1 n2=127.0.0.2 n3=127.0.0.3 >/dev/null
+
+  # The members start from flags, so the description would name another cluster.
+  rm "$work/alone/cluster.conf"
   for n in 1 2 3; do
     env -i -C "$work/alone" server/paxosstore --name n$n --listen-client-urls https://127.0.0.1:${n}2379 \
       --initial-cluster $members --cert-file tls/n$n.crt --key-file tls/n$n.key --peer-cert-file tls/n$n.crt \
