@@ -15,8 +15,8 @@ internal sealed class PrefixCounters(PrefixQuotas quotas, KeyNode? root)
     private readonly List<int> _changed = [];
     private readonly Footprint?[] _saved = new Footprint?[quotas.All.Length];
 
-    // What the clients' own keys have added since then. A full prefix must not refuse the end of a session, or a failed
-    // holder would keep its locks, so lock delays are no part of that.
+    // These arrays record how each prefix has grown since Save, without its lock delays. If the delays counted, a full
+    // prefix would refuse a command that ends a session, and the failed holder would keep its locks.
     private readonly Footprint[] _growth = new Footprint[quotas.All.Length];
     private readonly bool[] _hasNewKey = new bool[quotas.All.Length];
 
