@@ -5,9 +5,6 @@ namespace PaxosStore.Platform;
 /// <summary>Lets root create files in the directory of a service without locking that service out.</summary>
 public static partial class Ownership
 {
-    private const int WorkingDirectory = -100;
-    private const uint UserAndGroup = 0x18;
-
     /// <summary>
     /// Gives a new file or directory to the owner of its parent. Does nothing unless the process is root on Linux.
     /// </summary>
@@ -24,10 +21,7 @@ public static partial class Ownership
         }
 
         // The owner of the parent may have put a link in the file's place, so the change must not follow one.
-        if (
-            GetStatus(WorkingDirectory, source, 0, UserAndGroup, out var owner) != 0
-            || ChangeOwnerOfLink(path, owner.User, owner.Group) != 0
-        )
+        if (FileStatus.Of(source) is not { } owner || ChangeOwnerOfLink(path, owner.User, owner.Group) != 0)
         {
             throw new IOException(
                 $"can't give {path} to the owner of {source} ({Marshal.GetLastPInvokeErrorMessage()}): run the "
@@ -36,20 +30,6 @@ public static partial class Ownership
         }
     }
 
-    [LibraryImport("libc", EntryPoint = "statx", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int GetStatus(int directory, string path, int flags, uint fields, out Status status);
-
     [LibraryImport("libc", EntryPoint = "lchown", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int ChangeOwnerOfLink(string path, uint user, uint group);
-
-    /// <summary><c>struct statx</c>. Unlike <c>struct stat</c>, it has one layout on all processors.</summary>
-    [StructLayout(LayoutKind.Explicit, Size = 256)]
-    private struct Status
-    {
-        [FieldOffset(20)]
-        public uint User;
-
-        [FieldOffset(24)]
-        public uint Group;
-    }
 }

@@ -131,6 +131,27 @@ public sealed class DisasterScenarios
         Assert.Equal("after the copy", await cluster.GetAsync("c", "key"));
     }
 
+    [SkippableFact]
+    public async Task A_member_whose_journal_file_is_replaced_by_a_copy_acknowledges_no_further_write()
+    {
+        Skip.IfNot(OperatingSystem.IsLinux(), "a member compares inodes only on Linux");
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.PutAsync("a", "key", "before the copy");
+        var file = Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "journal"), "*.votes").Single();
+        File.Copy(file, $"{file}.copy");
+        File.Move($"{file}.copy", file, overwrite: true);
+
+        var put = cluster.PutAsync("a", "key", "after the copy");
+        var failure = cluster.FailureAsync("a");
+        await Task.WhenAny(put, failure);
+
+        Assert.False(put.IsCompletedSuccessfully, "the member has acknowledged a write into a file without a name");
+        Assert.Contains("was replaced", await failure, StringComparison.Ordinal);
+        await cluster.StopAsync("a");
+        cluster.Start("a", ["a"]);
+        await cluster.LogsAsync("a", "asks the others to replace it");
+    }
+
     [Fact]
     public async Task A_new_member_catches_up_although_the_snapshot_of_the_running_leader_is_damaged()
     {

@@ -41,6 +41,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
     private long _writtenAt;
     private TimeSpan _markDelay = MinMarkDelay;
     private IOException? _flushError;
+    private (long First, string Path, FileStatus? Status) _tail;
 
     public override Task<long> ReadHighestSequenceNrAsync(
         string persistenceId,
@@ -54,6 +55,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
             _directory.Identity.Extent.DeletedThrough
         );
         _directory.ListJournalFiles = () => _log.NeededFiles;
+        CheckTail(_log);
         _idleTimer!.Change(_markDelay, Timeout.InfiniteTimeSpan);
         return Task.FromResult(_log.Last);
     }
@@ -201,6 +203,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         }
 
         log.Append(number, bytes);
+        CheckTail(log);
         if (log.TailFirst == identity.Extent.Segment)
         {
             return;
@@ -216,6 +219,32 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
                 SegmentBytes = log.TailBytes,
             }
         );
+    }
+
+    /// <summary>Notes the file that the log writes to, and throws if its name has since gone to another file.</summary>
+    /// <remarks>
+    /// <list type="number">
+    /// <item>An operator runs rsync from an older copy, which puts a new file in the place of each changed one.</item>
+    /// <item>The member votes into the file that it has open, which has no name any more.</item>
+    /// <item>After a crash, it starts from the copy, without those votes.</item>
+    /// </list>
+    /// A file that is only deleted stops nothing, because the member writes its data again.
+    /// </remarks>
+    private void CheckTail(SegmentLog log)
+    {
+        if (log.TailFirst != _tail.First)
+        {
+            var path = Path.Combine(
+                DataDirectory.GetJournalPath(_directory.Path),
+                SegmentLog.GetFileName(log.TailFirst)
+            );
+            _tail = (log.TailFirst, path, FileStatus.Of(path));
+        }
+        else if (_tail.Status is { } opened && FileStatus.Of(_tail.Path)?.IsSameFile(opened) == false)
+        {
+            _directory.MarkAsReplaced();
+            throw new IOException($"{_tail.Path} was replaced, or covered by a mount, while the member ran");
+        }
     }
 
     /// <summary>The journal has had no write for a while.</summary>

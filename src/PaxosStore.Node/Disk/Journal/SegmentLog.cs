@@ -211,6 +211,9 @@ internal sealed class SegmentLog : IDisposable
         }
     }
 
+    /// <summary>Returns the name of the file that begins with the given record.</summary>
+    public static string GetFileName(long first) => first.ToString("x16", CultureInfo.InvariantCulture) + Suffix;
+
     /// <summary>Whether a record with that many bytes of content would be the first of its file.</summary>
     public bool WouldBeginFile(int bytes) => TailFirst > Last || NeedsNewFile(bytes);
 
@@ -281,8 +284,6 @@ internal sealed class SegmentLog : IDisposable
     }
 
     public void Dispose() => _tail?.Dispose();
-
-    private static string GetFileName(long first) => first.ToString("x16", CultureInfo.InvariantCulture) + Suffix;
 
     /// <summary>The number in the name of a segment; null for any other file.</summary>
     private static long? First(string name)

@@ -147,6 +147,16 @@ internal sealed class DataDirectory : IDisposable
         }
     }
 
+    /// <summary>Durably records that the files at the path are not those that the member has written.</summary>
+    public void MarkAsReplaced()
+    {
+        lock (_gate)
+        {
+            _isReplaced = true;
+            MarkAsLost();
+        }
+    }
+
     /// <summary>
     /// Writes a deleted lock or identity file again, and makes the next garbage collection empty the deleted value
     /// files. Returns false if the directory itself is gone: an operator may have moved it away to replace the member.
