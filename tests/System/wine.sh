@@ -6,6 +6,10 @@
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 port=${1:-23890}
+if [[ ! $port =~ ^[0-9]+$ ]]; then
+  sed -n '2,5s/^# //p' "${BASH_SOURCE[0]}"
+  [ "$port" = --help ] && exit || exit 2
+fi
 command -v wine >/dev/null || { echo "Install Wine first (Debian: apt-get install wine wine64)." >&2; exit 1; }
 
 work=$(mktemp -d)

@@ -6,6 +6,7 @@ Starts one program for each address.
 import itertools
 import logging
 import os
+import random
 import subprocess
 import sys
 import threading
@@ -50,13 +51,17 @@ class Program:
 class Kazoo(Program):
     def run(self):
         tls = {"use_ssl": True, "ca": "ca.crt", "certfile": "app.crt", "keyfile": "app.key"}
-        self.client = KazooClient(f"{self.address}:2281", default_acl=CREATOR_ALL_ACL, **tls)
+
+        # kazoo shuffles its hosts, and goes on to the next when one fails. This draw puts the program's member first.
+        hosts = sorted(self.addresses, key=lambda address: (address != self.address, random.random()))
+        self.client = KazooClient(
+            [f"{host}:2281" for host in hosts], randomize_hosts=False, default_acl=CREATOR_ALL_ACL, **tls
+        )
         self.client.start(timeout=60)
         self.client.retry(self.client.ensure_path, "/signal")
         self.client.Lock(f"/lock{self.number}").acquire()
         self.client.add_listener(self.on_state)
         self.client.DataWatch("/signal", lambda _, stat: self.report("saw", stat.version if stat else 0))
-        self.client.set_hosts([f"{address}:2281" for address in self.addresses])
         self.work(lambda: self.client.set("/signal", b"x").version, self.read)
 
     def on_state(self, state):
