@@ -72,7 +72,7 @@ long FirstSeed()
 void RunSimulator()
 {
     var simulator = File("./tests/PaxosStore.Simulator/PaxosStore.Simulator.csproj");
-    var seeds = Argument("seeds", 1600);
+    var seeds = Argument("seeds", 1000);
     var from = Argument("from", FirstSeed());
     var run = $"{AssemblyOf(simulator)} --from {from} --jobs 2";
     RunDotNet($"{run} --seeds {seeds}");

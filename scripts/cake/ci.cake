@@ -58,7 +58,7 @@ void RunNativeTests()
 // The long suites of two projects need much CPU time, so they take turns, like the tests with Profile.RequireTurn.
 string ChooseSuites(FilePath project)
 {
-    var resting = FirstSeed() % 2 == 0 ? "PaxosStore.Akka.Tests" : "PaxosStore.Dashboard.Tests";
+    var resting = FirstSeed() % 1000 < 500 ? "PaxosStore.Akka.Tests" : "PaxosStore.Dashboard.Tests";
     return project.GetFilenameWithoutExtension().ToString() == resting ? "Suite!=Long" : BothSuites;
 }
 

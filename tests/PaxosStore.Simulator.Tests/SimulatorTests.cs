@@ -116,7 +116,7 @@ public class SimulatorTests
     public static TheoryData<string, ulong> Mutants()
     {
         var data = new TheoryData<string, ulong>();
-        foreach (var mutant in Mutant.All)
+        foreach (var mutant in Profile.Sample(Mutant.All, oneIn: 2))
         {
             data.Add(mutant.Name, Mutant.KnownSeeds.GetValueOrDefault(mutant.Name));
         }

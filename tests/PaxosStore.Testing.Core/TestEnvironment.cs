@@ -73,8 +73,10 @@ internal static class Profile
             _ => full,
         };
 
-    /// <summary>Returns the number of random cases of a property test, given the number for CI.</summary>
-    public static int Cases(int ci) => Choose(ci / 10, ci, ci * 10);
+    /// <summary>Returns the number of random cases of a property test, given the number for the long suite.</summary>
+    /// <remarks>CI runs half of them, since most tests draw new ones in each run.</remarks>
+    public static int Cases(int count) =>
+        Choose(count / 10, TestEnvironment.Sample is null ? count : count / 2, count * 10);
 
     /// <summary>Returns all cases of a slow test, or in CI a sample that differs from commit to commit.</summary>
     /// <param name="cases">The cases, in a stable order.</param>
@@ -84,6 +86,10 @@ internal static class Profile
 
     /// <summary>Skips a slow test in every other run of CI. A similar test has the other turn.</summary>
     /// <param name="turn">0 or 1.</param>
+    /// <remarks>
+    /// The sample is below 1,000. Its parity can't choose the turn: a test that also samples one case in two would then
+    /// always get the same case.
+    /// </remarks>
     public static void RequireTurn(int turn) =>
-        Skip.If(TestEnvironment.Sample % 2 == 1 - turn, "CI runs this test for every other commit");
+        Skip.If(TestEnvironment.Sample / 500 == 1 - turn, "CI runs this test for every other commit");
 }

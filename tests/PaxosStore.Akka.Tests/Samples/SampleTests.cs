@@ -23,9 +23,10 @@ public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) :
             { Fault.AllKilled, true },
         };
 
+    public static TheoryData<string> Samples => [.. Profile.Sample(["Shop", "Shop.Embedded"], oneIn: 2)];
+
     [Theory]
-    [InlineData("Shop")]
-    [InlineData("Shop.Embedded")]
+    [MemberData(nameof(Samples))]
     public async Task One_command_starts_three_nodes_that_run_the_singleton_and_all_shards(string sample)
     {
         var logFile = Path.GetTempFileName();

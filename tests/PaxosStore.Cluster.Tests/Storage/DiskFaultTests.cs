@@ -69,11 +69,18 @@ public class DiskFaultTests
             string[] expected = [.. directories, member.DataDirectory, cluster.Directory];
             member.Wrapper = ["strace", "-D", "-f", "-y", "--seccomp-bpf", "--trace=fsync,pwrite64", "-o", trace];
 
-            await cluster.StartAllAsync();
+            // Under strace the member may never get ready: a garbage collection signals a thread until it has reached
+            // a safe point, and strace delays each signal so long that the next one comes first.
+            member.Start();
 
-            var calls = File.ReadLines(trace).TakeWhile(call => !call.Contains(".votes>", StringComparison.Ordinal));
-            var flushes = string.Join('\n', calls.Where(call => call.Contains("fsync(", StringComparison.Ordinal)));
-            Assert.All(expected, path => Assert.Contains($"<{path}>", flushes, StringComparison.Ordinal));
+            await Poll.UntilAsync("the member has flushed all directories before its first write", () =>
+            {
+                var calls = File.Exists(trace) ? File.ReadAllLines(trace) : [];
+                var flushes = calls
+                    .TakeWhile(call => !call.Contains(".votes>", StringComparison.Ordinal))
+                    .Where(call => call.Contains("fsync(", StringComparison.Ordinal));
+                return expected.All(path => flushes.Any(call => call.Contains($"<{path}>", StringComparison.Ordinal)));
+            });
         });
     }
 
