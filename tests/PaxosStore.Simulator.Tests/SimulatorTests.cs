@@ -1,3 +1,5 @@
+using PaxosStore.Testing;
+
 namespace PaxosStore.Simulator.Tests;
 
 [Trait("Suite", "Long")]
