@@ -94,13 +94,13 @@ internal sealed class BrokenBuilds(Options options)
         wanted == "any"
         || wanted.Split(", ").Any(w => plan.Faults.Any(f => f.Kind == w || $"{f.Kind} {f.Target}" == w));
 
-    // An overloaded machine also causes timeouts, so they count only for a bug that can cause them.
+    // An overloaded machine also causes timeouts, which can stop a node. Both count only for a bug that can cause them.
     private static List<string> FindCheckers(RunOutcome outcome, InjectedBug bug) =>
         [
             .. outcome
                 .Findings.Select(finding => finding.Split(':')[0])
                 .Distinct()
-                .Where(checker => checker != "liveness" || bug.BreaksLiveness),
+                .Where(checker => checker is not ("liveness" or "node") || bug.BreaksLiveness),
         ];
 
     /// <summary>Copies the sources that git tracks.</summary>
