@@ -124,7 +124,8 @@ internal static class Results
     /// </summary>
     public static void Add(Result result)
     {
-        using var campaigns = new Mutex(false, "PaxosStore.Campaign.Results");
+        // Without the prefix, each terminal would get a mutex of its own.
+        using var campaigns = new Mutex(false, @"Global\PaxosStore.Campaign.Results");
         campaigns.WaitOne();
         try
         {
