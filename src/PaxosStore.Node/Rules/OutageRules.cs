@@ -120,7 +120,7 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
         _behindBest.Record(best, applied, _runTime);
         _behindHalf.Record(_peerSlots.Count > 0 ? _peerSlots[(_peerSlots.Count - 1) / 2] : 0, applied, _runTime);
 
-        _connectedAt = IsPartitioned() ? _connectedAt : _runTime;
+        _connectedAt = IsPartitioned(now) ? _connectedAt : _runTime;
         _readableAt = member.PendingRepairs >= RepairBacklog && _peerSlots.Count > 0 ? _readableAt : _runTime;
     }
 
@@ -172,9 +172,10 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
 
     /// <summary>
     /// Returns whether the member lacks a leader while a quorum of the others may have one. A voter that is silent may
-    /// be on the other side of a partition. One that has stopped, or that reaches no leader either, serves nobody.
+    /// be on the other side of a partition, whatever its last status said. One that has stopped, or that keeps
+    /// reporting that it reaches no leader either, serves nobody.
     /// </summary>
-    private bool IsPartitioned()
+    private bool IsPartitioned(TimeSpan now)
     {
         if (member.Leader is { } leader && !member.GetPeer(leader).IsUnreachable)
         {
@@ -183,7 +184,7 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
 
         var mayServe = member.Newest.Voters.Count(voter =>
             FindLivePeer(voter) is { } peer
-            && (peer.IsUnreachable || (peer.Last is { Status: var status } && ReachesLeader(status)))
+            && (peer.FindStatus(now, GracePeriod) is not { } status || ReachesLeader(status))
         );
         return mayServe >= member.Newest.QuorumSize;
     }

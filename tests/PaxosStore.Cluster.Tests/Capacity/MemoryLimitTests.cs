@@ -1,6 +1,7 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
@@ -24,6 +25,7 @@ public class MemoryLimitTests(ITestOutputHelper output)
         int putsPerTxn
     )
     {
+        Profile.RequireTurn(1);
         Skip.If(Target.UnderTest.IsEtcd, "etcd does not know its memory limit");
 
         // The runtime derives this heap limit from a container's limit. Setting it directly needs no cgroup.

@@ -76,8 +76,20 @@ public class OutageRulesTests
         Assert.Equal(Outage.None, Run(seconds: 60));
 
         _writers.Leadership.Publish(new LeaderFacts());
-        Hear([2, 3], applied: 0, leader: 0);
-        Assert.Equal(Outage.None, Run(seconds: 60));
+        for (var second = 0; second < 60; second++)
+        {
+            Hear([2, 3], applied: 0, leader: 0);
+            Assert.Equal(Outage.None, Run(seconds: 1));
+        }
+    }
+
+    [Fact]
+    public void A_partition_is_noticed_although_the_last_status_of_a_peer_named_no_leader()
+    {
+        Hear([3], applied: 0, leader: 0);
+        _writers.Leadership.Publish(new LeaderFacts());
+
+        Assert.Equal(Outage.Partitioned, Run(seconds: 4.5));
     }
 
     [Fact]
@@ -120,9 +132,14 @@ public class OutageRulesTests
     {
         var leader = _facts.GetPeer(new(2)).OnAsked(_now).OnAsked(_now + TimeSpan.FromSeconds(5));
         var status = _facts.GetPeer(new(3)).Last!.Value.Status with { Links = [new PeerLink(2, link)] };
-        _writers.Peers.Publish(_facts.Peers.SetItem(new(2), leader).SetItem(new(3), new() { Last = (status, _now) }));
+        _writers.Peers.Publish(_facts.Peers.SetItem(new(2), leader));
+        for (var second = 0; second < 5; second++)
+        {
+            _writers.Peers.Publish(_facts.Peers.SetItem(new(3), new() { Last = (status, _now) }));
+            Run(seconds: 1);
+        }
 
-        Assert.Equal(outage, Run(seconds: 5));
+        Assert.Equal(outage, _facts.Outage);
     }
 
     [Fact]
