@@ -1,3 +1,4 @@
+using System.IO.Enumeration;
 using System.Runtime.InteropServices;
 
 namespace PaxosStore.Platform;
@@ -9,6 +10,17 @@ public static partial class OpenFiles
 
     /// <summary>Returns the limit in effect, or null if the system does not report one.</summary>
     public static int? GetLimit() => Read() is { Soft: <= int.MaxValue } limits ? (int)limits.Soft : null;
+
+    /// <summary>
+    /// Counts the descriptors of the process on Linux. <c>Process.HandleCount</c> would allocate a name for each of
+    /// them, which takes megabytes in a member with many connections.
+    /// </summary>
+    public static int Count() =>
+        new FileSystemEnumerable<bool>(
+            "/proc/self/fd",
+            static (ref FileSystemEntry _) => true,
+            new EnumerationOptions { AttributesToSkip = 0 }
+        ).Count();
 
     /// <summary>
     /// Raises the soft limit to the hard limit. The managed runtime does so itself, but a native executable does not.

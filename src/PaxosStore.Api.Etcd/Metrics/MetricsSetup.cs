@@ -81,7 +81,7 @@ internal static class MetricsSetup
         {
             meter.CreateObservableUpDownCounter(
                 "process_open_fds",
-                () => ReadProcess(process => process.HandleCount),
+                () => (long)OpenFiles.Count(),
                 "{file_descriptor}",
                 "Number of unix file descriptors in use by the process."
             );

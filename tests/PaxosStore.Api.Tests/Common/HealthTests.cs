@@ -1,6 +1,7 @@
 using Grpc.Core;
 using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
+using PaxosStore.Platform;
 using PaxosStore.Testing;
 using Paxosstorepb;
 
@@ -28,6 +29,27 @@ public sealed class HealthTests : IAsyncLifetime
         Assert.Contains("paxosstore_problems{check=\"quorum\"} 1", metrics);
         Assert.Contains("paxosstore_problems{check=\"certificates\"} 1", metrics);
         Assert.Contains("paxosstore_peer_ca_expiry_timestamp_seconds 77", metrics);
+    }
+
+    /// <summary>The allocation meter fails this test if the page allocates a name for each descriptor.</summary>
+    [SkippableFact]
+    public async Task The_metrics_count_thousands_of_descriptors_within_the_memory_of_a_request()
+    {
+        const int Files = 12_000;
+        Skip.IfNot(OpenFiles.GetLimit() > Files + 4_000, "the limit of open files is too low");
+        using var http = new HttpClient();
+        await http.GetStringAsync($"{_api.Endpoint}/metrics");
+        var handles = Enumerable.Range(0, Files).Select(_ => File.OpenHandle("/dev/null")).ToList();
+        try
+        {
+            var metrics = await http.GetStringAsync($"{_api.Endpoint}/metrics");
+
+            Assert.Matches(@"\nprocess_open_fds \d{5}\n", metrics);
+        }
+        finally
+        {
+            handles.ForEach(handle => handle.Dispose());
+        }
     }
 
     [Fact]

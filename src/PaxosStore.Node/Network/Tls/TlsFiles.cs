@@ -124,6 +124,9 @@ public sealed class TlsFiles : IDisposable
             {
                 var fresh = TlsMaterial.Parse(Settings, contents);
                 _digest = digest;
+
+                // A status must not show the new files together with the error of the former ones.
+                _lastError = null;
                 _current = fresh;
                 _log.TlsReplaced(
                     Settings.CertFile,
