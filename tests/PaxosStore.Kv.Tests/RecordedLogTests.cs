@@ -59,6 +59,7 @@ public class RecordedLogTests
             RecordExpiries(),
             RecordFullStore(),
             RecordOverfullStore(),
+            RecordLeasesAndLocks(),
         ];
         for (var seed = 0; seed < Histories || (missing.Any() && seed < 5 * Histories); seed++)
         {
@@ -159,6 +160,27 @@ public class RecordedLogTests
         Assert.Equal(KvErrorCode.NoSpace, store.Try(swap));
         Assert.Equal(KvErrorCode.NoSpace, store.RunUntilRefused(_ => connect));
         Assert.IsType<ZnodeConnectResult>(store.Run(connect with { Id = first.Id, IsUnadmitted = true }));
+        return log;
+    }
+
+    /// <summary>Three callers take all leases that they get. Locks then fill the store, and the reserve.</summary>
+    private static List<LogBatch> RecordLeasesAndLocks()
+    {
+        var log = new List<LogBatch>();
+        var store = new StateMachineHarness(log);
+        store.Configure(quotaBytes: 1 << 20, Retention.Default);
+        foreach (var host in Enumerable.Range(1, 3))
+        {
+            store.RunUntilRefused(_ => From(host, new LeaseGrantCommand(0, 60)));
+        }
+
+        store.Run(ExtremeCommandTests.RegisterNode);
+        var create = new SessionCreateCommand(new(0, "", "a", TimeSpan.FromSeconds(60), false, "", default, [], []));
+        var session = Assert.IsType<SessionResult>(store.Run(create)).Session.Id;
+        var error = store.RunUntilRefused(i => new ConsulTxnCommand([
+            new ConsulKvOp(ConsulVerb.Lock, Bytes.Of($"{i, 4_000}")) { Session = session },
+        ]));
+        Assert.Equal(KvErrorCode.NoSpace, error);
         return log;
     }
 

@@ -13,7 +13,7 @@ internal static class CatalogKeys
 {
     public const byte Nodes = (byte)'n';
     public const byte Services = (byte)'s';
-    public const byte Checks = (byte)'c';
+    public const byte Checks = ExemptGrowth.CheckTable;
     public const byte Sessions = (byte)'e';
 
     /// <summary>User events, keyed by revision.</summary>
@@ -37,7 +37,7 @@ internal static class CatalogKeys
     public const byte Bindings = (byte)'b';
 
     /// <summary>Active lock delays, keyed by user key.</summary>
-    public const byte Delays = MvccStore.LockDelayTable;
+    public const byte Delays = ExemptGrowth.LockDelayTable;
 
     /// <summary>The servers that run checks, keyed by member ID. Each entry has a lease and no value.</summary>
     public const byte Runners = (byte)'r';
@@ -46,7 +46,7 @@ internal static class CatalogKeys
     /// Suspected failures that a second runner should verify, keyed by node and check ID. The value is the first
     /// runner.
     /// </summary>
-    public const byte Suspicions = (byte)'q';
+    public const byte Suspicions = ExemptGrowth.SuspicionTable;
 
     /// <summary>ACL policies, keyed by ID.</summary>
     public const byte Policies = (byte)'p';

@@ -79,7 +79,7 @@ internal readonly struct Quota(KvState state)
     public bool AllowsCheckOutput => Excess.IsWithin(CommonReserve) && CatalogExcess.IsWithin(CommonReserve);
 
     /// <summary>Whether a command may write a new version of a record that does not grow.</summary>
-    public bool AllowsRewrite => CompactsAutomatically || Excess.IsWithin(Reserve);
+    public bool AllowsRewrite => CompactsAutomatically || UsedReserve.IsWithin(Reserve);
 
     /// <summary>Whether an operator has raised the NOSPACE alarm. As in etcd, it refuses all new data.</summary>
     public bool IsClosed => state.Alarms.IsActive(AlarmKind.NoSpace);
@@ -93,7 +93,8 @@ internal readonly struct Quota(KvState state)
 
     private Footprint Live =>
         state.Store.Data
-        + Footprint.InMemory(((long)state.Store.Leases.Table.Count * Costs.LeaseBytes) + state.Auth.Bytes);
+        + Footprint.InMemory(((long)state.Store.Leases.Table.Count * Costs.LeaseBytes) + state.Auth.Bytes)
+        + Footprint.InMemory(state.Store.Leases.PrepaidBytes);
 
     private Footprint History => state.Store.Superseded + Footprint.InMemory(state.Store.LastTombstoneBytes);
 
@@ -101,18 +102,26 @@ internal readonly struct Quota(KvState state)
 
     private Footprint Excess => Charged - Limit;
 
+    /// <summary>The part of <see cref="Excess"/> that the reserve counts; see <see cref="ExemptGrowth"/>.</summary>
+    private Footprint UsedReserve => Excess - Footprint.InMemory(state.Store.TimerBytes);
+
     private Footprint CatalogExcess => Footprint.InMemory(state.Store.CatalogBytes - MaxCatalogBytes);
 
     private Footprint Reserve =>
         Limit.Select(static limit => Math.Max(limit / Costs.ReserveDivisor, Costs.MinReserveBytes));
 
     /// <summary>Returns whether the current caller may have so many more leases of etcd's API.</summary>
+    /// <remarks>
+    /// An import, a lowered limit or a few greedy callers can use up the share. Nobody could then elect a leader, so
+    /// the first leases of each caller have a limit of their own, which only a crowd of callers can reach.
+    /// </remarks>
     public bool AdmitsLeases(int count)
     {
         var leases = state.Store.Leases;
         var held = leases.Holdings.GetValueOrDefault(KeyLeases.OwnerOf(leases.Grantee));
         var beforeLast = count - 1;
-        return Fairness.Admits(held.ClientLeases + beforeLast, MaxClientLeases - leases.ClientLeases - beforeLast);
+        return Fairness.Admits(held.ClientLeases + beforeLast, MaxClientLeases - leases.ClientLeases - beforeLast)
+            || (held.ClientLeases + count <= Costs.FirstLeases && leases.FirstLeases + count <= MaxClientLeases / 2);
     }
 
     /// <summary>Returns the reason to roll back a command that has just run, if there is one.</summary>
@@ -131,13 +140,13 @@ internal readonly struct Quota(KvState state)
             return KvErrorCode.QuotaExceeded;
         }
 
-        if (catalogGrowth > 0 && !Admits(command, Footprint.InMemory(catalogGrowth), CatalogExcess))
+        if (catalogGrowth > 0 && !Admits(command, Footprint.InMemory(catalogGrowth), CatalogExcess, CatalogExcess))
         {
             return KvErrorCode.ShareExceeded;
         }
 
         // Without automatic compaction, nothing would bound the history of writes that always pass.
-        var fits = Admits(command, growth, Excess) && !CreatesBeyondReserve();
+        var fits = Admits(command, growth, Excess, UsedReserve) && !CreatesBeyondReserve();
         return fits || (CompactsAutomatically && command.PassesFullReserve(state)) ? KvErrorCode.None : Error;
     }
 
@@ -187,21 +196,28 @@ internal readonly struct Quota(KvState state)
     }
 
     /// <summary>Returns whether a command may keep a growth, after which a limit is exceeded by so much.</summary>
-    private bool Admits(KvCommand command, Footprint growth, Footprint excess) =>
-        growth.Fits(default(Footprint) - excess)
-        || growth.Fits(GetAllowance(command, growth) - Footprint.Max(excess, default));
+    private bool Admits(KvCommand command, Footprint growth, Footprint excess, Footprint usedReserve)
+    {
+        if (growth.Fits(default(Footprint) - excess))
+        {
+            return true;
+        }
+
+        var allowance = GetAllowance(command, growth);
+        return allowance != default && growth.Fits(allowance - Footprint.Max(usedReserve, default));
+    }
 
     /// <summary>Returns whether the running command has created a key in a store that is beyond its reserve.</summary>
     /// <remarks>
     /// Such a command is refused even if it deletes as much as it creates. The same holds for a prefix. Otherwise:
     /// <list type="number">
-    /// <item>One transaction replaces a full store's keys by new ones of the same size, and locks them.</item>
-    /// <item>Their session ends, which nothing may refuse, and adds a lock delay for each name.</item>
+    /// <item>One transaction replaces a full store's containers and their timers by as many bytes of new ones.</item>
+    /// <item>The client deletes their children, which nothing may refuse, and each container gets a timer.</item>
     /// <item>The client repeats both steps, until every member is out of memory.</item>
     /// </list>
-    /// The timers of containers are a like case. Every such growth needs a new key, so this rule bounds them all.
+    /// A prefix's lock delays are a like case. Every such growth needs a new key, so this rule bounds them all.
     /// </remarks>
-    private bool CreatesBeyondReserve() => !Excess.IsWithin(Reserve) && state.Store.FindCreated().Any();
+    private bool CreatesBeyondReserve() => !UsedReserve.IsWithin(Reserve) && state.Store.FindCreated().Any();
 
     /// <summary>Returns how much of the reserve may be in use after a command that has just run.</summary>
     /// <remarks>

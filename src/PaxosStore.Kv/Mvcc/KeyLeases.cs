@@ -80,6 +80,12 @@ internal sealed class KeyLeases
     /// <summary>The number of leases of etcd's API.</summary>
     public int ClientLeases { get; private set; }
 
+    /// <summary>The number of those that are among the <see cref="Costs.FirstLeases"/> of their owner.</summary>
+    public int FirstLeases { get; private set; }
+
+    /// <summary>The sum of <see cref="ExemptGrowth.GetPrepaidBytes"/> over all attached keys.</summary>
+    public long PrepaidBytes { get; private set; }
+
     /// <summary>The user or address that owns the next new leases, or null.</summary>
     public string? Grantee { get; set; }
 
@@ -97,12 +103,12 @@ internal sealed class KeyLeases
     {
         GrownHoldingBytes = 0;
         GrownTtlSeconds = 0;
-        return new Savepoint(Table, _deadlines, Sum, Holdings, ClientLeases);
+        return new Savepoint(Table, _deadlines, Sum, Holdings, ClientLeases, FirstLeases, PrepaidBytes);
     }
 
     public void RollBack(in Savepoint saved)
     {
-        (Table, _deadlines, Sum, Holdings, ClientLeases) = saved;
+        (Table, _deadlines, Sum, Holdings, ClientLeases, FirstLeases, PrepaidBytes) = saved;
         _emptied.Clear();
     }
 
@@ -159,7 +165,11 @@ internal sealed class KeyLeases
     }
 
     /// <summary>Sets the keys of a lease that was restored without them.</summary>
-    public void AttachAll(long id, ImmutableSortedSet<byte[]> keys, long bytes) => SetKeys(Table[id], keys, bytes);
+    public void AttachAll(long id, ImmutableSortedSet<byte[]> keys, long bytes)
+    {
+        SetKeys(Table[id], keys, bytes);
+        PrepaidBytes += SumPrepaidBytes(Table[id]);
+    }
 
     /// <summary>
     /// Moves the deadline to a full TTL from <paramref name="now"/>. Returns the granted TTL, or 0 when there is no
@@ -189,6 +199,7 @@ internal sealed class KeyLeases
         Table = Table.Remove(id);
         Sum -= StateHash.Of(lease);
         Hold(lease, count: -1, -Costs.LeaseBytes - lease.KeyBytes);
+        PrepaidBytes -= SumPrepaidBytes(lease);
         _deadlines = _deadlines.Remove((lease.Deadline, id));
         return lease;
     }
@@ -202,7 +213,9 @@ internal sealed class KeyLeases
     public void Attach(long id, byte[] key, long bytes)
     {
         var lease = Table[id];
-        SetKeys(lease, lease.Keys.Add(key), bytes);
+        var keys = lease.Keys.Add(key);
+        SetKeys(lease, keys, bytes);
+        PrepaidBytes += keys.Count > lease.Keys.Count ? ExemptGrowth.GetPrepaidBytes(lease, key) : 0;
     }
 
     public void Detach(long id, byte[] key, long bytes)
@@ -210,7 +223,9 @@ internal sealed class KeyLeases
         // An expired or revoked lease is removed from the table before its keys are detached.
         if (Table.TryGetValue(id, out var lease))
         {
-            SetKeys(lease, lease.Keys.Remove(key), -bytes);
+            var keys = lease.Keys.Remove(key);
+            SetKeys(lease, keys, -bytes);
+            PrepaidBytes -= keys.Count < lease.Keys.Count ? ExemptGrowth.GetPrepaidBytes(lease, key) : 0;
             if (lease is { EndsWithKeys: true, Keys.Count: 1 })
             {
                 _emptied.Add(id);
@@ -235,6 +250,17 @@ internal sealed class KeyLeases
         _emptied.Clear();
     }
 
+    private static long SumPrepaidBytes(KeyLease lease)
+    {
+        var bytes = 0L;
+        foreach (var key in lease.Keys)
+        {
+            bytes += ExemptGrowth.GetPrepaidBytes(lease, key);
+        }
+
+        return bytes;
+    }
+
     private void SetKeys(KeyLease lease, ImmutableSortedSet<byte[]> keys, long addedBytes)
     {
         Table = Table.SetItem(lease.Id, lease with { Keys = keys, KeyBytes = lease.KeyBytes + addedBytes });
@@ -248,6 +274,8 @@ internal sealed class KeyLeases
         var after = new LeaseHolding(before.ClientLeases + clientLeases, before.Bytes + bytes);
         Holdings = after == default ? Holdings.Remove(lease.Owner) : Holdings.SetItem(lease.Owner, after);
         ClientLeases += clientLeases;
+        FirstLeases += Math.Min(after.ClientLeases, Costs.FirstLeases);
+        FirstLeases -= Math.Min(before.ClientLeases, Costs.FirstLeases);
         if (bytes > 0)
         {
             GrownHoldingBytes = Math.Max(GrownHoldingBytes, after.Bytes);
@@ -281,6 +309,8 @@ internal sealed class KeyLeases
         ImmutableSortedSet<(TimeSpan Deadline, long Id)> Deadlines,
         UInt128 Sum,
         ImmutableSortedDictionary<ulong, LeaseHolding> Holdings,
-        int ClientLeases
+        int ClientLeases,
+        int FirstLeases,
+        long PrepaidBytes
     );
 }

@@ -23,12 +23,6 @@ internal readonly record struct Compaction(
 /// </summary>
 internal sealed class MvccStore
 {
-    /// <summary>
-    /// The catalog's table of lock delays. They count like the keys that they guard, and not as a part of
-    /// <see cref="CatalogBytes"/>, where one application's delays would take the space for all sessions.
-    /// </summary>
-    public const byte LockDelayTable = (byte)'d';
-
     private const int MinTrimPerBatch = 512;
 
     // For each 64 bytes that a batch writes, the next batch frees one more compacted version. The smallest version is
@@ -91,6 +85,9 @@ internal sealed class MvccStore
 
     /// <summary>The part of <see cref="Data"/> that Consul's catalog takes, all of it in memory.</summary>
     public long CatalogBytes { get; private set; }
+
+    /// <summary>The sum of <see cref="ExemptGrowth.GetTimerBytes"/> over all live keys.</summary>
+    public long TimerBytes { get; private set; }
 
     /// <summary>The size of all versions that this member holds.</summary>
     public Footprint Held { get; private set; }
@@ -188,7 +185,7 @@ internal sealed class MvccStore
         _maxPutBytes = maxPutBytes;
         _savedEnd = History.End;
         Prefixes.Save();
-        return new Savepoint(Revision, Data, CatalogBytes, Held, _supersededVersions, Sum, Leases.Save());
+        return new Savepoint(Revision, Data, CatalogBytes, TimerBytes, Held, _supersededVersions, Sum, Leases.Save());
     }
 
     /// <summary>Undoes all changes to keys and leases since <see cref="Save"/>. Their work stays counted.</summary>
@@ -209,6 +206,7 @@ internal sealed class MvccStore
         Revision = saved.Revision;
         Data = saved.Data;
         CatalogBytes = saved.CatalogBytes;
+        TimerBytes = saved.TimerBytes;
         Prefixes.RollBack();
         Held = saved.Held;
         _supersededVersions = saved.SupersededVersions;
@@ -523,7 +521,8 @@ internal sealed class MvccStore
         _supersededVersions += SupersededBy(version);
         var growth = version.LiveSize - (previous?.Size ?? default);
         Data += growth;
-        CatalogBytes += version.Key is [(byte)KeySpace.Catalog, not LockDelayTable, ..] ? growth.Bytes : 0;
+        CatalogBytes += ExemptGrowth.IsInCatalogShare(version.Key) ? growth.Bytes : 0;
+        TimerBytes += ExemptGrowth.GetTimerBytes(version) - ExemptGrowth.GetTimerBytes(previous);
         Prefixes.Add(version.Key, growth, isNew: version.Version == 1);
         if (previous is not null)
         {
@@ -605,6 +604,7 @@ internal sealed class MvccStore
         long Revision,
         Footprint Data,
         long CatalogBytes,
+        long TimerBytes,
         Footprint Held,
         Footprint SupersededVersions,
         UInt128 Sum,

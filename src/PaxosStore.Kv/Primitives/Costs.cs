@@ -279,6 +279,9 @@ internal static class Costs
     /// <summary>The leases that even the smallest store allows.</summary>
     public const int MinClientLeases = 1_024;
 
+    /// <summary>The leases that a caller gets although others have used up the share: enough for Kubernetes.</summary>
+    public const int FirstLeases = 256;
+
     /// <summary>Consul's catalog gets half of the memory.</summary>
     public const int CatalogShareDivisor = 2;
 

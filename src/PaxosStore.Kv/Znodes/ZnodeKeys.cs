@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Znodes;
@@ -24,7 +25,7 @@ internal static class ZnodeKeys
     /// The timers of container and TTL nodes, keyed by path. When a timer's lease expires, the znode is deleted if it
     /// has no children.
     /// </summary>
-    public const byte Timers = (byte)'t';
+    public const byte Timers = ExemptGrowth.ZnodeTimerTable;
 
     /// <summary>Sessions, keyed by session ID, which is also the lease ID.</summary>
     public const byte Sessions = (byte)'s';

@@ -2,6 +2,7 @@ using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Znodes;
@@ -148,6 +149,74 @@ public sealed class SharingTests
         Accept(grant);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_caller_gets_its_first_leases_although_an_import_or_a_lowered_limit_has_used_up_the_share(
+        bool hasOwner
+    )
+    {
+        _store.Configure(4 * MiB, Retention.Default);
+        var grant = new LeaseGrantCommand(0, 60) { Origin = hasOwner ? Greedy : null };
+        Assert.Equal(ShareExceeded, _store.RunUntilRefused(_ => grant));
+        _store.Configure(MiB, Retention.Default);
+        _store = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
+
+        Assert.Equal(ShareExceeded, _store.Try(grant));
+        Assert.Equal(ShareExceeded, _store.RunUntilRefused(_ => grant with { Origin = Modest }));
+
+        Assert.Equal(2_048 + 256, _store.View.LeaseCount);
+    }
+
+    [Theory]
+    [InlineData("locks")]
+    [InlineData("containers")]
+    [InlineData("critical checks")]
+    [InlineData("suspected checks")]
+    public void Elections_go_on_in_a_full_store_after_thousands_of_locks_or_checks_have_failed(string kind)
+    {
+        _store.Configure(16 * MiB, Retention.Default);
+        Accept(ExtremeCommandTests.RegisterNode, Create(Connect(), "/election"));
+        var failures = kind switch
+        {
+            "locks" => HoldLocks(),
+            "containers" => HoldContainers(),
+            _ => RegisterChecks(kind == "suspected checks"),
+        };
+        Assert.Equal(NoSpace, Fill());
+
+        Accept(failures);
+        var charged = _store.View.Charged;
+        _store = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
+
+        Assert.Equal(charged, _store.View.Charged);
+        Accept(new LeaseGrantCommand(1, 30), Put("patroni/leader", 3, lease: 1));
+        Accept(Create(Connect(), "/election/n", mode: CreateMode.EphemeralSequential));
+        var session = Assert.IsType<SessionResult>(_store.Run(CreateSession)).Session.Id;
+        Accept(new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("lock")) { Session = session }]));
+        Assert.Equal(NoSpace, _store.Try(Put("permanent", 1_000)));
+    }
+
+    [Fact]
+    public void A_lock_pays_for_its_lock_delay_only_while_it_is_held()
+    {
+        Accept(ExtremeCommandTests.RegisterNode);
+        var session = Assert.IsType<SessionResult>(_store.Run(CreateSession)).Session.Id;
+        var acquire = new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("lock")) { Session = session };
+        var release = acquire with { Verb = ConsulVerb.Unlock };
+        Accept(new ConsulTxnCommand([acquire]), new ConsulTxnCommand([release]));
+        var unlocked = _store.View.Charged;
+
+        Accept(new ConsulTxnCommand([acquire]), new ConsulTxnCommand([acquire]));
+        var locked = _store.View.Charged;
+        Assert.Equal(KeyVersion.SizeOf(CatalogKeys.Delay("consul/lock"u8), default), (locked - unlocked).Bytes);
+
+        _store = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
+        Assert.Equal(locked, _store.View.Charged);
+        Accept(new ConsulTxnCommand([release]));
+        Assert.Equal(unlocked, _store.View.Charged);
+    }
+
     [Fact]
     public void A_full_catalog_leaves_half_of_the_store_and_still_takes_sessions()
     {
@@ -280,11 +349,11 @@ public sealed class SharingTests
     }
 
     [Theory]
-    [InlineData(true, 200_000)]
-    [InlineData(false, 2 * MiB)]
-    public void Lock_delays_stay_bounded_when_each_round_replaces_the_keys_without_growing(bool hasQuota, int limit)
+    [InlineData("consul/", 400_000)]
+    [InlineData("other/", MiB)]
+    public void Lock_delays_stay_bounded_when_each_round_replaces_the_keys_without_growing(string limited, int maxBytes)
     {
-        Accept(ExtremeCommandTests.RegisterNode, Set(hasQuota ? "consul/" : "other/", limit));
+        Accept(ExtremeCommandTests.RegisterNode, Set(limited, 200_000));
         var create = new SessionCreateCommand(CreateSession.Session with { LockDelay = TimeSpan.FromSeconds(60) });
         var sessions = Enumerable.Range(0, 50).Select(_ => ((SessionResult)_store.Run(create)).Session.Id).ToList();
 
@@ -298,7 +367,7 @@ public sealed class SharingTests
             Accept(new SessionDestroyCommand(session));
         }
 
-        Assert.InRange(_store.View.Charged.Bytes, limit, 2 * limit);
+        Assert.InRange(_store.View.Charged.Bytes, maxBytes / 2, maxBytes);
         Assert.InRange(_store.View.CatalogBytes, 0, 10_000);
     }
 
@@ -370,6 +439,53 @@ public sealed class SharingTests
 
     private ZnodeSession Connect() =>
         Assert.IsType<ZnodeConnectResult>(_store.Run(new ZnodeConnectCommand(0, new byte[32], 10_000))).Session;
+
+    /// <summary>Returns the command that ends the locks. The next two methods do the same for their records.</summary>
+    private KvCommand[] HoldLocks()
+    {
+        var create = new SessionCreateCommand(CreateSession.Session with { LockDelay = TimeSpan.FromSeconds(60) });
+        var session = Assert.IsType<SessionResult>(_store.Run(create)).Session.Id;
+        var locks = Enumerable
+            .Range(0, 6_000)
+            .Select(i => new ConsulKvOp(ConsulVerb.Lock, Bytes.Of($"a/{i}")) { Session = session });
+        Accept([.. locks.Chunk(60).Select(ops => new ConsulTxnCommand([.. ops]))]);
+        return [new SessionDestroyCommand(session)];
+    }
+
+    private KvCommand[] HoldContainers()
+    {
+        var session = Connect();
+        var paths = Enumerable.Range(0, 8_000).Select(i => $"/{i}").ToList();
+        Accept([.. paths.Select(path => Create(session, path, mode: CreateMode.Container))]);
+        Accept([.. paths.Select(path => Create(session, $"{path}/lock", mode: CreateMode.Ephemeral))]);
+        return [.. paths.Select(path => new ZnodeWriteCommand(session, [], [new ZnodeDelete($"{path}/lock")]))];
+    }
+
+    private KvCommand[] RegisterChecks(bool areSuspected)
+    {
+        var passing = new CatalogCheck("a", "", "c")
+        {
+            Status = CheckStatus.Passing,
+            ServiceId = "web",
+            DeregisterAfter = TimeSpan.FromMinutes(1),
+        };
+        var checks = Enumerable.Range(0, 6_000).Select(i => passing with { Id = $"{i}" }).ToList();
+        var none = ExtremeCommandTests.RegisterNode.Node.Meta;
+        var service = new CatalogService("a", "web", "web", [], "", 0, none, none, 1, 1, false);
+        Accept(ExtremeCommandTests.RegisterNode with { Service = service });
+        Accept([.. checks.Chunk(60).Select(some => ExtremeCommandTests.RegisterNode with { Checks = [.. some] })]);
+        Accept(new RunnerAliveCommand(1, TimeSpan.FromHours(1)));
+        var runner = new CatalogRunner(1, _store.View.Find(CatalogKeys.Runner(1))!.CreateRevision);
+        return [.. checks.Select(Fail)];
+
+        KvCommand Fail(CatalogCheck check)
+        {
+            var definition = _store.View.Find(CatalogKeys.Of(CatalogKeys.Checks, "a", check.Id))!.ModRevision;
+            var status = areSuspected ? CheckStatus.Passing : CheckStatus.Critical;
+            var result = new CheckStatusCommand("a", check.Id, status, "", definition);
+            return new ProbeCommand(runner, areSuspected ? ProbeVerdict.Suspected : ProbeVerdict.Final, result);
+        }
+    }
 
     private KvErrorCode Fill()
     {
