@@ -30,6 +30,25 @@ public static partial class Ownership
         }
     }
 
+    /// <summary>
+    /// Returns the ID of the user who owns the files that this process creates in a directory, or null if it can't
+    /// create any. NFS and the shared folders of virtual machines may give the files of root to another user.
+    /// </summary>
+    public static uint? GetOwnerOfNewFiles(string directory)
+    {
+        try
+        {
+            var path = Path.Combine(directory, Path.GetRandomFileName());
+            using var probe = File.Create(path, bufferSize: 1, FileOptions.DeleteOnClose);
+            return FileStatus.Of(path)?.User;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The caller's own first write reports the cause, with its remedy.
+            return null;
+        }
+    }
+
     [LibraryImport("libc", EntryPoint = "lchown", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int ChangeOwnerOfLink(string path, uint user, uint group);
 }

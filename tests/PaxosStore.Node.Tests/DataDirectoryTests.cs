@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests;
 
@@ -37,6 +38,31 @@ public sealed class DataDirectoryTests : IDisposable
 
         Assert.Empty(directory.FindMissingFiles());
         Assert.Throws<MemberStartupException>(() => DataDirectory.Open(_path));
+    }
+
+    [SkippableTheory]
+    [InlineData("755", true, true)]
+    [InlineData("700", false, true)]
+    [InlineData("755", false, false)]
+    public async Task Root_does_not_claim_the_directory_of_a_service(string mode, bool isUsed, bool isRefused)
+    {
+        Programs.Require(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "root");
+        string[] files = isUsed ? [Path.Combine(_path, DataFileNames.Lock)] : [];
+        Array.ForEach(files, file => File.WriteAllText(file, ""));
+        await Programs.RunAsync("chown", ["-R", "1234", _path]);
+        await Programs.RunAsync("chmod", [mode, _path]);
+        using var directory = DataDirectory.Open(_path);
+
+        if (isRefused)
+        {
+            var refused = Assert.Throws<MemberStartupException>(directory.Claim);
+            Assert.Contains("sudo -u '#1234'", refused.Message, StringComparison.Ordinal);
+            Assert.Equal(files, Directory.GetFileSystemEntries(_path));
+            await Programs.RunAsync("chown", ["-R", "root", _path]);
+        }
+
+        directory.Claim();
+        Assert.True(directory.Has(DataFileNames.Lock));
     }
 
     [Fact]

@@ -112,6 +112,35 @@ public sealed class DisasterScenarios
     }
 
     [SkippableFact]
+    public async Task A_sole_member_writes_its_values_again_if_an_older_copy_replaces_their_file()
+    {
+        Skip.If(OperatingSystem.IsWindows(), "Windows replaces no open file");
+        var large = new string('v', 1000);
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.PutAsync("a", "before", large);
+        await cluster["a"].Admin.DefragmentAsync(cluster.End);
+
+        // The repair of a deleted file proves that the member has looked at its files.
+        File.Delete(Path.Combine(cluster.DirectoryOf("a"), DataFileNames.Lock));
+        await cluster.LogsAsync("a", "the data directory is complete again");
+        var files = Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "values"));
+        foreach (var file in files)
+        {
+            File.WriteAllBytes($"{file}.copy", []);
+            File.Move($"{file}.copy", file, overwrite: true);
+        }
+
+        await cluster.PutAsync("a", "after", large);
+
+        await cluster.LogsAsync("a", ".values has been deleted or replaced");
+        await Poll.UntilAsync("the member has deleted the copies", () => !files.Any(File.Exists));
+        await cluster.StopAsync("a");
+        cluster.Start("a", ["a"]);
+        Assert.Equal(large, await cluster.GetAsync("a", "before"));
+        Assert.Equal(large, await cluster.GetAsync("a", "after"));
+    }
+
+    [SkippableFact]
     public async Task A_member_whose_directory_is_replaced_by_a_copy_stops_and_never_votes_from_that_copy()
     {
         Skip.If(OperatingSystem.IsWindows(), "Windows renames no directory with open files");
@@ -134,7 +163,7 @@ public sealed class DisasterScenarios
     [SkippableFact]
     public async Task A_member_whose_journal_file_is_replaced_by_a_copy_acknowledges_no_further_write()
     {
-        Skip.IfNot(OperatingSystem.IsLinux(), "a member compares inodes only on Linux");
+        Skip.If(OperatingSystem.IsWindows(), "Windows replaces no open file");
         await using var cluster = await InProcessCluster.FormAsync("", "a");
         await cluster.PutAsync("a", "key", "before the copy");
         var file = Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "journal"), "*.votes").Single();
@@ -150,6 +179,27 @@ public sealed class DisasterScenarios
         await cluster.StopAsync("a");
         cluster.Start("a", ["a"]);
         await cluster.LogsAsync("a", "asks the others to replace it");
+    }
+
+    /// <summary>A crash has left an empty journal file, which the member itself replaces by a larger one.</summary>
+    [Fact]
+    public async Task A_member_does_not_mistake_its_own_enlarged_journal_file_for_a_copy()
+    {
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.PutAsync("a", "key", "value");
+        await cluster.StopAsync("a");
+        var disk = new SegmentDirectory(cluster.JournalOf("a"));
+        var last = 0L;
+        SegmentLog.Read(disk, (number, _) => last = number);
+        var empty = new byte[2 * SegmentFormat.BlockBytes];
+        var format = new SegmentFormat(disk.CreateSalt());
+        format.WriteMark(empty, last);
+        format.WriteEnd(empty.AsSpan(SegmentFormat.BlockBytes), last);
+        await File.WriteAllBytesAsync(Path.Combine(cluster.JournalOf("a"), SegmentLog.GetFileName(last + 1)), empty);
+
+        cluster.Start("a", ["a"]);
+
+        Assert.Equal("value", await cluster.GetAsync("a", "key"));
     }
 
     [Fact]

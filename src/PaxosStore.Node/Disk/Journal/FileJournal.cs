@@ -41,7 +41,7 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
     private long _writtenAt;
     private TimeSpan _markDelay = MinMarkDelay;
     private IOException? _flushError;
-    private (long First, string Path, FileStatus? Status) _tail;
+    private (long First, long Bytes, string Path, FileStatus? Status) _tail;
 
     public override Task<long> ReadHighestSequenceNrAsync(
         string persistenceId,
@@ -232,18 +232,21 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
     /// </remarks>
     private void CheckTail(SegmentLog log)
     {
-        if (log.TailFirst != _tail.First)
+        // The log itself replaces a file that is still empty, if the first record needs a larger one.
+        var isEnlarged = log.TailFirst == _tail.First && log.TailBytes != _tail.Bytes;
+        if (!isEnlarged && _tail.Status is { } opened && FileStatus.Of(_tail.Path)?.IsSameFile(opened) == false)
+        {
+            _directory.MarkAsReplaced();
+            throw new IOException($"{_tail.Path} was replaced, or covered by a mount, while the member ran");
+        }
+
+        if (isEnlarged || log.TailFirst != _tail.First)
         {
             var path = Path.Combine(
                 DataDirectory.GetJournalPath(_directory.Path),
                 SegmentLog.GetFileName(log.TailFirst)
             );
-            _tail = (log.TailFirst, path, FileStatus.Of(path));
-        }
-        else if (_tail.Status is { } opened && FileStatus.Of(_tail.Path)?.IsSameFile(opened) == false)
-        {
-            _directory.MarkAsReplaced();
-            throw new IOException($"{_tail.Path} was replaced, or covered by a mount, while the member ran");
+            _tail = (log.TailFirst, log.TailBytes, path, FileStatus.Of(path));
         }
     }
 

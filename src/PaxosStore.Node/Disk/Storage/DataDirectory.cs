@@ -22,6 +22,9 @@ internal sealed class DataDirectory : IDisposable
     private readonly Lock _gate = new();
     private FileStream? _lock;
 
+    // The status of each journal and value file when FindMissingFiles first saw it.
+    private Dictionary<string, FileStatus?> _firstSeen = [];
+
     // Some file systems ignore locks.
     private bool _hasWorkingLock;
     private bool _isReplaced;
@@ -89,9 +92,12 @@ internal sealed class DataDirectory : IDisposable
     /// Creates and locks the directory for writing. Fails if another process has claimed the directory since this
     /// process opened it.
     /// </summary>
-    /// <exception cref="MemberStartupException">The directory is not writable, or another process uses it.</exception>
+    /// <exception cref="MemberStartupException">
+    /// The directory is not writable, or another process or another user uses it.
+    /// </exception>
     public void Claim()
     {
+        RefuseRootInForeignDirectory();
         _lock ??= TakeLock(Path, FileMode.CreateNew);
         _hasWorkingLock = IsLocked() == true;
     }
@@ -126,11 +132,21 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Returns the relative paths of the lock, identity, journal and value files that are gone.</summary>
+    /// <remarks>
+    /// A journal or value file is also gone if another file has taken its name. The copy that rsync has put there may
+    /// lack the latest values. Call this method from one thread at a time.
+    /// </remarks>
     public List<string> FindMissingFiles()
     {
+        var seen = ListDataFiles().ToDictionary(name => name, name => FileStatus.Of(PathOf(name)));
+        var absent = ListNeededFiles().Where(name => !Has(name) || IsAnotherFile(name)).ToList();
+        _firstSeen = seen.ToDictionary(file => file.Key, file => _firstSeen.GetValueOrDefault(file.Key) ?? file.Value);
+
         // The member forgets a file before it deletes it, so only a file that is still listed afterwards is lost.
-        var absent = ListNeededFiles().Where(name => !Has(name)).ToList();
         return absent.Count == 0 ? absent : [.. absent.Intersect(ListNeededFiles())];
+
+        bool IsAnotherFile(string name) =>
+            _firstSeen.GetValueOrDefault(name) is { } first && seen.GetValueOrDefault(name)?.IsSameFile(first) == false;
     }
 
     /// <summary>
@@ -190,9 +206,10 @@ internal sealed class DataDirectory : IDisposable
             }
         }
 
-        foreach (var file in ListValueFiles().Where(file => !Has($"{ValuesName}/{file.Name}")))
+        var missing = FindMissingFiles();
+        foreach (var file in ListValueFiles().Where(file => missing.Contains($"{ValuesName}/{file.Name}")))
         {
-            file.Damage ??= $"{ValuesName}/{file.Name} has been deleted";
+            file.Damage ??= $"{ValuesName}/{file.Name} has been deleted or replaced";
         }
 
         return true;
@@ -401,11 +418,41 @@ internal sealed class DataDirectory : IDisposable
     private IEnumerable<ValueFile> ListValueFiles() =>
         Values.All.Where(file => file is { IsRetired: false, IsMissing: false, WrittenBytes: > 0 });
 
-    private IEnumerable<string> ListNeededFiles() =>
+    private IEnumerable<string> ListDataFiles() =>
         ListJournalFiles()
             .Select(name => $"{Journal}/{name}")
-            .Concat(ListValueFiles().Select(file => $"{ValuesName}/{file.Name}"))
-            .Concat([IdentityName, DataFileNames.Lock]);
+            .Concat(ListValueFiles().Select(file => $"{ValuesName}/{file.Name}"));
+
+    private IEnumerable<string> ListNeededFiles() => ListDataFiles().Concat([IdentityName, DataFileNames.Lock]);
+
+    /// <summary>Refuses a start that would lock a service out of its own directory.</summary>
+    /// <remarks>
+    /// <list type="number">
+    /// <item>An operator stops the service, and starts the member by hand as root to see its output.</item>
+    /// <item>The member writes snapshots, journal files and backups that only root can read.</item>
+    /// <item>The service does not start again.</item>
+    /// </list>
+    /// An unused directory counts as another user's only if it is private, like the one that 'paxosctl deploy' makes.
+    /// A container that runs as root commonly gets an ordinary directory of a user as its volume.
+    /// </remarks>
+    private void RefuseRootInForeignDirectory()
+    {
+        if (OperatingSystem.IsWindows() || !Environment.IsPrivilegedProcess || !Directory.Exists(Path))
+        {
+            return;
+        }
+
+        var isPrivate = !File.GetUnixFileMode(Path).HasFlag(UnixFileMode.OtherExecute);
+        var claimed = FileStatus.Of(PathOf(DataFileNames.Lock)) ?? (isPrivate ? FileStatus.Of(Path) : null);
+        if (claimed is { User: not 0 and var user } && Ownership.GetOwnerOfNewFiles(Path) is { } own && own != user)
+        {
+            throw new MemberStartupException(
+                $"data directory {Path} belongs to the user with the ID {user}, who could not read the files of a "
+                    + $"member that runs as root: start its service, or run the command with sudo -u '#{user}'. To run "
+                    + $"it as root from now on, run 'chown -R root {Path}' first"
+            );
+        }
+    }
 
     private string FindFreePath(string prefix)
     {

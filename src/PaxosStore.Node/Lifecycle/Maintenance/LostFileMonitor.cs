@@ -160,8 +160,8 @@ internal sealed partial class LostFileMonitor(
     [LoggerMessage(
         232,
         LogLevel.Error,
-        "{Path} has been deleted, like {Count} other files that a start needs. The member writes its data again: do "
-            + "not stop it until then, and exclude the data directory from cleanup jobs"
+        "{Path} has been deleted or replaced, like {Count} other files that a start needs. The member writes its data "
+            + "again: do not stop it until then, and exclude the data directory from cleanup jobs"
     )]
     private static partial void LogLost(ILogger log, string path, int count);
 
