@@ -41,22 +41,21 @@ public sealed class DataDirectoryTests : IDisposable
     }
 
     [SkippableTheory]
-    [InlineData("755", true, true)]
-    [InlineData("700", false, true)]
-    [InlineData("755", false, false)]
-    public async Task Root_does_not_claim_the_directory_of_a_service(string mode, bool isUsed, bool isRefused)
+    [InlineData(1234, true, true)]
+    [InlineData(999, false, true)]
+    [InlineData(1234, false, false)]
+    public async Task Root_does_not_claim_the_directory_of_a_service(int user, bool isUsed, bool isRefused)
     {
         Programs.Require(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "root");
         string[] files = isUsed ? [Path.Combine(_path, DataFileNames.Lock)] : [];
         Array.ForEach(files, file => File.WriteAllText(file, ""));
-        await Programs.RunAsync("chown", ["-R", "1234", _path]);
-        await Programs.RunAsync("chmod", [mode, _path]);
+        await Programs.RunAsync("chown", ["-R", $"{user}", _path]);
         using var directory = DataDirectory.Open(_path);
 
         if (isRefused)
         {
             var refused = Assert.Throws<MemberStartupException>(directory.Claim);
-            Assert.Contains("sudo -u '#1234'", refused.Message, StringComparison.Ordinal);
+            Assert.Contains($"sudo -u '#{user}'", refused.Message, StringComparison.Ordinal);
             Assert.Equal(files, Directory.GetFileSystemEntries(_path));
             await Programs.RunAsync("chown", ["-R", "root", _path]);
         }

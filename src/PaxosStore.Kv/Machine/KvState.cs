@@ -275,7 +275,10 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             return new RefusedResult(KvErrorCode.TooCostly);
         }
 
-        var growth = Quota.Charged - before.Charged;
+        // An exempt command can bring a stopped timer back. If its bytes paid for other data meanwhile, a client could
+        // repeat both steps and grow a full store without limit.
+        var stoppedTimers = Footprint.InMemory(Math.Max(0, before.Store.TimerBytes - Store.TimerBytes));
+        var growth = Quota.Charged - before.Charged + stoppedTimers;
         var catalogGrowth = Store.CatalogBytes - before.Store.CatalogBytes;
         var error = writtenBytes == 0 ? KvErrorCode.None : Quota.Check(command, growth, catalogGrowth);
         if (error == KvErrorCode.None)

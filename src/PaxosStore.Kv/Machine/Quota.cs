@@ -126,7 +126,7 @@ internal readonly struct Quota(KvState state)
 
     /// <summary>Returns the reason to roll back a command that has just run, if there is one.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="growth">The change of <see cref="Charged"/>.</param>
+    /// <param name="growth">The change of <see cref="Charged"/>, without the timers that have stopped.</param>
     /// <param name="catalogGrowth">The bytes by which Consul's catalog has grown.</param>
     public KvErrorCode Check(KvCommand command, Footprint growth, long catalogGrowth)
     {
@@ -211,11 +211,11 @@ internal readonly struct Quota(KvState state)
     /// <remarks>
     /// Such a command is refused even if it deletes as much as it creates. The same holds for a prefix. Otherwise:
     /// <list type="number">
-    /// <item>One transaction replaces a full store's containers and their timers by as many bytes of new ones.</item>
-    /// <item>The client deletes their children, which nothing may refuse, and each container gets a timer.</item>
-    /// <item>The client repeats both steps, until every member is out of memory.</item>
+    /// <item>One transaction replaces the keys of a full prefix by new ones of the same size, and locks them.</item>
+    /// <item>Their session ends, which nothing may refuse, and adds a lock delay for each name.</item>
+    /// <item>The client repeats both steps, until the prefix fills the store.</item>
     /// </list>
-    /// A prefix's lock delays are a like case. Every such growth needs a new key, so this rule bounds them all.
+    /// For the store, this rule bounds any such growth that <see cref="ExemptGrowth"/> does not account for.
     /// </remarks>
     private bool CreatesBeyondReserve() => !UsedReserve.IsWithin(Reserve) && state.Store.FindCreated().Any();
 

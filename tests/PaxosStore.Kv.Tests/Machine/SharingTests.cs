@@ -198,6 +198,33 @@ public sealed class SharingTests
     }
 
     [Fact]
+    public void A_client_cannot_grow_a_full_store_by_stopping_and_starting_the_timers_of_checks()
+    {
+        var passing = new CatalogCheck("a", "", "c") { Status = CheckStatus.Passing, Ttl = TimeSpan.FromHours(1) };
+        var checks = Enumerable.Range(0, 20).Select(i => passing with { Id = $"{i}" }).ToList();
+        Accept(ExtremeCommandTests.RegisterNode with { Checks = [.. checks] });
+        Accept([.. Enumerable.Range(0, 500).Select(i => Put($"consul/{i}", 0))]);
+        Assert.Equal(NoSpace, Fill());
+
+        for (var round = 0; round < 500; round++)
+        {
+            var stops = checks.Select(check => new CatalogOp(
+                ConsulVerb.Set,
+                0,
+                check with
+                {
+                    Status = CheckStatus.Critical,
+                }
+            ));
+            var grow = new ConsulKvOp(ConsulVerb.Set, Bytes.Of($"{round}")) { Value = new byte[5_000] };
+            _store.Run(new CatalogTxnCommand([.. stops, grow]));
+            Accept([.. checks.Select(check => new CheckStatusCommand("a", check.Id, CheckStatus.Passing, "", 0))]);
+        }
+
+        Assert.InRange(_store.View.Charged.Bytes, MiB, MiB + (MiB / 2));
+    }
+
+    [Fact]
     public void A_lock_pays_for_its_lock_delay_only_while_it_is_held()
     {
         Accept(ExtremeCommandTests.RegisterNode);

@@ -138,7 +138,9 @@ internal sealed class DataDirectory : IDisposable
     /// </remarks>
     public List<string> FindMissingFiles()
     {
-        var seen = ListDataFiles().ToDictionary(name => name, name => FileStatus.Of(PathOf(name)));
+        // The journal checks its newest file itself, because only it knows when it has replaced that one.
+        var watched = ListDataFiles(ListJournalFiles().SkipLast(1));
+        var seen = watched.ToDictionary(name => name, name => FileStatus.Of(PathOf(name)));
         var absent = ListNeededFiles().Where(name => !Has(name) || IsAnotherFile(name)).ToList();
         _firstSeen = seen.ToDictionary(file => file.Key, file => _firstSeen.GetValueOrDefault(file.Key) ?? file.Value);
 
@@ -418,12 +420,13 @@ internal sealed class DataDirectory : IDisposable
     private IEnumerable<ValueFile> ListValueFiles() =>
         Values.All.Where(file => file is { IsRetired: false, IsMissing: false, WrittenBytes: > 0 });
 
-    private IEnumerable<string> ListDataFiles() =>
-        ListJournalFiles()
+    private IEnumerable<string> ListDataFiles(IEnumerable<string> journalFiles) =>
+        journalFiles
             .Select(name => $"{Journal}/{name}")
             .Concat(ListValueFiles().Select(file => $"{ValuesName}/{file.Name}"));
 
-    private IEnumerable<string> ListNeededFiles() => ListDataFiles().Concat([IdentityName, DataFileNames.Lock]);
+    private IEnumerable<string> ListNeededFiles() =>
+        ListDataFiles(ListJournalFiles()).Concat([IdentityName, DataFileNames.Lock]);
 
     /// <summary>Refuses a start that would lock a service out of its own directory.</summary>
     /// <remarks>
@@ -432,18 +435,20 @@ internal sealed class DataDirectory : IDisposable
     /// <item>The member writes snapshots, journal files and backups that only root can read.</item>
     /// <item>The service does not start again.</item>
     /// </list>
-    /// An unused directory counts as another user's only if it is private, like the one that 'paxosctl deploy' makes.
-    /// A container that runs as root commonly gets an ordinary directory of a user as its volume.
+    /// Root may take an unused directory of a person, such as the volume of a container, or a restore in a home
+    /// directory. Only a system account suggests a service that has yet to start.
     /// </remarks>
     private void RefuseRootInForeignDirectory()
     {
-        if (OperatingSystem.IsWindows() || !Environment.IsPrivilegedProcess || !Directory.Exists(Path))
+        // The default of UID_MIN in login.defs.
+        const uint FirstPersonalUser = 1_000;
+        if (!Environment.IsPrivilegedProcess)
         {
             return;
         }
 
-        var isPrivate = !File.GetUnixFileMode(Path).HasFlag(UnixFileMode.OtherExecute);
-        var claimed = FileStatus.Of(PathOf(DataFileNames.Lock)) ?? (isPrivate ? FileStatus.Of(Path) : null);
+        var prepared = FileStatus.Of(Path) is { User: < FirstPersonalUser } status ? status : (FileStatus?)null;
+        var claimed = FileStatus.Of(PathOf(DataFileNames.Lock)) ?? prepared;
         if (claimed is { User: not 0 and var user } && Ownership.GetOwnerOfNewFiles(Path) is { } own && own != user)
         {
             throw new MemberStartupException(
