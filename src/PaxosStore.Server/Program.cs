@@ -3,6 +3,7 @@ using PaxosStore.Server.Agent;
 using PaxosStore.Server.Hosting;
 using PaxosStore.Server.Options;
 
+IgnoredSignals.AllowInterrupts();
 OpenFiles.RaiseLimit();
 NativeHeap.ReturnLargeBlocks();
 HomeDirectory.EnsureSet();

@@ -48,6 +48,13 @@ internal sealed class ServerProcess : IAsyncDisposable
         return new ServerProcess(Programs.Wrap(program, arguments).WithEnvironmentVariables(variables));
     }
 
+    /// <summary>Starts the server as <c>nohup paxosstore &amp;</c> does in a script.</summary>
+    internal static ServerProcess StartWithIgnoredSignals(params string[] arguments)
+    {
+        const string Script = """trap '' HUP INT QUIT && exec "$@" """;
+        return Launch("sh", ["-c", Script, "sh", .. Programs.GetCommand(Program), .. arguments], []);
+    }
+
     /// <summary>Waits until the server has logged a line.</summary>
     internal Task FirstLineAsync() => _firstLine.Task.WaitAsync(MaxWait);
 
@@ -58,10 +65,12 @@ internal sealed class ServerProcess : IAsyncDisposable
         Assert.True(_ready.Task.IsCompleted, $"the server ended:\n{Log}");
     }
 
+    internal void Signal(int signal) => Signals.Send(_process.ProcessId, signal);
+
     /// <summary>Stops the server and returns its exit code.</summary>
-    internal async Task<int> StopAsync()
+    internal async Task<int> StopAsync(int signal = Signals.Terminate)
     {
-        Signals.Send(_process.ProcessId, Signals.Terminate);
+        Signal(signal);
         return await EndAsync();
     }
 

@@ -79,6 +79,7 @@ internal static class AgentProgram
         }
 
         using var manager = new ServiceManager(app.Services.GetRequiredService<ILogger<ServiceManager>>());
+        IgnoredSignals.AllowHangUp();
         using var reload = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
         {
             signal.Cancel = true;
