@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
+using System.Globalization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using OpenTelemetry.Metrics;
@@ -55,30 +56,33 @@ internal static class MetricsSetup
     }
 
     /// <summary>Adds the process metrics of Go's servers, which dashboards expect.</summary>
+    /// <remarks>
+    /// A scrape must not use <see cref="Process"/>, which allocates for each thread and descriptor of the process.
+    /// </remarks>
     private static void AddProcessMetrics(Meter meter)
     {
+        using var process = Process.GetCurrentProcess();
+        var startSeconds = new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1e3;
         meter.CreateObservableCounter(
             "process_cpu_seconds_total",
             () => Environment.CpuUsage.TotalTime.TotalSeconds,
             description: "Processor time used."
         );
-        meter.Gauge("process_start_time_seconds", "Start of the process, in Unix time.", () =>
-            ReadProcess(process => new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds()) / 1e3
-        );
+        meter.Gauge("process_start_time_seconds", "Start of the process, in Unix time.", () => startSeconds);
         meter.CreateObservableUpDownCounter(
             "process_resident_memory_bytes",
             () => Environment.WorkingSet,
             "By",
             "The amount of physical memory in use."
         );
-        meter.CreateObservableUpDownCounter(
-            "process_virtual_memory_bytes",
-            () => ReadProcess(process => process.VirtualMemorySize64),
-            "By",
-            "The amount of committed virtual memory."
-        );
         if (OperatingSystem.IsLinux())
         {
+            meter.CreateObservableUpDownCounter(
+                "process_virtual_memory_bytes",
+                ReadVirtualMemoryBytes,
+                "By",
+                "The amount of committed virtual memory."
+            );
             meter.CreateObservableUpDownCounter(
                 "process_open_fds",
                 () => (long)OpenFiles.Count(),
@@ -89,9 +93,9 @@ internal static class MetricsSetup
         }
     }
 
-    private static long ReadProcess(Func<Process, long> read)
+    private static long ReadVirtualMemoryBytes()
     {
-        using var process = Process.GetCurrentProcess();
-        return read(process);
+        var pages = File.ReadAllText("/proc/self/statm").Split(' ')[0];
+        return long.Parse(pages, CultureInfo.InvariantCulture) * Environment.SystemPageSize;
     }
 }

@@ -36,6 +36,7 @@ public sealed class HealthTests : IAsyncLifetime
     public async Task The_metrics_count_thousands_of_descriptors_within_the_memory_of_a_request()
     {
         const int Files = 12_000;
+        Skip.IfNot(OperatingSystem.IsLinux(), "the metric exists only on Linux");
         Skip.IfNot(OpenFiles.GetLimit() > Files + 4_000, "the limit of open files is too low");
         using var http = new HttpClient();
         await http.GetStringAsync($"{_api.Endpoint}/metrics");
@@ -49,6 +50,30 @@ public sealed class HealthTests : IAsyncLifetime
         finally
         {
             handles.ForEach(handle => handle.Dispose());
+        }
+    }
+
+    /// <summary>The allocation meter fails this test if the page reads the status of each thread.</summary>
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task The_metrics_of_a_process_with_many_threads_stay_within_the_memory_of_a_request()
+    {
+        Skip.IfNot(OperatingSystem.IsLinux(), "the metric exists only on Linux");
+        using var http = new HttpClient();
+        await http.GetStringAsync($"{_api.Endpoint}/metrics");
+        var scraped = new TaskCompletionSource();
+        var threads = Enumerable.Range(0, 2_000).Select(_ => new Thread(() => scraped.Task.Wait())).ToList();
+        threads.ForEach(thread => thread.Start());
+        try
+        {
+            var metrics = await http.GetStringAsync($"{_api.Endpoint}/metrics");
+
+            Assert.Matches(@"\nprocess_virtual_memory_bytes \d{10,}\n", metrics);
+        }
+        finally
+        {
+            scraped.SetResult();
+            threads.ForEach(thread => thread.Join());
         }
     }
 
