@@ -21,7 +21,7 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
     private EtcdClient _theirs = null!;
     private ApiHost _cluster = null!;
 
-    private string Stop => $"--stop-command=kill -KILL {_etcd!.Pid}";
+    private string Stop => $"--stop-command={Signals.FormatKillCommand(_etcd!.Pid)}";
 
     public async Task InitializeAsync() => _cluster = await ApiHost.StartAsync();
 

@@ -208,7 +208,7 @@ public partial class ApplyCostTests
         typeof(ZnodeRenewCommand),
     ];
 
-    public static TheoryData<string> ScenarioNames => [.. Profile.Sample(Scenarios.Keys, oneIn: 4)];
+    public static TheoryData<string> ScenarioNames => [.. Scenarios.Keys];
 
     [Fact]
     public void Every_command_declares_how_it_scales()

@@ -46,7 +46,7 @@ public sealed class GrowthTests(ITestOutputHelper output)
     // Tokens, remembered results and past changes have their own limits, outside the quota.
     private const int CacheBytes = 8 * MiB;
 
-    public static TheoryData<string> Names => [.. Profile.Sample(GrowthPlan.All, oneIn: 16).Select(plan => plan.Name)];
+    public static TheoryData<string> Names => [.. GrowthPlan.All.Select(plan => plan.Name)];
 
     [Fact]
     public void Every_command_in_the_table_has_a_generator()

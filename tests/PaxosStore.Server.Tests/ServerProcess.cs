@@ -65,7 +65,11 @@ internal sealed class ServerProcess : IAsyncDisposable
         Assert.True(_ready.Task.IsCompleted, $"the server ended:\n{Log}");
     }
 
-    internal void Signal(int signal) => Signals.Send(_process.ProcessId, signal);
+    internal void Signal(int signal)
+    {
+        Assert.False(_process.Task.IsCompleted, $"the server ended:\n{Log}");
+        Signals.Send(_process.ProcessId, signal);
+    }
 
     /// <summary>Stops the server and returns its exit code.</summary>
     internal async Task<int> StopAsync(int signal = Signals.Terminate)

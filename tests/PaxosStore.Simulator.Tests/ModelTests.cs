@@ -21,7 +21,7 @@ public sealed partial class ModelTests : IDisposable
     public static TheoryData<string, string> Variants()
     {
         var variants = new TheoryData<string, string>();
-        foreach (var path in Profile.Sample(Directory.GetFiles(Folder, "*.pml").Order(), oneIn: 4))
+        foreach (var path in Directory.GetFiles(Folder, "*.pml").Order())
         {
             foreach (var macro in GetWeakenings(path).Prepend(Unchanged))
             {

@@ -118,7 +118,7 @@ public class SimulatorTests
     public static TheoryData<string, ulong> Mutants()
     {
         var data = new TheoryData<string, ulong>();
-        foreach (var mutant in Profile.Sample(Mutant.All, oneIn: 2))
+        foreach (var mutant in Mutant.All)
         {
             data.Add(mutant.Name, Mutant.KnownSeeds.GetValueOrDefault(mutant.Name));
         }

@@ -17,8 +17,8 @@ internal static class TestEnvironment
     /// <summary>Gets a value indicating whether the cluster tests run etcd, to check the harness itself.</summary>
     public static bool TargetsEtcd => ReadChoice("PAXOSTEST_TARGET", "paxosstore", "etcd") == "etcd";
 
-    /// <summary>Gets a value indicating whether the process has its own network and mount namespaces.</summary>
-    public static bool HasOwnNamespaces => Read("PAXOSTEST_OWN_NAMESPACES") == "1";
+    /// <summary>Gets the name that scripts/sandbox.sh has given to the sandbox, or null outside of one.</summary>
+    public static string? Sandbox => Read("PAXOSTEST_SANDBOX");
 
     /// <summary>Gets a value indicating whether tests rewrite the files that they compare their output with.</summary>
     public static bool UpdatesFiles => Read("PAXOSTEST_UPDATE") == "1";
@@ -26,10 +26,6 @@ internal static class TestEnvironment
     /// <summary>Gets the first seed of the fuzzers and of the comparisons with Consul and ZooKeeper.</summary>
     public static int? Seed =>
         Read("PAXOSTEST_SEED") is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
-
-    /// <summary>Gets the number that selects a sample of the slowest test cases, or null to run all.</summary>
-    public static int? Sample =>
-        Read("PAXOSTEST_SAMPLE") is { } text ? int.Parse(text, CultureInfo.InvariantCulture) : null;
 
     /// <summary>Gets the path of the server to test.</summary>
     public static string? Server => Read(ServerVariable);
@@ -74,22 +70,5 @@ internal static class Profile
         };
 
     /// <summary>Returns the number of random cases of a property test, given the number for the long suite.</summary>
-    /// <remarks>CI runs half of them, since most tests draw new ones in each run.</remarks>
-    public static int Cases(int count) =>
-        Choose(count / 10, TestEnvironment.Sample is null ? count : count / 2, count * 10);
-
-    /// <summary>Returns all cases of a slow test, or in CI a sample that differs from commit to commit.</summary>
-    /// <param name="cases">The cases, in a stable order.</param>
-    /// <param name="oneIn">The sample has one in this many cases.</param>
-    public static IEnumerable<T> Sample<T>(IEnumerable<T> cases, int oneIn) =>
-        TestEnvironment.Sample is { } sample ? cases.Where((_, index) => (index + sample) % oneIn == 0) : cases;
-
-    /// <summary>Skips a slow test in every other run of CI. A similar test has the other turn.</summary>
-    /// <param name="turn">0 or 1.</param>
-    /// <remarks>
-    /// The sample is below 1,000. Its parity can't choose the turn: a test that also samples one case in two would then
-    /// always get the same case.
-    /// </remarks>
-    public static void RequireTurn(int turn) =>
-        Skip.If(TestEnvironment.Sample / 500 == 1 - turn, "CI runs this test for every other commit");
+    public static int Cases(int count) => Choose(count / 10, count, count * 10);
 }

@@ -1,10 +1,13 @@
 using System.CommandLine;
+using PaxosStore.Testing;
 using PaxosStore.Tools.Benchmarks;
 using PaxosStore.Tools.Campaign;
 using PaxosStore.Tools.ClientCheck;
 using PaxosStore.Tools.Differential;
 
 const int UsageError = 2;
+
+Isolation.Apply();
 
 var root = new RootCommand("Long runs. The exit code is 0 for success, 1 for a finding, and 2 for invalid usage.")
 {

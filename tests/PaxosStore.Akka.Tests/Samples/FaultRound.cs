@@ -156,7 +156,7 @@ internal sealed class FaultRound(SampleCluster cluster, Fault fault, bool killsL
     private async Task KillLeaderDuringWritesAsync(SampleNode embeddedLeader)
     {
         var server = cluster.Servers is { } servers ? servers.Members[await servers.LeaderAsync(LongFault)] : null;
-        Action<int> signal = server is null ? embeddedLeader.Signal : number => Signals.Send(server.Pid, number);
+        Action<int> signal = server is null ? embeddedLeader.Signal : server.Signal;
         signal(Signals.Stop);
         await HoldUntilAsync(_clock.Elapsed + TimeSpan.FromSeconds(1));
         signal(Signals.Kill);

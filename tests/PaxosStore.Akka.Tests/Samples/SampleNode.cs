@@ -44,7 +44,7 @@ internal sealed class SampleNode(string sample, string name, string directory) :
 
     public void Start()
     {
-        string[] wrapper = FaultTools.PacketFilter ? ["setpriv", "--clear-groups", "--regid", Group] : [];
+        string[] wrapper = FaultTools.Sandbox ? ["setpriv", "--clear-groups", "--regid", Group] : [];
 
         // No message reaches a subscription after the first start, so only the store can bring it back.
         string[] customers = _process is null ? [$"--Subscribe={string.Join(',', Subscriptions.Customers)}"] : [];
@@ -64,14 +64,14 @@ internal sealed class SampleNode(string sample, string name, string directory) :
         );
     }
 
-    public void Signal(int signal) => Signals.Send(_process!.Id, signal);
+    public void Signal(int signal) => _process!.Signal(signal);
 
     public void Kill() => _process?.Kill();
 
     /// <summary>Drops the packets of this node's connections to another node, or lets them pass again.</summary>
     public async Task FilterAsync(SampleNode other, bool isCut)
     {
-        Assert.True(FaultTools.PacketFilter, "Partitions need a network namespace. Run tests/System/akka-faults.sh.");
+        Assert.True(FaultTools.Sandbox, "Partitions need the sandbox. Run tests/System/akka-faults.sh.");
         foreach (var port in (int[])[other.Port, other.ManagementPort, other.PeerPort])
         {
             var rule = $"OUTPUT -p tcp --dport {port} -m owner --gid-owner {Group} -j DROP";

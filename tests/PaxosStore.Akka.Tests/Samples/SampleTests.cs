@@ -23,10 +23,9 @@ public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) :
             { Fault.AllKilled, true },
         };
 
-    public static TheoryData<string> Samples => [.. Profile.Sample(["Shop", "Shop.Embedded"], oneIn: 2)];
-
     [Theory]
-    [MemberData(nameof(Samples))]
+    [InlineData("Shop")]
+    [InlineData("Shop.Embedded")]
     public async Task One_command_starts_three_nodes_that_run_the_singleton_and_all_shards(string sample)
     {
         var logFile = Path.GetTempFileName();
@@ -64,12 +63,18 @@ public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) :
         }
     }
 
+    [Theory]
+    [InlineData(Fault.Kill)]
+    [InlineData(Fault.AllKilled)]
+    public async Task Embedded_members_lose_nothing_when_their_leader_is_killed(Fault fault) =>
+        output.WriteLine(await shared.SurviveAsync(fault, killsLeader: true, usesServers: false));
+
     [SkippableTheory]
+    [Trait("Shard", "None")]
     [MemberData(nameof(CommonFaults))]
     public async Task One_cluster_survives_each_fault_with_embedded_members(Fault fault, bool killsLeader)
     {
-        var runsInCi = killsLeader && Profile.Sample([Fault.Kill, Fault.AllKilled], oneIn: 2).Contains(fault);
-        Skip.IfNot(Profile.IsFull || runsInCi, "tests/System/akka-faults.sh runs it");
+        Skip.IfNot(Profile.IsFull, "tests/System/akka-faults.sh runs it");
         output.WriteLine(await shared.SurviveAsync(fault, killsLeader, usesServers: false));
     }
 }
@@ -79,6 +84,7 @@ public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) :
 public sealed class ServerSampleTests(SharedSample shared, ITestOutputHelper output) : IClassFixture<SharedSample>
 {
     [SkippableTheory]
+    [Trait("Shard", "None")]
     [MemberData(nameof(SampleTests.CommonFaults), MemberType = typeof(SampleTests))]
     [InlineData(Fault.Leave, false)]
     [InlineData(Fault.OneLinkCut, false)]

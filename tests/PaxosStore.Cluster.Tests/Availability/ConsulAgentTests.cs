@@ -29,7 +29,6 @@ public sealed class ConsulAgentTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Hosts_survive_a_paused_store_and_a_dead_member_and_a_cut_off_host_loses_its_lock()
     {
-        Profile.RequireTurn(1);
         var plan = new ClusterPlan("consul-agent", 3)
         {
             FlagsOf = i => [$"--consul-listen-urls=http://{_servers[i].Authority}", $"--consul-dns-port={_dnsPort}"],

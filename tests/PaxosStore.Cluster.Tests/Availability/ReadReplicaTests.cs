@@ -27,7 +27,6 @@ public sealed class ReadReplicaTests : IDisposable
     [SkippableFact]
     public async Task A_replica_serves_all_apis_and_its_loss_disturbs_no_write()
     {
-        Profile.RequireTurn(0);
         Skip.If(Target.UnderTest.IsEtcd, "etcd has no read replicas");
         string[] flags = ["--snapshot-count=100", "--bcrypt-cost=4", "--election-timeout=3000"];
         var plan = new ClusterPlan("replicas", 3, flags) { Token = () => _token };

@@ -5,30 +5,38 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.Cluster.Tests.Availability;
 
-/// <summary>Runs one row of the client check, and compares it with the published results of the originals.</summary>
+/// <summary>Runs rows of the client check, and compares them with the published results of the originals.</summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Load", "Light")]
 [Trait("Suite", "Long")]
 public class RealClientTests(ITestOutputHelper output)
 {
+    // In this row a member stays up and connected, so it must notice by itself that it has to send its clients away.
+    private static readonly Row Usual = new(Trouble.FullDisk, HitsLeader: false);
+
     [SkippableFact]
-    public async Task Programs_keep_what_they_keep_on_the_original_servers()
+    public Task Programs_keep_what_they_keep_on_the_original_servers_while_a_disk_is_full() => CheckAsync([Usual]);
+
+    /// <summary>
+    /// A crowd needs the whole machine. During a pause, the libraries' own timers race against their leases.
+    /// </summary>
+    [SkippableFact]
+    [Trait("Shard", "Nightly")]
+    public Task Programs_keep_what_they_keep_on_the_original_servers_in_other_trouble() =>
+        CheckAsync(Row.All.Where(row => row != Usual && row.Trouble is not (Trouble.Crowd or Trouble.Pause)));
+
+    private async Task CheckAsync(IEnumerable<Row> rows)
     {
         var missing = Library.FindMissingPrerequisite();
         Programs.Require(missing is null, $"{missing}");
-
-        // A crowd needs the whole machine. During a pause, the libraries' own timers race against their leases.
-        Row[] rows = [.. Row.All.Where(row => row.Trouble is not (Trouble.Crowd or Trouble.Pause))];
-        var sample = TestEnvironment.Sample is { } number
-            ? rows[number % rows.Length]
-            : new Row(Trouble.FullDisk, HitsLeader: false);
         var results = Path.Combine(Repository.Results, "clients.jsonl");
         File.Copy(ResultTable.Published, results, overwrite: true);
+        var pattern = string.Join('|', rows.Select(row => row.Name));
 
         var result = await Programs.RunAsync(
             $"{Repository.Root}/tests/PaxosStore.Tools/bin/{Repository.Configuration}/net10.0/PaxosStore.Tools.dll",
-            ["clients", "--servers", ResultTable.Ours, "--rows", sample.Name, "--results", results],
-            timeout: TimeSpan.FromMinutes(15)
+            ["clients", "--servers", ResultTable.Ours, "--rows", pattern, "--results", results],
+            timeout: TimeSpan.FromMinutes(20)
         );
 
         output.WriteLine(result.Output);

@@ -20,7 +20,6 @@ public class RollingRestartTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task A_rolling_restart_loses_no_writes_and_needs_at_most_one_retry()
     {
-        Profile.RequireTurn(0);
         Skip.If(Target.UnderTest.IsEtcd, "the bound on retries is a promise of PaxosStore only");
         var rounds = Profile.Choose(ci: 1, full: 10);
         var recorder = new HistoryRecorder();

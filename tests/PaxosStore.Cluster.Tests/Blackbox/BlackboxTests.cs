@@ -14,18 +14,10 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 [Trait("Suite", "Long")]
 public class BlackboxTests(ITestOutputHelper output)
 {
-    public static IEnumerable<object[]> ShortRuns =>
-        Profile.Sample<object[]>(
-            [
-                ["kill", "leader", "one-way", "leader", 0, false],
-                ["pause", "leader", "reset", "all", 200, false],
-                ["isolate", "leader", "restart-cluster", "all", 0, true],
-            ],
-            oneIn: 3
-        );
-
     [SkippableTheory]
-    [MemberData(nameof(ShortRuns))]
+    [InlineData("kill", "leader", "one-way", "leader", 0, false)]
+    [InlineData("pause", "leader", "reset", "all", 200, false)]
+    [InlineData("isolate", "leader", "restart-cluster", "all", 0, true)]
     public async Task A_short_run_shows_no_violation(
         string first,
         string firstTarget,

@@ -20,7 +20,6 @@ public class BigStateTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task A_large_state_is_snapshotted_transferred_and_loaded()
     {
-        Profile.RequireTurn(0);
         var keys = Profile.Choose(ci: 30_000, full: 1_000_000);
         var seconds = Profile.Choose(ci: 5, full: 60);
         await using var cluster = await TestCluster.StartAsync(

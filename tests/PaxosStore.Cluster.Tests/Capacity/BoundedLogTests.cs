@@ -19,7 +19,6 @@ public class BoundedLogTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Data_directories_and_memory_stay_bounded_by_the_live_data()
     {
-        Profile.RequireTurn(1);
         var puts = Profile.Choose(ci: 60_000, full: 5_000_000);
         await using var cluster = await TestCluster.StartAsync("bounded", 3, "--auto-compaction-retention", "1s");
         await cluster.RunAsync(async () =>

@@ -25,7 +25,6 @@ public class MemoryLimitTests(ITestOutputHelper output)
         int putsPerTxn
     )
     {
-        Profile.RequireTurn(1);
         Skip.If(Target.UnderTest.IsEtcd, "etcd does not know its memory limit");
 
         // The runtime derives this heap limit from a container's limit. Setting it directly needs no cgroup.

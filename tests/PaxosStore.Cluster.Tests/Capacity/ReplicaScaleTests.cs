@@ -29,7 +29,6 @@ public class ReplicaScaleTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Replicas_serve_the_watchers_and_their_loss_fails_no_write()
     {
-        Profile.RequireTurn(1);
         Skip.If(Target.UnderTest.IsEtcd, "etcd has no read replicas");
 
         // The long election timeout keeps one leader for all measurements on a busy machine.

@@ -42,7 +42,6 @@ public sealed partial class ConsulTests
     [SkippableFact]
     public async Task Consuls_command_line_prints_what_it_prints_with_consul()
     {
-        Profile.RequireTurn(1);
         RealConsul.Require();
         await using var real = await RealConsul.StartAsync();
         await using var cluster = await StartAsync("consul-cli", out var addresses);

@@ -19,8 +19,7 @@ public class FuzzTests(ITestOutputHelper output)
     private const long KeptRevisions = 20_000;
     private static readonly TimeSpan Return = TimeSpan.FromSeconds(30);
 
-    public static TheoryData<string> Apis =>
-        [.. Profile.Sample(["grpc", "protobuf", "json", "url", "tls", "consul", "zookeeper", "dns"], oneIn: 2)];
+    public static TheoryData<string> Apis => ["grpc", "protobuf", "json", "url", "tls", "consul", "zookeeper", "dns"];
 
     [SkippableTheory]
     [MemberData(nameof(Apis))]

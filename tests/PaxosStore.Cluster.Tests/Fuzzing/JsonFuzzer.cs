@@ -81,7 +81,7 @@ internal sealed class JsonFuzzer(FuzzTarget fuzzTarget) : Fuzzer
         try
         {
             using var request = new HttpRequestMessage(HttpMethod.Post, path);
-            request.Content = new ByteArrayContent(Mutator.Mutate(body, random, maxMutations: 3, Tokens));
+            request.Content = new ByteArrayContent(Mutator.Mutate(body, random, RandomMessages.MaxMutations(method), Tokens));
             if (fuzzTarget.AttackerToken(method) is { } token)
             {
                 request.Headers.TryAddWithoutValidation("Authorization", token);

@@ -55,6 +55,13 @@ internal static class RandomMessages
     public static bool MayBlock(MethodDescriptor method) =>
         method.IsServerStreaming || method.IsClientStreaming || method.Name is "Lock" or "Campaign";
 
+    /// <summary>
+    /// Returns how often a fuzzer may damage an encoded request. The member dials the peer URLs that it gets, and one
+    /// changed digit would turn 127.0.0.1 into the address of a stranger.
+    /// </summary>
+    public static int MaxMutations(MethodDescriptor method) =>
+        method.InputType.FindFieldByName("peerURLs") is null ? 3 : 0;
+
     public static IMessage Create(MessageDescriptor type, Random random, int depth = 0)
     {
         var message = type.Parser.ParseFrom(ByteString.Empty);

@@ -21,7 +21,6 @@ public class AlertTests
     [SkippableFact]
     public async Task Slow_links_slow_disks_and_lost_members_fire_different_alerts()
     {
-        Profile.RequireTurn(0);
         Programs.Require("promtool");
         Programs.Require("strace");
         using var network = new PeerNetwork(new FaultCounts());

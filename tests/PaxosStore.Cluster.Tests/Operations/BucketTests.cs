@@ -33,7 +33,6 @@ public sealed class BucketTests : IDisposable
     [SkippableFact]
     public async Task Three_members_upload_one_backup_in_each_interval_also_without_their_leader()
     {
-        Profile.RequireTurn(1);
         RequirePrograms();
         await _s3.StartAsync();
         await using var cluster = await StartAsync(3, _s3.Url, "--backup-interval=6s", "--backup-keep=2");
@@ -192,7 +191,6 @@ public sealed class BucketTests : IDisposable
     [SkippableFact]
     public async Task A_bucket_that_fails_during_an_upload_gets_no_partial_backup_and_stops_no_write()
     {
-        Profile.RequireTurn(0);
         RequirePrograms();
         await _s3.StartAsync();
         using var link = new FaultyLink(_s3.Url);

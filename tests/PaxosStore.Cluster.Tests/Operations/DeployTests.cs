@@ -55,7 +55,6 @@ public sealed class DeployTests
     [SkippableFact]
     public async Task Deploy_installs_changes_and_restores_a_cluster_under_Patroni()
     {
-        Profile.RequireTurn(0);
         Skip.If(Target.UnderTest.IsEtcd, "the pages install PaxosStore");
         PatroniHosts.RequirePrograms();
         foreach (var program in (string[])[SeaweedFs.Program, "curl", "etcdctl"])

@@ -26,7 +26,6 @@ public sealed class DoctorTests : IDisposable
     [SkippableFact]
     public async Task Doctor_finds_each_planted_problem_and_none_in_a_healthy_cluster()
     {
-        Profile.RequireTurn(0);
         Skip.If(Target.UnderTest.IsEtcd, "etcd lacks the metrics");
         using var network = new PeerNetwork(new FaultCounts());
         await using var cluster = await PrepareSecureClusterAsync(network);

@@ -82,11 +82,10 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Doctor_names_the_member_and_the_cause_and_agrees_with_readyz_and_the_dashboard()
     {
-        Profile.RequireTurn(1);
         Skip.If(Target.UnderTest.IsEtcd, "etcd has no health report");
         Programs.Require("strace");
         Programs.Require(FaultTools.FakeTime is not null, "libfaketime");
-        await SmallDisk.RequireAsync();
+        Programs.RequireSandbox();
         var counts = new FaultCounts();
         var credentials = new Credentials();
         using var network = new PeerNetwork(counts);

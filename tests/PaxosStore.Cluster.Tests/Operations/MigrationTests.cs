@@ -21,7 +21,6 @@ public sealed class MigrationTests
     [SkippableFact]
     public async Task All_data_migrates_from_etcd_to_PaxosStore_and_back()
     {
-        Profile.RequireTurn(0);
         Skip.If(Target.UnderTest.IsEtcd, "the test requires both PaxosStore and etcd");
         RealEtcd.Require();
         Programs.Require(Target.Etcdctl);

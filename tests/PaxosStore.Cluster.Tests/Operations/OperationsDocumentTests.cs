@@ -35,7 +35,6 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task Every_procedure_works_on_the_documented_installation()
     {
-        Profile.RequireTurn(1);
         Skip.If(Target.UnderTest.IsEtcd, "the pages install PaxosStore");
         foreach (var program in (string[])["openssl", "curl", "dig", "etcdctl", $"{EtcdPrograms}/etcdutl"])
         {
@@ -57,16 +56,13 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
         // The scenarios mostly wait, so they share the time.
         var unused = new ConcurrentBag<IEnumerable<string>>();
         await Parallel.ForEachAsync(
-            Profile.Sample(scenarios, oneIn: 3),
+            scenarios,
             new ParallelOptions { MaxDegreeOfParallelism = 3 },
             async (scenario, _) => unused.Add(await DocumentRunner.RunAsync(Pages, scenario))
         );
 
         // Only all scenarios together run every procedure.
-        if (unused.Count == scenarios.Length)
-        {
-            Assert.Empty(unused.Aggregate(Enumerable.Intersect).Except(DeployTests.Procedures));
-        }
+        Assert.Empty(unused.Aggregate(Enumerable.Intersect).Except(DeployTests.Procedures));
     }
 
     private static async Task OperateAsync(DocumentRunner runner)

@@ -115,6 +115,7 @@ internal sealed class PatroniHosts(DocumentRunner runner, string first, string s
             cat >/etc/patroni/config.yml <<'EOF'
             scope: demo
             name: pg{{host[^1]}}
+            watchdog: { mode: "off" }
             restapi: { listen: "{{host}}:8008", connect_address: "{{host}}:8008" }
             {{ReadStoreSection().Replace("PASSWORD", password, StringComparison.Ordinal)}}
             bootstrap:

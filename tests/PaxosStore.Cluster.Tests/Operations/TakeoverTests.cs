@@ -32,7 +32,7 @@ public sealed class TakeoverTests
             Assert.Equal(1, (await MigrateAsync("exit 1")).ExitCode);
             Assert.False(await IsOpenAsync(freePort));
 
-            var result = await MigrateAsync($"kill -KILL {etcd.Pid}");
+            var result = await MigrateAsync(Signals.FormatKillCommand(etcd.Pid));
             Assert.True(result.ExitCode == 0, result.ToString());
             await AssertServesAsync(version: 1);
 
@@ -92,7 +92,8 @@ public sealed class TakeoverTests
         var first = etcd.Members.Single(member => member.Name == listed.Members[0].Name);
         var other = etcd.Members.First(member => member != first);
         var stop =
-            $"kill -KILL {first.Pid}; until {Programs.Require(Target.Etcdctl)} --endpoints {other.ClientUrl} "
+            $"{Signals.FormatKillCommand(first.Pid)}; "
+            + $"until {Programs.Require(Target.Etcdctl)} --endpoints {other.ClientUrl} "
             + "role add late-$(date +%N); do :; done";
         var result = await Programs.RunAsync(
             Target.ControlProgram(),

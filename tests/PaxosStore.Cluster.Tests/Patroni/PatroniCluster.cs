@@ -36,6 +36,7 @@ internal sealed class PatroniCluster : IAsyncDisposable
     {
         Programs.Require("patroni");
         Programs.Require("patronictl");
+        Programs.Require("pkill");
         Programs.Require(Path.Combine(PatroniMember.Programs, "initdb"));
     }
 
@@ -166,9 +167,13 @@ internal sealed class PatroniCluster : IAsyncDisposable
     {
         var rest = FreePorts.One();
         var sql = FreePorts.One();
+
+        // By default Patroni arms the machine's watchdog, which resets the machine when a test kills Patroni.
         var text = $"""
             scope: {PatroniMember.Scope}
             name: {name}
+            watchdog:
+              mode: "off"
             restapi:
               listen: 127.0.0.1:{rest}
               connect_address: 127.0.0.1:{rest}

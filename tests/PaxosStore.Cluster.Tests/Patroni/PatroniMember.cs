@@ -52,10 +52,11 @@ internal sealed class PatroniMember(string name, string folder, string configura
     public void Kill()
     {
         _process?.Kill();
-        if (FindPostmasterPid() is { } postmaster && Directory.Exists($"/proc/{postmaster}"))
-        {
-            Signals.Send(postmaster, Signals.Kill);
-        }
+
+        // The file outlives a killed PostgreSQL, and another process may get its ID. So the process must also name this
+        // data directory on its command line. pkill fails if there is none, which is fine.
+        var data = Path.Combine(folder, name);
+        Testing.Processes.Programs.Run("pkill", "-KILL", "--pidfile", $"{data}/postmaster.pid", "--full", data);
     }
 
     /// <summary>Returns the member states that this member reports, or null if it does not respond.</summary>
@@ -111,11 +112,5 @@ internal sealed class PatroniMember(string name, string folder, string configura
         Kill();
         _process?.Dispose();
         _rest.Dispose();
-    }
-
-    private int? FindPostmasterPid()
-    {
-        var file = Path.Combine(folder, name, "postmaster.pid");
-        return File.Exists(file) && int.TryParse(File.ReadLines(file).FirstOrDefault(), out var pid) ? pid : null;
     }
 }

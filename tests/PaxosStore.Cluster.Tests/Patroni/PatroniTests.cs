@@ -46,7 +46,6 @@ public sealed class OtherPatroniTests(ITestOutputHelper output) : PatroniScenari
     [SkippableFact]
     public async Task PostgreSQL_fails_over_through_the_Consul_API()
     {
-        Profile.RequireTurn(1);
         PatroniCluster.RequirePrograms();
         Programs.Require("/usr/lib/python3/dist-packages/consul");
         var ports = FreePorts.Take(3);
@@ -72,7 +71,6 @@ public sealed class OtherPatroniTests(ITestOutputHelper output) : PatroniScenari
     [SkippableFact]
     public async Task PostgreSQL_fails_over_through_the_ZooKeeper_API()
     {
-        Profile.RequireTurn(0);
         PatroniCluster.RequirePrograms();
         Kazoo.Require();
         using var certificates = new TestCertificates();

@@ -42,7 +42,7 @@ public sealed partial class PressureTests(ITestOutputHelper output)
             .. ZooKeeperAttacks.All,
             .. TransportAttacks.All,
         ];
-        var attacks = Profile.Sample(all.Where(attack => selection.IsMatch(attack.Name)), oneIn: 2).ToArray();
+        var attacks = Array.FindAll(all, attack => selection.IsMatch(attack.Name));
         Assert.NotEmpty(attacks);
 
         var extraPorts = TakePorts();

@@ -26,7 +26,7 @@ public class FullDiskTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task History_does_not_fill_a_disk_that_is_smaller_than_the_default_quota()
     {
-        await SmallDisk.RequireAsync();
+        Programs.RequireSandbox();
         var plan = new ClusterPlan("small-disk", 1, "--auto-compaction-retention=5m") { Wrapper = SmallDisk.Wrapper };
         await using var cluster = await TestCluster.StartAsync(plan);
         await cluster.RunAsync(async () =>
@@ -45,7 +45,7 @@ public class FullDiskTests(ITestOutputHelper output)
     public async Task A_disk_that_fills_loses_history_then_refuses_data_but_no_deletes_and_recovers()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd exits when its disk is full");
-        await SmallDisk.RequireAsync();
+        Programs.RequireSandbox();
         await using var cluster = await TestCluster.StartAsync(
             new ClusterPlan("filling-disk", 1) { Wrapper = SmallDisk.Wrapper }
         );
@@ -85,7 +85,7 @@ public class FullDiskTests(ITestOutputHelper output)
     public async Task Members_with_full_disks_serve_reads_and_recover_without_a_restart()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd exits when its disk is full");
-        await SmallDisk.RequireAsync();
+        Programs.RequireSandbox();
         var recorder = new HistoryRecorder();
         await using var cluster = await TestCluster.StartAsync(
             new ClusterPlan("full-disk", 3, "--quota-backend-bytes=-1") { Wrapper = SmallDisk.Wrapper }

@@ -157,7 +157,11 @@ public sealed class PowerCutTests(ITestOutputHelper output)
             await _load.AssertNoLostWritesAsync();
             var lines = cluster.Members.SelectMany(member => File.ReadLines(member.LogFile));
             Assert.DoesNotContain(lines, line => Complaints.Any(line.Contains));
-            Assert.Empty(_disks.SelectMany(disk => Directory.GetFileSystemEntries(disk.Path, "*damaged*")));
+            foreach (var disk in _disks)
+            {
+                using var root = disk.Open();
+                Assert.Empty(Directory.GetFileSystemEntries(root.Path, "*damaged*"));
+            }
         }
 
         public async ValueTask DisposeAsync()

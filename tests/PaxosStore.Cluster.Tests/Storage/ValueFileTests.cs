@@ -28,7 +28,6 @@ public sealed class ValueFileTests(ITestOutputHelper output)
     [SkippableFact]
     public async Task A_store_that_exceeds_the_heap_heals_a_wiped_member_and_restores_its_backup()
     {
-        Profile.RequireTurn(0);
         Skip.If(Target.UnderTest.IsEtcd, "etcd does not know its memory limit");
         var heapMegabytes = Profile.Choose(ci: 192L, full: 768L);
         var plan = new ClusterPlan("exceeds-heap", 3, $"--quota-backend-bytes={3L << 30}")

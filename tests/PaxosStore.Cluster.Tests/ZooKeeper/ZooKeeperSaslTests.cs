@@ -13,7 +13,6 @@ public sealed class ZooKeeperSaslTests
     [SkippableFact]
     public async Task A_copy_with_sasl_acls_and_a_9_MB_znode_serves_Java_and_kazoo_as_ZooKeeper_does()
     {
-        Profile.RequireTurn(0);
         RealZooKeeper.Require();
         Kazoo.Require();
         await using var real = await RealZooKeeper.StartAsync(

@@ -10,7 +10,7 @@ import traceback
 from kazoo.client import KazooClient
 from kazoo.exceptions import ConnectionLoss
 
-HOSTS, LEADER = sys.argv[1].split(","), int(sys.argv[2])
+HOSTS, LEADER = sys.argv[1].split(","), os.pidfd_open(int(sys.argv[2]))
 ROUNDS = 5
 stop, barrier_removed = threading.Event(), threading.Event()
 rounds, states = collections.Counter(), []
@@ -125,7 +125,7 @@ def main():
     for thread in threads:
         thread.start()
     wait_for_progress()
-    os.kill(LEADER, signal.SIGKILL)
+    signal.pidfd_send_signal(LEADER, signal.SIGKILL)
     wait_for_progress()
     stop.set()
     barrier_removed.set()

@@ -43,6 +43,17 @@ internal sealed class BackgroundProcess : IDisposable
 
     public Task WaitForExitAsync(CancellationToken cancellation = default) => _process.WaitForExitAsync(cancellation);
 
+    /// <summary>Sends a signal. Throws if the process has exited, because another one may have its ID by now.</summary>
+    public void Signal(int signal)
+    {
+        if (HasExited)
+        {
+            throw new InvalidOperationException($"process {Id} has exited with code {ExitCode}; see {_logFile}");
+        }
+
+        Signals.Send(Id, signal);
+    }
+
     /// <summary>Sends a signal, unless the process has exited, and waits for its exit.</summary>
     public Task StopAsync(int signal = Signals.Terminate)
     {

@@ -30,6 +30,10 @@ internal static class Programs
     public static void RequireLinux(string reason) =>
         Skip.IfNot(OperatingSystem.IsLinux(), $"the test needs Linux, because {reason}");
 
+    /// <summary>Skips or fails a test that acts as root on mounts, networks or services, outside the sandbox.</summary>
+    public static void RequireSandbox() =>
+        Require(TestEnvironment.Sandbox is not null, "root and the sandbox; see scripts/sandbox.sh --help");
+
     /// <summary>Skips the test if it lacks something, or fails it with PAXOSSTORE_REQUIRE_ALL=1.</summary>
     public static void Require(bool isPresent, string what)
     {

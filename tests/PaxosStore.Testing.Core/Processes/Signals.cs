@@ -37,6 +37,13 @@ internal static partial class Signals
         }
     }
 
+    /// <summary>
+    /// Returns a shell command that kills a child of this process. The command may run when the child is long gone, so
+    /// it fails if the ID belongs to another process.
+    /// </summary>
+    public static string FormatKillCommand(int child) =>
+        $"grep -qx 'PPid:.{Environment.ProcessId}' /proc/{child}/status && kill -KILL {child}";
+
     [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static partial int KillProcess(int pid, int signal);

@@ -75,7 +75,7 @@ public sealed class BlackboxRun
             Token = () => _credentials.Token,
             Wrapper = member =>
                 [
-                    .. _plan.Has("full-disk") && FaultTools.OwnNamespaces ? DiskFaults.SmallDiskWrapper(member) : [],
+                    .. _plan.Has("full-disk") && FaultTools.Sandbox ? DiskFaults.SmallDiskWrapper(member) : [],
                     .. _plan.Has("clock") && FaultTools.FakeTime is not null ? MemberFaults.ClockWrapper(member) : [],
                 ],
         };
@@ -357,11 +357,11 @@ public sealed class BlackboxRun
             member.Kill();
         }
 
-        if (_plan.Has("full-disk") && FaultTools.OwnNamespaces)
+        if (_plan.Has("full-disk") && FaultTools.Sandbox)
         {
             foreach (var member in cluster.Created)
             {
-                DiskFaults.Unmount(member);
+                SmallDisk.Unmount(member);
             }
         }
 

@@ -27,12 +27,12 @@ internal static class FaultTable
         ["delay"] = (LinkFaults.DelayAsync, Always),
         ["reset"] = (LinkFaults.ResetAsync, Always),
         ["bandwidth"] = (LinkFaults.ThrottleAsync, Always),
-        ["packet-loss"] = (LinkFaults.LosePacketsAsync, () => FaultTools.PacketFilter),
+        ["packet-loss"] = (LinkFaults.LosePacketsAsync, () => FaultTools.Sandbox),
         ["disk-error"] = (DiskFaults.FailAsync, () => FaultTools.Strace),
         ["disk-no-space"] = (DiskFaults.FailAsync, () => FaultTools.Strace),
         ["kill-at-sync"] = (DiskFaults.KillAtSyncAsync, () => FaultTools.Strace),
         ["slow-disk"] = (DiskFaults.SlowAsync, () => FaultTools.Strace),
-        ["full-disk"] = (DiskFaults.FillAsync, () => FaultTools.OwnNamespaces),
+        ["full-disk"] = (DiskFaults.FillAsync, () => FaultTools.Sandbox),
     };
 
     /// <summary>Gets the names of all kinds.</summary>

@@ -19,13 +19,10 @@ internal static class FaultTools
     public static string? FakeTime { get; } = FakeTimePaths.FirstOrDefault(File.Exists);
 
     /// <summary>
-    /// Gets a value indicating whether this process has its own network and mount namespaces, which scripts/campaign.sh
-    /// creates if permitted. Packet filters and small disks then affect no other process and disappear on exit.
+    /// Gets a value indicating whether this process runs in scripts/sandbox.sh. Only there may it set packet filters
+    /// and mount small disks, because they affect no other process and end with the sandbox.
     /// </summary>
-    public static bool OwnNamespaces { get; } = TestEnvironment.HasOwnNamespaces;
-
-    /// <summary>Gets a value indicating whether this process may set packet filters.</summary>
-    public static bool PacketFilter { get; } = OwnNamespaces && Programs.Find("iptables") is not null;
+    public static bool Sandbox { get; } = TestEnvironment.Sandbox is not null;
 
     /// <summary>Returns descriptions of the faults that this machine cannot inject.</summary>
     public static IEnumerable<string> Missing()
@@ -40,15 +37,10 @@ internal static class FaultTools
             yield return "no libfaketime: clocks are not shifted";
         }
 
-        if (!OwnNamespaces)
+        if (!Sandbox)
         {
-            yield return "no separate namespaces: disks don't fill up";
-        }
-
-        if (!PacketFilter)
-        {
-            yield return "no separate packet filter: packets are not lost (connections still stall, slow down and "
-                + "break)";
+            yield return "no sandbox, which needs root: disks don't fill up, and packets are not lost (connections "
+                + "still stall, slow down and break)";
         }
     }
 }

@@ -37,7 +37,7 @@ internal sealed class AgentProcess : IDisposable
             return Log.Contains(text, StringComparison.Ordinal);
         });
 
-    public void Reload() => Signals.Send(_process.Id, Signals.Hangup);
+    public void Reload() => _process.Signal(Signals.Hangup);
 
     public void Dispose()
     {

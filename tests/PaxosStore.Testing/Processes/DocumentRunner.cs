@@ -43,7 +43,7 @@ internal sealed partial class DocumentRunner : IAsyncDisposable
     /// <returns>The procedures that have not run.</returns>
     public static async Task<IReadOnlyCollection<string>> RunAsync(string[] pages, Func<DocumentRunner, Task> scenario)
     {
-        Programs.Require(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "root");
+        Programs.RequireSandbox();
         foreach (var program in (string[])["systemctl", "unshare", "ip", "pgrep", "ssh", "/usr/sbin/sshd"])
         {
             Programs.Require(program);

@@ -1,18 +1,11 @@
-using System.ComponentModel;
-using System.Runtime.InteropServices;
-using Microsoft.Win32.SafeHandles;
-
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>
 /// Gives a member an ext4 of its own, in an image file, whose power a test can cut. The mount lives in a namespace that
 /// a helper process holds. So the page cache outlives a killed member, and no mount outlives the tests.
 /// </summary>
-internal sealed partial class Ext4Disk : IDisposable
+internal sealed class Ext4Disk : IDisposable
 {
-    // EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH. xfstests simulate a power failure in the same way.
-    private const ulong Shutdown = 0x8004587D;
-    private const uint WithoutFlush = 2;
     private const long ImageBytes = 1L << 30;
 
     private readonly string _directory;
@@ -27,9 +20,6 @@ internal sealed partial class Ext4Disk : IDisposable
         );
     }
 
-    /// <summary>Gets the path at which the tests see the data directory.</summary>
-    public string Path => $"/proc/{_holder.Id}/root{_directory}";
-
     private string Image => $"{_directory}.image";
 
     private string[] Enter => ["nsenter", $"--target={_holder.Id}", "--mount"];
@@ -37,7 +27,7 @@ internal sealed partial class Ext4Disk : IDisposable
     /// <summary>Mounts a new disk for a member that has not started. Skips the test if that is not possible.</summary>
     public static async Task<Ext4Disk> CreateAsync(MemberProcess member)
     {
-        Programs.Require(Environment.IsPrivilegedProcess, "root, to mount an ext4");
+        Programs.RequireSandbox();
         Array.ForEach(["mkfs.ext4", "losetup", "nsenter"], program => Programs.Require(program));
         var disk = new Ext4Disk(member.DataDirectory);
         try
@@ -55,14 +45,14 @@ internal sealed partial class Ext4Disk : IDisposable
         }
     }
 
+    /// <summary>Opens the data directory, which the tests can't otherwise see.</summary>
+    public OwnDisk Open() => OwnDisk.Open(_holder.Id, _directory);
+
     /// <summary>Drops all that no fsync has made durable. The member must not run.</summary>
     public void CutPower()
     {
-        using var root = Open(Path, flags: 0);
-        if (root.IsInvalid || Control(root, Shutdown, WithoutFlush) != 0)
-        {
-            throw new Win32Exception(Marshal.GetLastPInvokeError());
-        }
+        using var disk = Open();
+        disk.CutPower();
     }
 
     /// <summary>Mounts the disk again after <see cref="CutPower"/>, with an empty page cache.</summary>
@@ -89,7 +79,8 @@ internal sealed partial class Ext4Disk : IDisposable
             image.SetLength(ImageBytes);
         }
 
-        (await Programs.RunAsync("mkfs.ext4", ["-q", "-E", "lazy_journal_init=1", Image])).EnsureSuccess();
+        string[] arguments = ["-q", "-L", OwnDisk.Label, "-E", "lazy_journal_init=1", Image];
+        (await Programs.RunAsync("mkfs.ext4", arguments)).EnsureSuccess();
         await Poll.UntilAsync("the namespace exists", () =>
             _holder.HasExited || File.ReadAllText($"/proc/{_holder.Id}/comm").Trim() == "tail"
         );
@@ -102,12 +93,4 @@ internal sealed partial class Ext4Disk : IDisposable
 
     private Task<ProgramResult> RunAsync(params string[] command) =>
         Programs.RunAsync(Enter[0], [.. Enter[1..], .. command]);
-
-    [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial SafeFileHandle Open(string path, int flags);
-
-    [LibraryImport("libc", EntryPoint = "ioctl", SetLastError = true)]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static partial int Control(SafeFileHandle file, ulong request, in uint argument);
 }

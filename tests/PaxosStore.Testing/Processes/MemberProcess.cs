@@ -132,26 +132,29 @@ internal sealed class MemberProcess : IDisposable
         bool IsReady() => LogSinceStart.Contains("ready to serve client requests", StringComparison.Ordinal);
     }
 
+    /// <summary>Sends a signal. Throws if the member has died by itself, which a test must notice.</summary>
+    public void Signal(int signal) =>
+        (_process ?? throw new InvalidOperationException($"{Name} was never started")).Signal(signal);
+
     /// <summary>Kills the process (SIGKILL).</summary>
     public void Kill()
     {
-        // The signal fails if the member has died by itself, which a test must notice.
-        Signals.Send(Pid, Signals.Kill);
+        Signal(Signals.Kill);
         _process!.WaitForExit();
     }
 
     /// <summary>Pauses the process (SIGSTOP). Its connections stay open.</summary>
-    public void Pause() => Signals.Send(Pid, Signals.Stop);
+    public void Pause() => Signal(Signals.Stop);
 
     /// <summary>Resumes the process (SIGCONT).</summary>
-    public void Resume() => Signals.Send(Pid, Signals.Continue);
+    public void Resume() => Signal(Signals.Continue);
 
     /// <summary>
     /// Stops the process (SIGTERM) and returns its exit code. Throws if it still runs after <paramref name="limit"/>.
     /// </summary>
     public async Task<int> StopAsync(TimeSpan limit)
     {
-        Signals.Send(Pid, Signals.Terminate);
+        Signal(Signals.Terminate);
         return await WaitExitAsync(limit);
     }
 
@@ -181,7 +184,7 @@ internal sealed class MemberProcess : IDisposable
     {
         if (IsRunning)
         {
-            Signals.Send(Pid, Signals.Kill);
+            Signal(Signals.Kill);
         }
     }
 

@@ -2,55 +2,41 @@ using System.Diagnostics;
 
 namespace PaxosStore.Testing.Processes;
 
-/// <summary>
-/// Gives each member its own disk of 128 MB: a tmpfs over its data directory, in the member's own mount namespace.
-/// Tests reach it through /proc.
-/// </summary>
+/// <summary>Gives a member its own disk of 128 MB: a tmpfs over its data directory.</summary>
 internal static class SmallDisk
 {
     private const long LastBytes = 6 << 20;
-    private const string Mount = "mkdir -p \"$0\" && mount -t tmpfs -o size=128m tmpfs \"$0\" && exec \"$@\"";
+    private const string Ballast = "ballast";
     private static readonly TimeSpan DetectionDelay = TimeSpan.FromSeconds(1);
-    private static readonly string[] AsRoot = ["unshare", "--mount"];
-    private static readonly string[] AsUnprivilegedUser = ["unshare", "--map-root-user", "--mount"];
-    private static string[] _unshare = AsRoot;
+    private static readonly string Mount = $"mkdir -p \"$0\" && mount -t tmpfs -o size=128m {OwnDisk.Label} \"$0\"";
 
-    /// <summary>Skips the test if this machine allows no mount namespaces.</summary>
-    public static async Task RequireAsync()
-    {
-        foreach (var command in (string[][])[AsRoot, AsUnprivilegedUser])
-        {
-            _unshare = command;
-            var result = await Programs.RunAsync(
-                command[0],
-                [.. command[1..], "mount", "-t", "tmpfs", "tmpfs", "/mnt"]
-            );
-            if (result.ExitCode == 0)
-            {
-                return;
-            }
-        }
-
-        Programs.Require(false, "permission to create a mount namespace");
-    }
-
-    /// <summary>Returns the wrapper command that mounts the disk and starts the member.</summary>
+    /// <summary>
+    /// Returns the wrapper command that mounts the disk in a new mount namespace, and starts the member there. The disk
+    /// ends with the member's process.
+    /// </summary>
     public static IReadOnlyList<string> Wrapper(MemberProcess member) =>
-        [.. _unshare, "sh", "-c", Mount, member.DataDirectory];
+        ["unshare", "--mount", "sh", "-c", $"{Mount} && exec \"$@\"", member.DataDirectory];
+
+    /// <summary>Mounts a disk that outlasts restarts of the member, until <see cref="Unmount"/>.</summary>
+    public static void MountLasting(MemberProcess member) =>
+        Programs.Run("sh", "-c", Mount, member.DataDirectory).EnsureSuccess();
+
+    public static void Unmount(MemberProcess member) => Programs.Run("umount", "-l", member.DataDirectory);
 
     /// <summary>
     /// Fills the disk. Pauses before the last megabytes, so that the member can detect the low free space.
     /// </summary>
     public static async Task FillAsync(MemberProcess member)
     {
+        using var disk = Open(member);
         await using var file = new FileStream(
-            GetFillerPath(member),
+            Path.Combine(disk.Path, Ballast),
             FileMode.Create,
             FileAccess.Write,
             FileShare.None,
             bufferSize: 0
         );
-        var freeBytes = new DriveInfo(Path.GetDirectoryName(GetFillerPath(member))!).AvailableFreeSpace - LastBytes;
+        var freeBytes = disk.FreeBytes - LastBytes;
         for (var block = new byte[1 << 16]; file.Length < freeBytes; )
         {
             await file.WriteAsync(block);
@@ -71,15 +57,20 @@ internal static class SmallDisk
     }
 
     /// <summary>Fills the disk except for some bytes.</summary>
-    public static Task FillUpToAsync(MemberProcess member, long freeBytes)
+    public static async Task FillUpToAsync(MemberProcess member, long freeBytes)
     {
-        var fillerBytes = new DriveInfo(Path.GetDirectoryName(GetFillerPath(member))!).AvailableFreeSpace - freeBytes;
-        return File.AppendAllBytesAsync(GetFillerPath(member), new byte[fillerBytes]);
+        using var disk = Open(member);
+        await File.AppendAllBytesAsync(Path.Combine(disk.Path, Ballast), new byte[disk.FreeBytes - freeBytes]);
     }
 
     /// <summary>Frees the space again.</summary>
-    public static void Free(MemberProcess member) => File.Delete(GetFillerPath(member));
+    public static void Free(MemberProcess member)
+    {
+        using var disk = Open(member);
+        File.Delete(Path.Combine(disk.Path, Ballast));
+    }
 
-    private static string GetFillerPath(MemberProcess member) =>
-        $"/proc/{member.Pid}/root{member.DataDirectory}/ballast";
+    // Only a lasting disk exists without its member, and this process sees that one too.
+    private static OwnDisk Open(MemberProcess member) =>
+        OwnDisk.Open(member.IsRunning ? member.Pid : Environment.ProcessId, member.DataDirectory);
 }

@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using PaxosStore.Testing.ClientCheck;
 using PaxosStore.Testing.Processes;
 
@@ -99,8 +98,8 @@ internal sealed class ClientRun(string server, Row row)
                 process.Kill();
                 return await HoldAsync();
             case Trouble.Pause:
-                Signals.Send(process.Id, Signals.Stop);
-                return await HoldAsync(() => Signals.Send(process.Id, Signals.Continue));
+                process.Signal(Signals.Stop);
+                return await HoldAsync(() => process.Signal(Signals.Continue));
             case Trouble.Partition:
                 // A rejected dial fails at once, as if the peer had stopped, which a member must not believe.
                 var action = row.HitsLeader ? "DROP" : "REJECT";
@@ -119,18 +118,20 @@ internal sealed class ClientRun(string server, Row row)
                 Start(victim);
                 return await HoldAsync();
             default:
-                Signals.Send(_programs[Crowd].Id, Signals.Hangup);
+                _programs[Crowd].Signal(Signals.Hangup);
                 return await HoldAsync();
         }
     }
 
     private async Task<long> FillDiskAsync(LabHost victim, LabHost healthy)
     {
+        using var disk = victim.OpenDisk();
+        var file = $"{disk.Path}/filler";
+
         // fallocate fails, and keeps the blocks that it got. The loop also takes any space that the member frees.
-        var file = $"{victim.Disk}/filler";
         string[] fill = ["sh", "-c", $"while :; do fallocate -l 5G {file}; sleep 1; done"];
         using var filler = new BackgroundProcess("filler.log", fill);
-        await Poll.UntilAsync("the disk is full", () => new DriveInfo(victim.Disk).AvailableFreeSpace < 1 << 16);
+        await Poll.UntilAsync("the disk is full", () => disk.FreeBytes < 1 << 16);
         await _store.ExhaustBuffersAsync(healthy);
         var healed = await HoldAsync(() => filler.Kill(entireProcessTree: true));
         File.Delete(file);
@@ -139,21 +140,18 @@ internal sealed class ClientRun(string server, Row row)
 
     private async Task<long> FreezeDiskAsync(LabHost victim, LabHost healthy)
     {
-        // No signal ends a process that waits for a frozen disk, so an interrupted run must thaw the disk too.
-        using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => Thaw());
-        using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => Thaw());
+        // If this process is killed before it thaws the disk, the sandbox does that.
+        using var disk = victim.OpenDisk();
+        await Lab.RunAsync($"fsfreeze --freeze {disk.Path}");
         try
         {
-            await Lab.RunAsync($"fsfreeze --freeze {victim.Disk}");
             await _store.ExhaustBuffersAsync(healthy);
             return await HoldAsync();
         }
         finally
         {
-            Thaw();
+            await Lab.RunAsync($"fsfreeze --unfreeze {disk.Path}");
         }
-
-        void Thaw() => Programs.Run("fsfreeze", "--unfreeze", victim.Disk);
     }
 
     private async Task WaitForReturnAsync(LabHost victim)

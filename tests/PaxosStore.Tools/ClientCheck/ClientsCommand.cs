@@ -11,7 +11,7 @@ internal static class ClientsCommand
     private const string Description = """
         Runs real client libraries against three members while one member has trouble, and prints what they saw.
         Fails if a program reads stale data, or loses something that it keeps on etcd, ZooKeeper or Consul.
-        Needs root. PAXOSTEST_SERVER selects the PaxosStore executable. See docs/failures.md.
+        Needs root and the sandbox. PAXOSTEST_SERVER selects the PaxosStore executable. See docs/failures.md.
         """;
 
     private static readonly string[] Servers = [ResultTable.Ours, "etcd", "ZooKeeper", "Consul"];
@@ -127,7 +127,7 @@ internal static class ClientsCommand
         var inherited = Environment
             .GetEnvironmentVariables()
             .Keys.Cast<string>()
-            .Where(name => name is "PATH" or "HOME" || name.StartsWith("DOTNET_", StringComparison.Ordinal))
+            .Where(name => name is "PATH" or "HOME" or "PAXOSTEST_SANDBOX" || name.StartsWith("DOTNET_", StringComparison.Ordinal))
             .Select(name => $"{name}={Environment.GetEnvironmentVariable(name)}");
         var executable = $"{Testing.TestEnvironment.ServerVariable}={Path.GetFullPath(Target.PaxosStore.Executable)}";
         string[] arguments = ["-i", .. inherited, executable, .. Lab.Isolate, .. Self, "run", server, row.Name];

@@ -16,6 +16,8 @@ internal sealed record LabHost(string Name, int Number)
     /// <summary>Gets the words that run a command on this host.</summary>
     public string[] Enter => ["nsenter", $"--net=/run/netns/{Name}"];
 
+    public OwnDisk OpenDisk() => OwnDisk.Open(Environment.ProcessId, Disk);
+
     /// <summary>Changes the firewall of this host.</summary>
     public Task FilterAsync(string rule) => Lab.RunAsync($"{string.Join(' ', Enter)} iptables {rule}");
 }
@@ -67,7 +69,7 @@ internal static class Lab
         {
             await RunAsync(
                 $"""
-                mkfs.ext4 -q -m 0 -E lazy_journal_init=1 {disk}.image 4G
+                mkfs.ext4 -q -m 0 -L {OwnDisk.Label} -E lazy_journal_init=1 {disk}.image 4G
                 mount --mkdir -o loop,noinit_itable {disk}.image {disk}
                 """
             );

@@ -21,6 +21,7 @@ etcd3:
   hosts: m1:2379,m2:2379,m3:2379
   ${2:+username: $2}
   ${3:+password: $3}
+watchdog: { mode: "off" }
 restapi:
   listen: ${address[$1]}:8008
   connect_address: ${address[$1]}:8008

@@ -61,7 +61,7 @@ internal static class DiskFaults
         await SmallDisk.FillAsync(member);
         context.Counts.Add("disk full", 1);
         await FaultContext.WaitAsync(fault, heal);
-        File.Delete(Path.Combine(member.DataDirectory, "ballast"));
+        SmallDisk.Free(member);
         if (!member.IsRunning)
         {
             context.AddViolation(
@@ -73,16 +73,12 @@ internal static class DiskFaults
         context.Mark("disk full", member.Name, from);
     }
 
-    /// <summary>Mounts a small disk for a member, visible only to this process and its children.</summary>
+    /// <summary>Mounts a small disk for a member, which then needs no wrapper command.</summary>
     public static IReadOnlyList<string> SmallDiskWrapper(MemberProcess member)
     {
-        Directory.CreateDirectory(member.DataDirectory);
-        Programs.Run("mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", member.DataDirectory).EnsureSuccess();
+        SmallDisk.MountLasting(member);
         return [];
     }
-
-    /// <summary>Unmounts the small disk.</summary>
-    public static void Unmount(MemberProcess member) => Programs.Run("umount", "-l", member.DataDirectory);
 
     private static async Task InjectWithStraceAsync(
         FaultContext context,

@@ -46,7 +46,7 @@ internal static class MemberFaults
         var from = HistoryRecorder.Now;
         foreach (var member in members)
         {
-            Signals.Send(member.Pid, Signals.Kill);
+            member.Signal(Signals.Kill);
         }
 
         await Task.WhenAll(members.Select(member => member.WaitExitAsync(StopTimeout)));
