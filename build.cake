@@ -4,18 +4,26 @@
 #load "scripts/cake/compile.cake"
 #load "scripts/cake/tally.cake"
 #load "scripts/cake/checks.cake"
-#load "scripts/cake/ci.cake"
+#load "scripts/cake/shards.cake"
 #load "scripts/cake/notices.cake"
 #load "scripts/cake/release.cake"
+
+// A wrong name fails before the build.
+var chosenShards = ChooseShards();
 
 Task("Build")
     .Description("Compiles everything. Warnings are errors.")
     .Does(() => BuildSolution());
 
 Task("Test")
-    .Description("Runs the quick and the long suite.")
+    .Description("Runs all checks, or some shards (--shard=ci,core,programs,cluster,clients). Needs a C compiler.")
     .IsDependentOn("Build")
-    .Does(() => RequireGreen(RunAllTests));
+    .Does(() => RequireGreen(() => RunShards(chosenShards)));
+
+Task("List")
+    .Description("Writes the tests of each shard to artifacts/tests.txt.")
+    .IsDependentOn("Build")
+    .Does(() => ListTests(chosenShards));
 
 Task("Simulate")
     .Description("Runs the simulator (--seeds=N, --from=SEED).")
@@ -26,11 +34,6 @@ Task("Docs")
     .Description("Builds the site in artifacts/docs. A broken link fails.")
     .IsDependentOn("Build")
     .Does(() => RequireGreen(BuildDocs));
-
-Task("Ci")
-    .Description("Runs all pre-merge checks, and prints their totals.")
-    .IsDependentOn("Build")
-    .Does(() => RequireGreen(RunCi));
 
 Task("Bench")
     .Description("Compares with etcd on this machine.")

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the programs and creates the namespaces for the campaigns of tests/PaxosStore.Tools, or starts
+# Builds the programs and enters the sandbox for the campaigns of tests/PaxosStore.Tools, or starts
 # that of tests/System/life. See --help.
 set -euo pipefail
 
@@ -13,12 +13,9 @@ publish() {
   export PAXOSTEST_SERVER
 }
 
-# The namespaces isolate network and mount changes, and ensure that all nodes stop when the run exits.
+# Without root there is no sandbox, and the campaign leaves out the faults that need one.
 isolated() {
-  local inside=(unshare --net --mount --pid --fork --kill-child --mount-proc)
-  if [ -z "${PAXOSTEST_OWN_NAMESPACES:-}" ] && "${inside[@]}" sh -c 'ip link set lo up' 2>/dev/null; then
-    PAXOSTEST_OWN_NAMESPACES=1 exec "${inside[@]}" sh -c 'ip link set lo up && exec "$@"' sh "$@"
-  fi
+  [ "$(id -u)" != 0 ] || exec "$repo/scripts/sandbox.sh" "$@"
   exec "$@"
 }
 

@@ -6,11 +6,8 @@ repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 
 # Standard output carries only the report.
 dotnet build -c Release "$repo/tests/PaxosStore.Tools" --nologo -v q -nodeReuse:false </dev/null >&2
-case " $* " in
-  *" --help "* | *" -h "*) ;;
-  *)
-    PAXOSTEST_SERVER=${PAXOSTEST_SERVER:-$("$repo/scripts/publish.sh")}
-    export PAXOSTEST_SERVER
-    ;;
-esac
-exec dotnet "$repo/tests/PaxosStore.Tools/bin/Release/net10.0/PaxosStore.Tools.dll" clients "$@"
+program=(dotnet "$repo/tests/PaxosStore.Tools/bin/Release/net10.0/PaxosStore.Tools.dll" clients "$@")
+[[ " $* " != *" --help "* && " $* " != *" -h "* ]] || exec "${program[@]}"
+PAXOSTEST_SERVER=$("$repo/scripts/publish.sh")
+export PAXOSTEST_SERVER
+exec "$repo/scripts/sandbox.sh" "${program[@]}"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the test dependencies: etcd for comparisons, PostgreSQL for storage, and fault-injection tools.
-# Run as root on Debian or Ubuntu.
+# Run as root on Debian 12.
 set -euo pipefail
 
 # program=package, or path=package where the program is not on the PATH
@@ -22,9 +22,15 @@ if [ "$(id -u)" -ne 0 ]; then
   sudo=sudo
 fi
 
+# Prints the services that start at boot.
+list_services() {
+  find /etc/systemd/system /etc/rc?.d -type l \( -path '*.wants/*' -o -name 'S[0-9]*' \) 2>/dev/null | sort || true
+}
+
+# The tests run etcd, PostgreSQL and sshd themselves, on free ports. So the packages must start no service, neither now
+# nor at the next boot.
 install_packages() {
-  # The packages must not start services: the tests run etcd and PostgreSQL themselves, on free ports.
-  local policy=/usr/sbin/policy-rc.d
+  local policy=/usr/sbin/policy-rc.d services link code=0
   if [ ! -e $policy ]; then
     printf '#!/bin/sh\nexit 101\n' | $sudo tee $policy >/dev/null
     $sudo chmod +x $policy
@@ -32,8 +38,14 @@ install_packages() {
   fi
 
   export DEBIAN_FRONTEND=noninteractive
+  services=$(list_services)
   $sudo apt-get update -q
-  $sudo apt-get install -y -q --no-install-recommends "$@"
+  $sudo apt-get install -y -q --no-install-recommends "$@" || code=$?
+  for link in $(comm -13 <(echo "$services") <(list_services)); do
+    $sudo rm "$link"
+    echo "test tools: removed $link, so that its service does not start at boot"
+  done
+  return $code
 }
 
 # install_from SUITES DIRECTORY PROGRAMS PACKAGE...

@@ -11,9 +11,11 @@ Runs a command as root in a sandbox. Build first, because the sandbox has no net
 
   dotnet build && sudo scripts/sandbox.sh dotnet test --no-build tests/PaxosStore.Cluster.Tests --filter PowerCutTests
 
+  scripts/sandbox.sh [--write DIRECTORY]... COMMAND...
+
 The command gets
   * its own network, mounts and processes. It fails if it tries to reach an IPv4 address outside;
-  * this machine's files read-only, except for the checkout and a new $TMPDIR, which is kept unless it is empty;
+  * this machine's files read-only, except for the checkout, each --write, and a new $TMPDIR that is kept unless empty;
   * an empty /tmp, /run and home directory, and no device of the machine but free loop devices;
   * half of the machine's memory, if the kernel offers a limit.
 
@@ -79,31 +81,33 @@ create_groups() {
 # --- Inside
 
 protect_files() {
-  local target checkout temporary
-  exec {checkout}<"$repo" {temporary}<"$directory"
+  local target descriptor
+  local -A descriptors
+  for target in "$repo" "$directory" "${writable[@]}"; do
+    exec {descriptor}<"$target"
+    descriptors[$target]=$descriptor
+  done
+
   findmnt --list --noheadings --output TARGET | grep -vE '^/(dev|proc|sys|run|tmp)(/|$)' | while IFS= read -r target; do
     # Another mount may hide this one.
     if mountpoint --quiet "$target"; then mount -o remount,bind,ro "$target"; fi
   done
   for target in /run /tmp /var/tmp; do mount -t tmpfs tmpfs $target; done
   chmod 755 /run
-  expose "$checkout" "$repo"
-  expose "$temporary" "$directory"
-  exec {checkout}<&- {temporary}<&-
+
+  # A descriptor reaches its directory even below the old /tmp.
+  for target in "${!descriptors[@]}"; do
+    descriptor=${descriptors[$target]}
+    mount --mkdir --no-canonicalize --bind "/proc/self/fd/$descriptor" "$target"
+    mount -o remount,bind,rw "$target"
+    exec {descriptor}<&-
+  done
 
   mount -o remount,bind,ro /sys
   mount --bind /proc/sys /proc/sys
   mount --bind /proc/sys/net /proc/sys/net
   mount -o remount,bind,ro /proc/sys
   [ ! -e /proc/sysrq-trigger ] || mount --bind /dev/null /proc/sysrq-trigger
-}
-
-# expose DESCRIPTOR DIRECTORY
-# Makes a directory writable. The descriptor reaches it even below the old /tmp.
-expose() {
-  mkdir -p "$2"
-  mount --no-canonicalize --bind "/proc/self/fd/$1" "$2"
-  mount -o remount,bind,rw "$2"
 }
 
 # Patroni, for one, arms /dev/watchdog if it can open it, and its kill -9 then resets the machine.
@@ -147,7 +151,7 @@ run_inside() {
 
   # In a new home directory, the .NET SDK would greet its user, make a certificate and call home.
   export DOTNET_NOLOGO=1 DOTNET_GENERATE_ASPNET_CERTIFICATE=false DOTNET_CLI_TELEMETRY_OPTOUT=1
-  export DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE=true
+  export DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE=true DOTNET_SKIP_WORKLOAD_INTEGRITY_CHECK=true
   setpriv --bounding-set -sys_boot,-sys_module,-sys_time,-sys_rawio "$@" || code=$?
 
   kill -KILL -1 2>/dev/null || true
@@ -167,16 +171,16 @@ thaw_disks() {
     device=/dev/$(basename "${file%/loop}")
 
     # While the device is open, the kernel can't give it to somebody else.
-    if { [ "$(blkid --probe --output value --match-tag LABEL "$device")" = "$name" ] && thaw; } 2>/dev/null <"$device"; then
-      code=0
-    fi
+    if thaw_if_ours "$device" 2>/dev/null <"$device"; then code=0; fi
   done
   return $code
 }
 
-thaw() {
+thaw_if_ours() {
+  [ "$(blkid --probe --output value --match-tag LABEL "$1")" = "$name" ] || return
+
   # fsfreeze fails for a disk that is not frozen.
-  unshare --mount sh -c 'mount "$0" /tmp && fsfreeze --unfreeze /tmp' "$device" || true
+  unshare --mount sh -c 'mount "$0" /tmp && fsfreeze --unfreeze /tmp' "$1" || true
 }
 
 # The sandbox's processes have been killed, but may not have ended yet.
@@ -196,6 +200,12 @@ clean_up() {
 }
 
 # --- Outside
+
+# interrupt PROCESS EXIT_CODE
+interrupt() {
+  { kill -KILL "$1" && wait "$1"; } 2>/dev/null || true
+  exit "$2"
+}
 
 run_outside() {
   local program lifeline first code=0
@@ -220,14 +230,23 @@ run_outside() {
   (
     for group in "${groups[@]}"; do echo $BASHPID >"$group/cgroup.procs"; done
     exec setpriv --pdeathsig KILL env --default-signal=INT,QUIT \
-      unshare --net --mount --ipc --uts --pid --mount-proc --kill-child "$script" --inside "$directory" "$@"
+      unshare --net --mount --ipc --uts --pid --mount-proc --kill-child \
+      "$script" "${options[@]}" --inside "$directory" "$@"
   ) <&0 {lifeline}>&- &
   first=$!
-  trap 'kill -KILL $first; exit 130' INT HUP
-  trap 'kill -KILL $first; exit 143' TERM
+  trap 'interrupt $first 130' INT HUP
+  trap 'interrupt $first 143' TERM
   wait $first || code=$?
   exit $code
 }
+
+writable=() options=()
+while [ "${1:-}" = --write ]; do
+  [ -d "${2:-}" ] || die "--write needs a directory that exists"
+  writable+=("$(realpath "$2")")
+  options+=(--write "$(realpath "$2")")
+  shift 2
+done
 
 case ${1:---help} in
   -h | --help) usage ;;

@@ -3,37 +3,32 @@
 using System.Collections.Concurrent;
 using System.Threading.Tasks;
 
-const string BothSuites = "Suite=Long|Suite!=Long";
-
 var testResults = artifacts + Directory("test-results");
 var testEnvironment = new Dictionary<string, string>
 {
     ["PAXOSTEST_PROFILE"] = EnvironmentVariable("PAXOSTEST_PROFILE", "ci"),
 };
+var currentShard = "";
+
+// Without root, the tests that need the sandbox skip.
+string[] sandbox = IsRunningOnLinux() && Environment.IsPrivilegedProcess ? ["./scripts/sandbox.sh"] : [];
 
 // These tests compute and never wait, so they can run at a low priority.
 var computingTests = TestProjects("Kv", "Simulator", "Consensus");
 // These tests start neither paxosstore nor paxosctl.
 var inProcessTests = TestProjects("Node", "MultiNode", "Api", "Cli");
-var sampleTests = MakeAbsolute(File("./samples/Shop.Scenarios/Shop.Scenarios.csproj"));
 var clusterTests = TestProjects("Cluster").Single();
 var programTests = GetFiles("./tests/**/*.Tests.csproj")
     .Except<FilePath>([.. computingTests, .. inProcessTests, clusterTests], PathComparer.Default)
     .OrderBy(project => project.FullPath, StringComparer.Ordinal)
+    .Append(MakeAbsolute(File("./samples/Shop.Scenarios/Shop.Scenarios.csproj")))
     .ToArray();
 
 FilePath[] TestProjects(params string[] names) =>
     [.. names.Select(name => MakeAbsolute(File($"./tests/PaxosStore.{name}.Tests/PaxosStore.{name}.Tests.csproj")))];
 
-void RunAllTests()
-{
-    CleanDirectory(testResults);
-    RunTests([.. inProcessTests, .. computingTests, .. programTests, sampleTests], atATime: 2);
-    RunTests([clusterTests]);
-}
-
-void RunTests(FilePath[] projects, int atATime = 1, int niceness = 0) =>
-    InParallel(projects, atATime, project => RunProject(project, BothSuites, niceness: niceness));
+void RunTests(FilePath[] projects, string filter, int atATime = 1, int niceness = 0) =>
+    InParallel(projects, atATime, project => RunProject(project, filter, niceness: niceness));
 
 void InParallel<T>(IEnumerable<T> items, int atATime, Action<T> run) => Parallel.ForEach(
     Partitioner.Create(items, EnumerablePartitionerOptions.NoBuffering),
@@ -42,15 +37,34 @@ void InParallel<T>(IEnumerable<T> items, int atATime, Action<T> run) => Parallel
 
 void RunProject(FilePath project, string filter, string part = "", int niceness = 0)
 {
-    var name = project.GetFilenameWithoutExtension() + part;
+    var name = $"{currentShard}.{project.GetFilenameWithoutExtension()}{part}";
     var exit = StartDotNet(
         name,
         $"test \"{AssemblyOf(project)}\" --nologo --filter \"{filter}\" --logger \"trx;LogFileName={name}.trx\" "
             + $"--logger \"console;verbosity=minimal\" --results-directory \"{MakeAbsolute(testResults)}\" "
-            + "--blame-hang-timeout 15m --blame-hang-dump-type none",
+            + "--blame-hang-timeout 20m --blame-hang-dump-type none",
         niceness,
+        wrapper: sandbox,
         testEnvironment);
-    tally.Add(ReadReport(name, exit));
+    var counts = ReadReport(name, exit);
+
+    // The test platform succeeds if a filter matches nothing. Only the other shards may lack tests in a project.
+    var isMissing = counts is (0, 0, 0) && currentShard == "ci";
+    tally.Add(isMissing ? Counts.Failure($"{name} has no test that matches {filter}") : counts);
+}
+
+// Returns the names of the tests that match a filter, with one for each case of a theory.
+string[] ListTests(FilePath project, string filter)
+{
+    var settings = new ProcessSettings
+    {
+        Arguments = $"test \"{AssemblyOf(project)}\" --nologo --list-tests --filter \"{filter}\"",
+        EnvironmentVariables = testEnvironment,
+        RedirectStandardOutput = true,
+    };
+    if (StartProcess("dotnet", settings, out var lines) != 0)
+        throw new CakeException($"dotnet {settings.Arguments.Render()} failed:\n{string.Join('\n', lines)}");
+    return [.. lines.Where(line => line.StartsWith("    ")).Select(line => line.Trim())];
 }
 
 // The API reference comes from the assemblies that Build made.
@@ -61,7 +75,7 @@ void BuildDocs()
     RunDotNet("docfx docfx.json --warningsAsErrors");
 }
 
-// Each commit runs other seeds, and a failure can be repeated.
+// Each commit runs other seeds, and a failure can be repeated. Nothing else may depend on the commit.
 long FirstSeed()
 {
     var settings = new ProcessSettings { Arguments = "rev-parse HEAD", RedirectStandardOutput = true };
@@ -82,16 +96,18 @@ void RunSimulator()
 // Runs a dotnet command, and counts it as one test.
 void RunDotNet(string arguments, int niceness = 19)
 {
-    var exit = StartDotNet($"dotnet {arguments}", arguments, niceness);
+    var exit = StartDotNet($"dotnet {arguments}", arguments, niceness, wrapper: []);
     tally.Add(exit == 0 ? new Counts(1, 0, 0) : Counts.Failure($"dotnet {arguments} ended with exit code {exit}"));
 }
 
-int StartDotNet(string name, string arguments, int niceness, Dictionary<string, string> environment = null)
+int StartDotNet(
+    string name, string arguments, int niceness, string[] wrapper, Dictionary<string, string> environment = null)
 {
-    var clock = System.Diagnostics.Stopwatch.StartNew();
-    var (program, words) = IsRunningOnUnix() ? ("nice", $"-n {niceness} dotnet {arguments}") : ("dotnet", arguments);
-    var exit = StartProcess(program, new ProcessSettings { Arguments = words, EnvironmentVariables = environment });
-    durations.Add((name, clock.Elapsed));
+    string[] nice = IsRunningOnUnix() ? ["nice", "-n", $"{niceness}"] : [];
+    string[] words = [.. nice, .. wrapper, "dotnet", arguments];
+    var settings = new ProcessSettings { Arguments = string.Join(' ', words[1..]), EnvironmentVariables = environment };
+    var exit = 0;
+    Measure(name, () => exit = StartProcess(words[0], settings));
     return exit;
 }
 

@@ -12,6 +12,13 @@ void RequireGreen(Action checks)
     tally.RequireGreen();
 }
 
+void Measure(string name, Action work)
+{
+    var clock = System.Diagnostics.Stopwatch.StartNew();
+    work();
+    durations.Add((name, clock.Elapsed));
+}
+
 Counts ReadReport(string name, int exit)
 {
     var report = (FilePath)(testResults + File(name + ".trx"));
@@ -29,13 +36,20 @@ Counts ReadReport(string name, int exit)
     var counters = run.Descendants().Single(e => e.Name.LocalName == "Counters");
     int Count(string attribute) => (int)counters.Attribute(attribute);
     var failed = Count("failed") + Count("error") + Count("timeout") + Count("aborted");
-    var counts = new Counts(Count("passed"), failed, Count("total") - Count("executed"))
-    {
-        Failures = results.Where(e => (string)e.Attribute("outcome") == "Failed").Select(Describe).ToArray(),
-    };
+    var skipped = Count("total") - Count("executed");
+    IEnumerable<string> Find(string outcome) =>
+        results.Where(e => (string)e.Attribute("outcome") == outcome).Select(Describe);
+
+    // A green result must mean that every test has run, so a skip for any reason fails.
+    var counts = EnvironmentVariable("PAXOSSTORE_REQUIRE_ALL") == "1"
+        ? new Counts(Count("passed"), failed + skipped, 0)
+        {
+            Failures = [.. Find("Failed"), .. Find("NotExecuted").Select(test => $"(skipped) {test}")],
+        }
+        : new Counts(Count("passed"), failed, skipped) { Failures = [.. Find("Failed")] };
     return exit == 0 || counts.Failed > 0
         ? counts
-        : counts with { Failed = 1, Failures = [$"{name} ended with exit code {exit}"] };
+        : counts with { Failed = 1, Failures = [$"{name} ended with exit code {exit}; its output says why"] };
 }
 
 // Shows where to shorten CI. The times overlap: commands run in parallel, and they include their test classes.

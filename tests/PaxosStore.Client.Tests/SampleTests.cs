@@ -42,7 +42,7 @@ public partial class SampleTests
     }
 
     [SkippableFact]
-    [Trait("Shard", "None")]
+    [Trait("Shard", "Manual")]
     [Trait("Suite", "Long")]
     public async Task A_natively_compiled_program_uses_the_client_of_a_host()
     {

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks the output of "dotnet cake --target=Release" and the compose file, without a container engine.
 #   sudo tests/System/check-release.sh [archive] [alone] [hosts] [package] [tools] [compose]     (default: all)
-# Network namespaces stand in for containers, and /etc/hosts for their DNS. The script runs in namespaces of its own, so
+# Network namespaces stand in for containers, and /etc/hosts for their DNS. The script runs in the sandbox, so
 # it uses no port of the machine and leaves no process behind.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -23,10 +23,10 @@ if [ $$ != 1 ]; then
   if [[ " $* " == *" compose "* && $(docker-compose version --short) == 1.* ]]; then
     die "docker-compose 1 cannot print JSON; put version 2 or later on the PATH, for example conda-forge's"
   fi
-  exec unshare --net --mount --pid --fork --kill-child --mount-proc bash "$0" "$@"
+  exec "$root/scripts/sandbox.sh" unshare --net --mount --pid --fork --kill-child --mount-proc bash "$0" "$@"
 fi
 
-work=$(mktemp -d /tmp/paxosstore-release-XXXXXX)
+work=$(mktemp -d --tmpdir paxosstore-release-XXXXXX)
 dotnet_root=$(dirname "$(readlink -f "$(command -v dotnet)")")
 user=$(sed -n 's/^USER \([0-9]*\).*/\1/p' "$root/config/Dockerfile")
 mapfile -t image_environment < <(sed -n 's/^ENV //p' "$root/config/Dockerfile")

@@ -20,8 +20,8 @@ The default is all scenarios, which take about 20 minutes on two cores:
 
 $(printf '  %s\n' "${known[@]}")
 
-The node has namespaces and control groups of its own. It changes no setting of the machine, and has no link to the
-outside. The script needs root on Debian 12, micromamba, the SeaweedFS of scripts/install-test-tools.sh, and these
+The node runs in scripts/sandbox.sh, with control groups of its own. It changes no setting of the machine, and has no
+link to the outside. The script needs root on Debian 12, micromamba, the SeaweedFS of scripts/install-test-tools.sh, and these
 packages:
 
   buildah containerd containernetworking-plugins debootstrap iproute2 iptables jq python3 runc
@@ -161,9 +161,10 @@ trap remove_cgroups EXIT
 trap 'exit 130' INT TERM
 create_cgroups
 
-# When the first process of these namespaces ends, the kernel removes all their processes, links and mounts.
+# The node builds a network of its own, inside the sandbox.
 (
   for group in "${cgroups[@]}"; do echo $BASHPID >"$group/cgroup.procs"; done
   exec env -i PATH="$tools/kubernetes-node/bin:/usr/sbin:/usr/bin" repo="$repo" work="$work" version="$version" \
-    setpriv --pdeathsig KILL unshare "${namespaces[@]}" bash "$parts/run.sh" "${scenarios[@]}" </dev/null
+    setpriv --pdeathsig TERM "$repo/scripts/sandbox.sh" --write "$work/run" \
+    unshare "${namespaces[@]}" bash "$parts/run.sh" "${scenarios[@]}" </dev/null
 )

@@ -70,7 +70,7 @@ public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) :
         output.WriteLine(await shared.SurviveAsync(fault, killsLeader: true, usesServers: false));
 
     [SkippableTheory]
-    [Trait("Shard", "None")]
+    [Trait("Shard", "Manual")]
     [MemberData(nameof(CommonFaults))]
     public async Task One_cluster_survives_each_fault_with_embedded_members(Fault fault, bool killsLeader)
     {
@@ -84,7 +84,7 @@ public sealed class SampleTests(SharedSample shared, ITestOutputHelper output) :
 public sealed class ServerSampleTests(SharedSample shared, ITestOutputHelper output) : IClassFixture<SharedSample>
 {
     [SkippableTheory]
-    [Trait("Shard", "None")]
+    [Trait("Shard", "Manual")]
     [MemberData(nameof(SampleTests.CommonFaults), MemberType = typeof(SampleTests))]
     [InlineData(Fault.Leave, false)]
     [InlineData(Fault.OneLinkCut, false)]

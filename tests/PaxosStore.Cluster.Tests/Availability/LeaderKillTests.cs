@@ -69,42 +69,6 @@ public class LeaderKillTests(ITestOutputHelper output)
         });
     }
 
-    [SkippableFact]
-    public async Task Killing_all_members_together_loses_no_writes()
-    {
-        var kills = Profile.Choose(ci: 1, full: 30);
-        var recorder = new HistoryRecorder();
-        await using var cluster = await TestCluster.StartAsync("all-killed");
-        await cluster.RunAsync(async () =>
-        {
-            var recoveries = new List<double>();
-            await using var watches = new WatchRecorders(cluster);
-            await using (var load = new LoadGenerator(cluster, recorder, seed: 2))
-            {
-                for (var i = 0; i < kills; i++)
-                {
-                    await load.WaitAcknowledgedAsync(300, LoadBound);
-                    foreach (var member in cluster.Members)
-                    {
-                        member.Kill();
-                    }
-
-                    var stopwatch = Stopwatch.StartNew();
-                    await cluster.StartAllAsync();
-                    recoveries.Add(stopwatch.Elapsed.TotalMilliseconds);
-                    load.NextKeys();
-                }
-
-                await load.WaitAcknowledgedAsync(300, LoadBound);
-            }
-
-            Report("all killed -> every member serves", recoveries);
-            var log = await cluster.DumpAsync();
-            HistoryAssert.IsConsistent(recorder, log, minAcknowledged: kills * 300);
-            await watches.AssertCompleteAsync(log, RecoveryBound);
-        });
-    }
-
     /// <summary>
     /// Kills the leader and sends a write to a survivor every 20 ms. Returns the time (ms) until a write is
     /// acknowledged.

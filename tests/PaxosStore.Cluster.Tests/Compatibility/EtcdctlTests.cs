@@ -89,7 +89,7 @@ public partial class EtcdctlTests(ITestOutputHelper output)
 
     /// <summary>Each check takes a minute or more.</summary>
     [SkippableFact]
-    [Trait("Shard", "None")]
+    [Trait("Shard", "Manual")]
     public async Task Checks_of_performance_and_data_scale_pass()
     {
         Skip.IfNot(Profile.IsFull, "PAXOSTEST_PROFILE=full runs it");

@@ -21,7 +21,7 @@ public sealed class KubernetesTests(ITestOutputHelper output)
     private readonly ConcurrentDictionary<string, int> _failures = new();
 
     [SkippableFact]
-    [Trait("Shard", "None")]
+    [Trait("Shard", "Manual")]
     public async Task Objects_are_created_patched_listed_watched_and_deleted_while_the_leader_is_killed()
     {
         Skip.IfNot(Profile.IsFull, "PAXOSTEST_PROFILE=full runs it");

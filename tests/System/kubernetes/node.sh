@@ -18,7 +18,7 @@ protect_machine() {
     mount --types tmpfs --make-shared tmpfs $directory
   done
   mount --options remount,bind,ro /
-  mount --bind /dev/null /dev/kmsg
+  ln -s null /dev/kmsg
 
   mount --types sysfs --read-only sysfs /sys
   mount --types tmpfs tmpfs /sys/fs/cgroup

@@ -1,4 +1,4 @@
-# Builds the programs, and starts a scenario in namespaces of its own. The caller sets "repo".
+# Builds the programs, and starts a scenario in the sandbox. The caller sets "repo".
 
 die() {
   echo "$(basename "$0"): $*" >&2
@@ -45,8 +45,8 @@ install_scenario() {
 }
 
 # launch_scenario SCENARIO LOGS
-# When the first process of these namespaces ends, the kernel removes all their processes, links and mounts.
+# The scenario builds a network of its own, inside the sandbox.
 launch_scenario() {
-  setpriv --pdeathsig KILL unshare --net --mount --ipc --pid --mount-proc --kill-child \
+  "$repo/scripts/sandbox.sh" unshare --net --mount --pid --mount-proc --kill-child \
     bash "$repo/tests/System/real-programs/lib/run.sh" "$1" "$2" </dev/null
 }

@@ -1,0 +1,15 @@
+name: nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  all:
+    uses: ./.github/workflows/shards.yml
+    with:
+      shards: all
