@@ -15,7 +15,7 @@ Runs a command as root in a sandbox. Build first, because the sandbox has no net
 
 The command gets
   * its own network, mounts and processes. It fails if it tries to reach an IPv4 address outside;
-  * this machine's files read-only, except for the checkout, each --write, and a new $TMPDIR that is kept unless empty;
+  * this machine's files read-only, except for the checkout, each --write, and a new $TMPDIR that a failure keeps;
   * an empty /tmp, /run and home directory, and no device of the machine but free loop devices;
   * half of the machine's memory, if the kernel offers a limit.
 
@@ -196,7 +196,6 @@ clean_up() {
       sleep 0.1
     done
   done
-  [ ! -d "$directory" ] || rmdir --ignore-fail-on-non-empty "$directory"
 }
 
 # --- Outside
@@ -222,7 +221,7 @@ run_outside() {
 
   # A timeout may end this script with SIGKILL, and its whole process tree or group with it. So a process outside of
   # both waits for the end of a pipe that only this script holds, and then cleans up.
-  exec {lifeline}> >(exec setsid --fork "$script" --keep "$directory" "${groups[@]}" >/dev/null)
+  exec {lifeline}> >(exec setsid --fork "$script" --clean-up "$name" "${groups[@]}" >/dev/null)
   trap clean_up EXIT
   create_groups
 
@@ -237,6 +236,11 @@ run_outside() {
   trap 'interrupt $first 130' INT HUP
   trap 'interrupt $first 143' TERM
   wait $first || code=$?
+  if [ $code = 0 ]; then
+    rm -rf --one-file-system "$directory"
+  elif ! rmdir "$directory" 2>/dev/null; then
+    warn "the command has failed; its temporary files stay in $directory"
+  fi
   exit $code
 }
 
@@ -255,8 +259,8 @@ case ${1:---help} in
     directory=$2 name=$(basename "$2")
     run_inside "${@:3}"
     ;;
-  --keep)
-    directory=$2 name=$(basename "$2") groups=("${@:3}")
+  --clean-up)
+    name=$2 groups=("${@:3}")
     cat
     clean_up
     ;;

@@ -46,7 +46,18 @@ public sealed class GrowthTests(ITestOutputHelper output)
     // Tokens, remembered results and past changes have their own limits, outside the quota.
     private const int CacheBytes = 8 * MiB;
 
-    public static TheoryData<string> Names => [.. GrowthPlan.All.Select(plan => plan.Name)];
+    // Each API's main write, whose input has the most forms and touches the most code.
+    private static readonly string[] Main =
+    [
+        "WriteCommand/TxnOp",
+        "ConsulTxnCommand",
+        "CatalogRegisterCommand",
+        "ZnodeWriteCommand/ZnodeCreate",
+    ];
+
+    public static TheoryData<string> MainCommands => [.. Main];
+
+    public static TheoryData<string> OtherCommands => [.. GrowthPlan.All.Select(plan => plan.Name).Except(Main)];
 
     [Fact]
     public void Every_command_in_the_table_has_a_generator()
@@ -62,7 +73,14 @@ public sealed class GrowthTests(ITestOutputHelper output)
 
     [Theory]
     [Trait("Suite", "Long")]
-    [MemberData(nameof(Names))]
+    [Trait("Shard", "Nightly")]
+    [MemberData(nameof(OtherCommands))]
+    public void No_other_command_grows_the_heap_beyond_its_charge(string name) =>
+        The_heap_grows_no_more_than_the_quota_charges_and_allows(name);
+
+    [Theory]
+    [Trait("Suite", "Long")]
+    [MemberData(nameof(MainCommands))]
     public void The_heap_grows_no_more_than_the_quota_charges_and_allows(string name)
     {
         var start = GrowthPlan.All.Single(plan => plan.Name == name);

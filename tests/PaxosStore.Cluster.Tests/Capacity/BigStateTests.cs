@@ -18,6 +18,7 @@ public class BigStateTests(ITestOutputHelper output)
     private const int Clients = 32;
 
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task A_large_state_is_snapshotted_transferred_and_loaded()
     {
         var keys = Profile.Choose(ci: 30_000, full: 1_000_000);

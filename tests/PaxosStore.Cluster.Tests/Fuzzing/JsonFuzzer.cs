@@ -81,7 +81,9 @@ internal sealed class JsonFuzzer(FuzzTarget fuzzTarget) : Fuzzer
         try
         {
             using var request = new HttpRequestMessage(HttpMethod.Post, path);
-            request.Content = new ByteArrayContent(Mutator.Mutate(body, random, RandomMessages.MaxMutations(method), Tokens));
+            request.Content = new ByteArrayContent(
+                Mutator.Mutate(body, random, RandomMessages.MaxMutations(method), Tokens)
+            );
             if (fuzzTarget.AttackerToken(method) is { } token)
             {
                 request.Headers.TryAddWithoutValidation("Authorization", token);

@@ -91,5 +91,10 @@ internal sealed class ProtobufFuzzer(FuzzTarget fuzzTarget) : Fuzzer
         new(type, method.Service.FullName, method.Name, Raw, Raw);
 
     private static byte[] Bytes(MethodDescriptor method, Random random) =>
-        Mutator.Mutate(RandomMessages.Create(method.InputType, random).ToByteArray(), random, RandomMessages.MaxMutations(method), Tokens);
+        Mutator.Mutate(
+            RandomMessages.Create(method.InputType, random).ToByteArray(),
+            random,
+            RandomMessages.MaxMutations(method),
+            Tokens
+        );
 }

@@ -80,7 +80,8 @@ public sealed class SandboxTests : IDisposable
     {
         string[] command = ["env", "--default-signal", Script, "bash", "-ec", $"{Freeze}\nsleep 600"];
         using var sandbox = new BackgroundProcess(_log, command);
-        string? FindName() => sandbox.Log.Split('\n').FirstOrDefault(line => line.StartsWith("sandbox-", StringComparison.Ordinal));
+        string? FindName() =>
+            sandbox.Log.Split('\n').FirstOrDefault(line => line.StartsWith("sandbox-", StringComparison.Ordinal));
         await Poll.UntilAsync("the disk is frozen", () => FindName() is not null, Timeout, () => sandbox.Log);
         var name = FindName()!;
         Assert.Contains("/dev/loop", await FindRemainsAsync(name), StringComparison.Ordinal);

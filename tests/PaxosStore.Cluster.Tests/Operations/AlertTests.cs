@@ -19,6 +19,7 @@ public class AlertTests
     private static readonly TimeSpan ScrapeInterval = TimeSpan.FromSeconds(2);
 
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task Slow_links_slow_disks_and_lost_members_fire_different_alerts()
     {
         Programs.Require("promtool");

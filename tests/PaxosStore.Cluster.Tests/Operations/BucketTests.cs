@@ -31,6 +31,7 @@ public sealed class BucketTests : IDisposable
     }
 
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task Three_members_upload_one_backup_in_each_interval_also_without_their_leader()
     {
         RequirePrograms();
@@ -189,6 +190,7 @@ public sealed class BucketTests : IDisposable
     }
 
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task A_bucket_that_fails_during_an_upload_gets_no_partial_backup_and_stops_no_write()
     {
         RequirePrograms();

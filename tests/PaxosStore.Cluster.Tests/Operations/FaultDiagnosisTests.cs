@@ -80,6 +80,7 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
         );
 
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task Doctor_names_the_member_and_the_cause_and_agrees_with_readyz_and_the_dashboard()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd has no health report");

@@ -19,6 +19,7 @@ public sealed class MigrationTests
     private static readonly ByteString All = ByteString.CopyFrom(0);
 
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task All_data_migrates_from_etcd_to_PaxosStore_and_back()
     {
         Skip.If(Target.UnderTest.IsEtcd, "the test requires both PaxosStore and etcd");

@@ -33,6 +33,7 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
     ];
 
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task Every_procedure_works_on_the_documented_installation()
     {
         Skip.If(Target.UnderTest.IsEtcd, "the pages install PaxosStore");

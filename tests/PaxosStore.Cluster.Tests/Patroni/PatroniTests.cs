@@ -44,6 +44,7 @@ public sealed class OtherPatroniTests(ITestOutputHelper output) : PatroniScenari
 {
     /// <summary>Each Patroni member uses one member of the store as its local Consul agent.</summary>
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task PostgreSQL_fails_over_through_the_Consul_API()
     {
         PatroniCluster.RequirePrograms();
@@ -69,6 +70,7 @@ public sealed class OtherPatroniTests(ITestOutputHelper output) : PatroniScenari
 
     /// <summary>Patroni authenticates with a client certificate, and its ACLs refer to that certificate.</summary>
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task PostgreSQL_fails_over_through_the_ZooKeeper_API()
     {
         PatroniCluster.RequirePrograms();

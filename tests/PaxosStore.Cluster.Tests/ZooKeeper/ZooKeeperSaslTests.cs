@@ -11,6 +11,7 @@ public sealed class ZooKeeperSaslTests
     private static readonly string Jaas = Path.Combine(AppContext.BaseDirectory, "ZooKeeper", "jaas.txt");
 
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task A_copy_with_sasl_acls_and_a_9_MB_znode_serves_Java_and_kazoo_as_ZooKeeper_does()
     {
         RealZooKeeper.Require();

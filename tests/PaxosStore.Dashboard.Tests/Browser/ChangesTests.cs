@@ -8,6 +8,7 @@ namespace PaxosStore.Dashboard.Tests.Browser;
 public class ChangesTests(Chromium chromium)
 {
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public Task A_change_names_its_author_and_is_reverted_and_a_session_is_ended() =>
         chromium.RunAsync(1, ["--zookeeper-max-session-timeout=10m"], async (cluster, profile) =>
         {

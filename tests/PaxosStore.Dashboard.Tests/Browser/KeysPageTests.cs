@@ -11,6 +11,7 @@ public class KeysPageTests(Chromium chromium)
     private const string Key = "tenants/073512";
 
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public Task A_key_among_100000_is_found_edited_compared_and_restored() =>
         chromium.RunAsync(1, [], async (cluster, profile) =>
         {

@@ -10,6 +10,7 @@ public class OtherApisTests(Chromium chromium)
     private const string Refused = "dial tcp 10.0.4.12:8080: connect: connection refused";
 
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public Task Checks_znodes_and_the_locks_of_all_apis_are_shown_live() =>
         chromium.RunAsync(1, ["--zookeeper-max-session-timeout=10m"], async (cluster, profile) =>
         {

@@ -11,6 +11,7 @@ namespace PaxosStore.Dashboard.Tests.Browser;
 public class UsersPageTests(Chromium chromium)
 {
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public Task Root_manages_users_roles_and_tokens_and_sees_who_has_called_another_member() =>
         chromium.RunAsync(3, ["--bcrypt-cost=4"], async (cluster, profile) =>
         {

@@ -73,7 +73,9 @@ internal sealed record Library(string Name, string Title, string Original, int P
             return $"{missing}; scripts/install-test-tools.sh installs it";
         }
 
-        return TestEnvironment.Sandbox is null ? "root and the sandbox; scripts/check-clients.sh starts it there" : null;
+        return TestEnvironment.Sandbox is null
+            ? "root and the sandbox; scripts/check-clients.sh starts it there"
+            : null;
     }
 
     /// <summary>Returns the libraries of a run. The crowd speaks only etcd's protocol.</summary>

@@ -84,9 +84,6 @@ internal sealed class MemberProcess : IDisposable
     /// <summary>Gets the size of the data directory, in bytes.</summary>
     public long DataBytes => DataFiles.Size(DataDirectory);
 
-    /// <summary>Gets the CPU time of the running process, in user and kernel mode.</summary>
-    public TimeSpan CpuTime => _process!.CpuTime;
-
     /// <summary>Gets the resident memory in megabytes.</summary>
     public double ResidentMegabytes =>
         long.Parse(

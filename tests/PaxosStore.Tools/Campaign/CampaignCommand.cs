@@ -11,7 +11,7 @@ internal static class CampaignCommand
         Searches for violations, prints a summary, and appends the results to campaigns.jsonl.
 
         Use scripts/campaign.sh. It builds the programs, publishes the server unless PAXOSTEST_SERVER names one, and
-        creates the namespaces that packet loss and full disks need. A failed run saves its plan, history, logs, data
+        enters the sandbox that packet loss and full disks need. A failed run saves its plan, history, logs, data
         and timeline.html in artifacts/campaign/failures.
 
         The script has one more campaign, which keeps one cluster for hours: see scripts/campaign.sh life --help.

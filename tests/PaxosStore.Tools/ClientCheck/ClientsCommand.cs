@@ -69,7 +69,7 @@ internal static class ClientsCommand
         }
 
         var directory = Directory.CreateTempSubdirectory("paxosstore-clients-").FullName;
-        await Console.Error.WriteLineAsync($"the logs are in {directory}");
+        await Console.Error.WriteLineAsync($"the logs are in {directory}, and stay there if the check fails");
         await BuildGoProgramAsync(directory);
         var table = File.Exists(file) ? new ResultTable().Load(file) : new ResultTable();
         var faults = new List<string>();
@@ -127,7 +127,9 @@ internal static class ClientsCommand
         var inherited = Environment
             .GetEnvironmentVariables()
             .Keys.Cast<string>()
-            .Where(name => name is "PATH" or "HOME" or "PAXOSTEST_SANDBOX" || name.StartsWith("DOTNET_", StringComparison.Ordinal))
+            .Where(name =>
+                name is "PATH" or "HOME" or "PAXOSTEST_SANDBOX" || name.StartsWith("DOTNET_", StringComparison.Ordinal)
+            )
             .Select(name => $"{name}={Environment.GetEnvironmentVariable(name)}");
         var executable = $"{Testing.TestEnvironment.ServerVariable}={Path.GetFullPath(Target.PaxosStore.Executable)}";
         string[] arguments = ["-i", .. inherited, executable, .. Lab.Isolate, .. Self, "run", server, row.Name];
