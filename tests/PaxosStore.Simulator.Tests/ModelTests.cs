@@ -21,7 +21,7 @@ public sealed partial class ModelTests : IDisposable
     public static TheoryData<string, string> Variants()
     {
         var variants = new TheoryData<string, string>();
-        foreach (var path in Profile.Sample(Directory.GetFiles(Folder, "*.pml").Order(), oneIn: 4))
+        foreach (var path in Directory.GetFiles(Folder, "*.pml").Order())
         {
             foreach (var macro in GetWeakenings(path).Prepend(Unchanged))
             {
@@ -36,7 +36,9 @@ public sealed partial class ModelTests : IDisposable
     public void Every_model_has_a_weakened_rule() =>
         Assert.All(Directory.GetFiles(Folder, "*.pml"), path => Assert.NotEmpty(GetWeakenings(path)));
 
+    /// <summary>The models are not tied to the code, so only a change of a model can fail this test.</summary>
     [SkippableTheory]
+    [Trait("Shard", "Nightly")]
     [MemberData(nameof(Variants))]
     public async Task A_model_holds_unless_a_rule_is_weakened(string model, string weakening)
     {

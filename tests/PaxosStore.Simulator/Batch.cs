@@ -4,9 +4,9 @@ using CliWrap.Buffered;
 namespace PaxosStore.Simulator;
 
 /// <summary>
-/// Runs a range of seeds in parallel, one thread per run. Stops at the first failure, except in survey mode.
+/// Runs seeds of a world in parallel, one thread per run. Stops at the first failure, except in survey mode.
 /// </summary>
-internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = false, bool whole = false)
+internal sealed class Batch(World world, ulong from, ulong count, int jobs, bool survey = false)
 {
     private readonly Lock _lock = new();
     private readonly Counters[] _counters = [.. Enumerable.Range(0, jobs).Select(_ => new Counters())];
@@ -25,9 +25,12 @@ internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = fal
     /// <summary>Trace hashes of every 100th seed, and of failed ones.</summary>
     public SortedDictionary<ulong, ulong> Hashes { get; } = [];
 
-    public void Run()
+    public void Run() => RunThreads(jobs, RunWorker);
+
+    /// <summary>Runs some work on each of several threads, and waits for all of them.</summary>
+    public static void RunThreads(int jobs, Action<int> work)
     {
-        var threads = Enumerable.Range(0, jobs).Select(i => new Thread(() => RunWorker(i))).ToArray();
+        var threads = Enumerable.Range(0, jobs).Select(i => new Thread(() => work(i))).ToArray();
         foreach (var thread in threads)
         {
             thread.Start();
@@ -60,7 +63,7 @@ internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = fal
                 return;
             }
 
-            var outcome = Runner.Run(from + index, whole: whole);
+            var outcome = Runner.Run(world.Draw(from + index));
             _counters[job].Add(outcome.Counters);
             Interlocked.Increment(ref _done);
             if (outcome.Failed || index % 100 == 0)
@@ -74,7 +77,7 @@ internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = fal
     {
         lock (_lock)
         {
-            Hashes[outcome.Seed] = outcome.Hash;
+            Hashes[outcome.Plan.Seed] = outcome.Hash;
             if (!outcome.Failed)
             {
                 return;
@@ -91,12 +94,12 @@ internal sealed class Batch(ulong from, ulong count, int jobs, bool survey = fal
 /// </summary>
 internal static class Verification
 {
-    public static bool Check(IReadOnlyDictionary<ulong, ulong> hashes, bool whole)
+    public static bool Check(World world, IReadOnlyDictionary<ulong, ulong> hashes)
     {
         var wrong = 0;
         foreach (var chunk in hashes.Keys.Chunk(500))
         {
-            foreach (var (seed, hash) in InAnotherProcess(chunk, whole))
+            foreach (var (seed, hash) in InAnotherProcess(world, chunk))
             {
                 if (hashes[seed] == hash)
                 {
@@ -112,9 +115,9 @@ internal static class Verification
         return wrong == 0;
     }
 
-    public static IEnumerable<(ulong Seed, ulong Hash)> InAnotherProcess(IEnumerable<ulong> seeds, bool whole = false)
+    public static IEnumerable<(ulong Seed, ulong Hash)> InAnotherProcess(World world, IEnumerable<ulong> seeds)
     {
-        string[] mode = whole ? ["--whole", "--hash"] : ["--hash"];
+        string[] mode = ["--world", world.Name, "--hash"];
         var command = CliWrap
             .Cli.Wrap("dotnet")
             .WithArguments([typeof(Verification).Assembly.Location, .. mode, .. seeds.Select(seed => $"{seed}")]);

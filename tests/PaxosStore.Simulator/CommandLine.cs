@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.CommandLine;
 using System.Diagnostics;
 
@@ -6,30 +7,36 @@ namespace PaxosStore.Simulator;
 /// <summary>The command line of the simulator.</summary>
 internal static class CommandLine
 {
-    private const string Help = """
-        Runs the protocol core (src/PaxosStore.Consensus) under seeded faults in virtual time, and checks its
-        invariants after every event.
+    private static readonly string Help = $"""
+        Runs the protocol core or the whole store under faults in virtual time, and checks its invariants after every
+        event.
 
-        A seed produces the same plan and trace on every machine. After a failure, the program prints the seed, its
+        A world and a seed produce the same plan and trace on every machine. After a failure, the program prints the
         plan, the end of the trace and the command that replays it.
         Exit code: 0 no violation, 1 a violation or a surviving mutant, 2 usage error.
 
+        Worlds:
+        {string.Join('\n', World.All.Select(world => $"  {world.Name, -13} {world.Description}"))}
+
         Examples:
-          dotnet run -c Release --project tests/PaxosStore.Simulator -- --seeds 1000000 --jobs 2
-          dotnet run -c Release --project tests/PaxosStore.Simulator -- --seed 842 --trace
-          dotnet run -c Release --project tests/PaxosStore.Simulator -- --whole --seeds 10000 --jobs 2
-          dotnet run -c Release --project tests/PaxosStore.Simulator -- --whole --seed 7 \
-            --mutant progress-ahead --shrink plan.json
-          dotnet run -c Release --project tests/PaxosStore.Simulator -- --mutants --search --budget 20000
+          {Runner.Command} --seeds 1000000 --jobs 2
+          {Runner.Command} --whole --seeds 10000 --jobs 2
+          {Runner.Command} --world healing --seed 842 --trace
+          {Runner.Command} --seed 7 --mutant progress-ahead --shrink plan.json
+          {Runner.Command} --mutants --record
         """;
 
+    private static readonly Option<string> WorldName = new("--world")
+    {
+        Description = "The world that draws the plans. The default is mix.",
+    };
     private static readonly Option<ulong> Seeds = new("--seeds")
     {
         Description = "Runs this many seeds, up to the first failure.",
     };
     private static readonly Option<ulong> From = new("--from")
     {
-        Description = "The first seed of --seeds or --search.",
+        Description = "The first seed of --seeds, or of the search of --record.",
     };
     private static readonly Option<int> Jobs = new("--jobs")
     {
@@ -51,38 +58,45 @@ internal static class CommandLine
     };
     private static readonly Option<bool> Whole = new("--whole")
     {
-        Description = "Also runs the state machine, leases, watches, users and facades.",
+        Description = "Short for --world whole: also runs the state machine, leases, watches, users and facades.",
     };
     private static readonly Option<string> ShrinkTo = new("--shrink")
     {
-        Description = "Shortens the plan of a failing --seed, and writes it to this file.",
+        Description = "Shortens a failing --seed or --plan, and writes it to this file.",
     };
     private static readonly Option<string> PlanPath = new("--plan") { Description = "Runs the plan in this file." };
     private static readonly Option<string> MutantName = new("--mutant")
     {
-        Description = "Injects this bug into --seed, or limits --mutants to it.",
+        Description = "Injects this bug into --seed or --plan, or limits --mutants to it.",
     };
     private static readonly Option<bool> Mutants = new("--mutants")
     {
-        Description = "Runs the injected bugs at their recorded seeds, and shows which check detects each.",
+        Description = "Replays the stored plan of each injected bug, and shows which check detects each.",
     };
-    private static readonly Argument<string> OnlyMutant = new("mutant")
+    private static readonly Argument<string[]> OnlyMutants = new("mutants")
     {
-        Description = "Limits --mutants to this one.",
-        Arity = ArgumentArity.ZeroOrOne,
+        Description = "Limits --mutants to these.",
+        Arity = ArgumentArity.ZeroOrMore,
     };
-    private static readonly Option<bool> Search = new("--search")
+    private static readonly Option<bool> Record = new("--record")
     {
-        Description = "Searches a seed for each of --mutants that its recorded seed misses.",
+        Description =
+            "Searches, shrinks and stores a plan for each of --mutants that no plan catches. It searches --world, or "
+            + "else the world of the old plan, or else a mix.",
     };
     private static readonly Option<ulong> Budget = new("--budget")
     {
-        Description = "The number of seeds that --search tries.",
-        DefaultValueFactory = _ => 100_000,
+        Description = "The number of seeds that --record tries for a mutant.",
+        DefaultValueFactory = _ => 20_000,
     };
-    private static readonly Option<string> Record = new("--record")
+    private static readonly Option<uint> ShrinkSeconds = new("--shrink-seconds")
     {
-        Description = "Writes the seeds of --mutants to this file.",
+        Description = "The time that --shrink or --record spends on shortening a plan.",
+        DefaultValueFactory = _ => 20,
+    };
+    private static readonly Option<bool> ShrinksAgain = new("--shrink-again")
+    {
+        Description = "Shortens the stored plans of --mutants further.",
     };
     private static readonly Option<ulong[]> Hash = new("--hash")
     {
@@ -94,6 +108,7 @@ internal static class CommandLine
     {
         var root = new RootCommand(Help)
         {
+            WorldName,
             Seeds,
             From,
             Jobs,
@@ -106,10 +121,11 @@ internal static class CommandLine
             PlanPath,
             MutantName,
             Mutants,
-            OnlyMutant,
-            Search,
-            Budget,
+            OnlyMutants,
             Record,
+            Budget,
+            ShrinkSeconds,
+            ShrinksAgain,
             Hash,
         };
         root.SetAction(Run);
@@ -129,20 +145,21 @@ internal static class CommandLine
 
     private static int Run(ParseResult parsed)
     {
-        if (parsed.GetValue(OnlyMutant) is { } word && (word.StartsWith('-') || !parsed.GetValue(Mutants)))
+        if (Array.Find(parsed.GetValue(OnlyMutants)!, w => w.StartsWith('-') || !parsed.GetValue(Mutants)) is { } word)
         {
             throw new FormatException($"unknown argument '{word}'");
         }
 
         if (parsed.GetValue(Hash) is [_, ..] seeds)
         {
-            PrintHashes(seeds, parsed.GetValue(Whole));
+            PrintHashes(GetWorld(parsed) ?? World.ProtocolMix, seeds);
             return 0;
         }
 
         if (parsed.GetValue(PlanPath) is { } file)
         {
-            return RunOne(PlanFile.Read(file), parsed);
+            var stored = PlanFile.Read(file);
+            return RunOne(stored.Plan, FindMutant(parsed.GetValue(MutantName) ?? stored.Mutant), parsed);
         }
 
         if (parsed.GetValue(Mutants))
@@ -152,7 +169,8 @@ internal static class CommandLine
 
         if (parsed.GetValue(Seed) is { } seed)
         {
-            return RunOne(seed, parsed);
+            var mutant = FindMutant(parsed.GetValue(MutantName));
+            return RunOne((GetWorld(parsed) ?? GetMix(mutant)).Draw(seed), mutant, parsed);
         }
 
         return parsed.GetValue(Seeds) > 0
@@ -160,49 +178,59 @@ internal static class CommandLine
             : throw new FormatException("nothing to do: give --seeds, --seed, --plan or --mutants");
     }
 
-    private static void PrintHashes(IReadOnlyList<ulong> seeds, bool whole)
+    private static World? GetWorld(ParseResult parsed) =>
+        (parsed.GetValue(WorldName), parsed.GetValue(Whole)) switch
+        {
+            (null, false) => null,
+            (null, true) => World.WholeMix,
+            ({ } name, false) => World.Find(name),
+            _ => throw new FormatException("--whole is short for --world whole: give only one of them"),
+        };
+
+    private static World GetMix(Mutant? mutant) => mutant?.IsFullSystem == true ? World.WholeMix : World.ProtocolMix;
+
+    private static Mutant? FindMutant(string? name) => name is null ? null : Mutant.Find(name);
+
+    private static int GetJobs(ParseResult parsed) => Math.Clamp(parsed.GetValue(Jobs), 1, 256);
+
+    private static TimeSpan GetShrinkTime(ParseResult parsed) => TimeSpan.FromSeconds(parsed.GetValue(ShrinkSeconds));
+
+    private static void PrintHashes(World world, IReadOnlyList<ulong> seeds)
     {
         foreach (var seed in seeds)
         {
-            Console.WriteLine($"{seed} {Runner.Run(seed, whole: whole).Hash:x16}");
+            Console.WriteLine($"{seed} {Runner.Run(world.Draw(seed)).Hash:x16}");
         }
     }
 
-    private static int RunOne(ulong seed, ParseResult parsed)
+    private static int RunOne(Plan plan, Mutant? mutant, ParseResult parsed)
     {
-        var whole = parsed.GetValue(Whole) || (parsed.GetValue(MutantName) is { } named && Find(named).IsFullSystem);
-        var plan = whole ? Plan.FullSystemFromSeed(seed) : Plan.FromSeed(seed);
-        return parsed.GetValue(ShrinkTo) is { } file
-            ? Shrink(plan, file, parsed.GetValue(MutantName))
-            : RunOne(new PlanFile(plan, parsed.GetValue(MutantName), null), parsed);
-    }
+        if (parsed.GetValue(ShrinkTo) is { } file)
+        {
+            return Shrink(plan, mutant, file, GetShrinkTime(parsed));
+        }
 
-    private static int RunOne(PlanFile file, ParseResult parsed)
-    {
-        Console.WriteLine(file.Plan);
-        var outcome = Runner.Run(
-            file.Plan,
-            DefectsOf(file.Mutant),
-            parsed.GetValue(PrintsTrace) ? Console.WriteLine : null
-        );
+        Console.WriteLine(plan);
+        var outcome = Runner.Run(plan, mutant?.Defects, parsed.GetValue(PrintsTrace) ? Console.WriteLine : null);
         Console.WriteLine(outcome.Counters);
         Console.WriteLine($"trace hash {outcome.Hash:x16}");
         Console.WriteLine(outcome.Failed ? $"FAILED {outcome.Detail}" : "no violation");
         return outcome.Failed ? 1 : 0;
     }
 
-    private static int Shrink(Plan plan, string file, string? mutant)
+    private static int Shrink(Plan plan, Mutant? mutant, string file, TimeSpan time)
     {
-        var defects = DefectsOf(mutant);
+        var defects = mutant?.Defects;
         if (Runner.Run(plan, defects) is { Failed: false })
         {
-            throw new FormatException($"seed {plan.Seed} does not fail: there is nothing to shrink");
+            throw new FormatException("the run does not fail: there is nothing to shrink");
         }
 
         var shrinker = new Shrinker(plan, p => Runner.Run(p, defects).Invariant);
-        var shortest = shrinker.Shrink();
+        using var timeout = new CancellationTokenSource(time);
+        var shortest = shrinker.Shrink(timeout.Token);
         var outcome = Runner.Run(shortest, defects);
-        new PlanFile(shortest, mutant, outcome.Invariant).Write(file);
+        new PlanFile(mutant?.Name, outcome.Invariant, shortest).Write(file);
         Console.WriteLine(shortest);
         Console.WriteLine($"FAILED {outcome.Detail}");
         var faults = $"{shortest.Faults.Count} of {plan.Faults.Count} faults";
@@ -211,70 +239,71 @@ internal static class CommandLine
         return 1;
     }
 
-    private static Defects DefectsOf(string? mutant) => mutant is null ? Defects.None : Find(mutant).Defects;
-
-    internal static Mutant Find(string name) =>
-        Mutant.All.FirstOrDefault(m => m.Name == name)
-        ?? throw new FormatException(
-            $"no mutant '{name}'; there are: {string.Join(", ", Mutant.All.Select(m => m.Name))}"
-        );
-
     private static int RunMutants(ParseResult parsed)
     {
+        var names = parsed.GetValue(OnlyMutants)!.Append(parsed.GetValue(MutantName)).OfType<string>().ToArray();
+        var mutants =
+            names.Length > 0
+                ? Array.ConvertAll(names, Mutant.Find)
+                : [.. Mutant.All.Where(m => m.IsFullSystem || !parsed.GetValue(Whole))];
+        var world = GetWorld(parsed);
         var survivors = 0;
-        var seeds = new List<string>();
-        Console.WriteLine("| mutant | source | bug | caught by | seed |");
-        Console.WriteLine("|---|---|---|---|---|");
-        foreach (
-            var mutant in (parsed.GetValue(OnlyMutant) ?? parsed.GetValue(MutantName)) is { } name
-                ? [Find(name)]
-                : Mutant.All.Where(m => m.IsFullSystem || !parsed.GetValue(Whole))
-        )
+        Console.WriteLine("| mutant | source | bug | caught by |");
+        Console.WriteLine("|---|---|---|---|");
+
+        var queue = new ConcurrentQueue<Mutant>(mutants);
+        Batch.RunThreads(GetJobs(parsed), _ =>
         {
-            var known = Mutant.KnownSeeds.GetValueOrDefault(mutant.Name);
-            var caught = Runner.FirstFailure(mutant.Defects, known, 200, mutant.IsFullSystem);
-            if (parsed.GetValue(Search))
+            while (queue.TryDequeue(out var mutant))
             {
-                caught ??= Runner.FirstFailure(
-                    mutant.Defects,
-                    parsed.GetValue(From),
-                    parsed.GetValue(Budget),
-                    mutant.IsFullSystem
-                );
+                var flaw = RunMutant(mutant, world, parsed);
+                Interlocked.Add(ref survivors, flaw is null ? 0 : 1);
+                var verdict = flaw is null ? MutantPlans.Find(mutant)!.Invariant : $"**not caught**: {flaw}";
+                Console.WriteLine($"| {mutant.Name} | {mutant.Source}, {mutant.Seen} | {mutant.What} | {verdict} |");
             }
-
-            if (caught is null)
-            {
-                survivors++;
-            }
-            else
-            {
-                seeds.Add($"{mutant.Name} {caught.Seed}");
-            }
-
-            var found = caught is null ? "**survived** | " : $"{caught.Invariant} | {caught.Seed}";
-            Console.WriteLine($"| {mutant.Name} | {mutant.Source}, {mutant.Seen} | {mutant.What} | {found} |");
-        }
-
-        if (parsed.GetValue(Record) is { } file)
-        {
-            File.WriteAllLines(file, seeds);
-        }
+        });
 
         Console.WriteLine();
-        Console.WriteLine(survivors == 0 ? "every mutant was caught" : $"{survivors} mutants survived");
+        Console.WriteLine($"{mutants.Length - survivors} of {mutants.Length} mutants were caught");
+        if (survivors > 0)
+        {
+            Console.WriteLine("to search new plans, add --record; if that fails, try a --world or a larger --budget");
+        }
+
         return survivors == 0 ? 0 : 1;
+    }
+
+    /// <summary>Returns why no plan catches a mutant, or null if one does.</summary>
+    private static string? RunMutant(Mutant mutant, World? world, ParseResult parsed)
+    {
+        var stored = MutantPlans.Find(mutant)?.Plan;
+        var flaw = MutantPlans.FindFlaw(mutant);
+        var plan = flaw is null && parsed.GetValue(ShrinksAgain) ? stored : null;
+        if (flaw is not null && parsed.GetValue(Record))
+        {
+            world ??= stored?.World is { } name ? World.Find(name) : GetMix(mutant);
+            plan = MutantPlans.Search(mutant, world, parsed.GetValue(From), parsed.GetValue(Budget));
+        }
+
+        if (plan is null)
+        {
+            return flaw;
+        }
+
+        MutantPlans.Store(mutant, plan, GetShrinkTime(parsed));
+        return MutantPlans.FindFlaw(mutant);
     }
 
     private static int RunBatch(ParseResult parsed)
     {
         var clock = Stopwatch.StartNew();
+        var world = GetWorld(parsed) ?? World.ProtocolMix;
         var batch = new Batch(
+            world,
             parsed.GetValue(From),
             parsed.GetValue(Seeds),
-            Math.Clamp(parsed.GetValue(Jobs), 1, 256),
-            parsed.GetValue(Survey),
-            parsed.GetValue(Whole)
+            GetJobs(parsed),
+            parsed.GetValue(Survey)
         );
         using (new Timer(_ => Console.WriteLine(FormatProgress(batch, clock)), null, 10_000, 10_000))
         {
@@ -291,7 +320,7 @@ internal static class CommandLine
         {
             foreach (var failure in batch.Failures)
             {
-                Console.WriteLine(Runner.Report(failure, parsed.GetValue(Whole)));
+                Console.WriteLine(Runner.Report(failure));
             }
         }
 
@@ -300,7 +329,7 @@ internal static class CommandLine
             return 1;
         }
 
-        if (parsed.GetValue(Verify) && !Verification.Check(batch.Hashes, parsed.GetValue(Whole)))
+        if (parsed.GetValue(Verify) && !Verification.Check(world, batch.Hashes))
         {
             return 1;
         }
@@ -314,9 +343,9 @@ internal static class CommandLine
         foreach (var kind in failures.GroupBy(f => f.Invariant).OrderByDescending(k => k.Count()))
         {
             Console.WriteLine($"{kind.Count()} x {kind.Key}");
-            foreach (var failure in kind.OrderBy(f => f.Seed).Take(5))
+            foreach (var failure in kind.OrderBy(f => f.Plan.Seed).Take(5))
             {
-                Console.WriteLine($"    seed {failure.Seed}: {failure.Detail}");
+                Console.WriteLine($"    {failure.Options}: {failure.Detail}");
             }
         }
     }

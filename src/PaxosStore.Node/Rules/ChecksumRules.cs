@@ -47,6 +47,9 @@ internal sealed class ChecksumRules(
     /// </summary>
     public bool IsCorrupt => _ledger.CorruptSlot is not null;
 
+    /// <summary>Is <see cref="Roles.IsJournalConfirmedBy"/>. Only the simulator's mutants replace it.</summary>
+    public Func<MemberId, bool> IsJournalConfirmedBy { get; set; } = roles.IsJournalConfirmedBy;
+
     // A state that waits for a snapshot is behind the learner's slot, so the peers would take it for corrupt.
     private bool MayCompare => !state.NeedsSnapshot;
 
@@ -61,7 +64,7 @@ internal sealed class ChecksumRules(
 
     public void OnReport(MemberId from, StateChecksum report)
     {
-        if (!member.Newest.IsVoter(from) && !roles.IsJournalConfirmedBy(from))
+        if (!member.Newest.IsVoter(from) && !IsJournalConfirmedBy(from))
         {
             // This member may run from an old disk image, taken before the sender joined. Comparing checksums could
             // stop it as corrupt until an operator acts. So send the journal report first: a member whose journal

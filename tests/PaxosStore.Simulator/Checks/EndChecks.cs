@@ -42,7 +42,7 @@ internal sealed class EndChecks(
         sim.Trace.Note(sim.Now, -1, "faults end");
         sim.EndLateStarts();
         _hasMajority = guarantees.Hold;
-        _core = plan.Extras.CoreIsFound ? DrawCore() : (ulong)plan.Core;
+        _core = plan.Core is null ? DrawCore() : Mask(node => plan.Core.Contains(node.Index));
         _core = sim.HasHosts ? Mask(_ => true) : _core;
         if (_hasMajority)
         {
@@ -50,7 +50,7 @@ internal sealed class EndChecks(
         }
 
         // The core may know only what is on its disks.
-        if (plan.Extras.CoreIsFound && random.Below(2) == 0)
+        if (plan.Core is null && random.Below(2) == 0)
         {
             foreach (var node in nodes.Where(n => n.Up))
             {
@@ -124,7 +124,7 @@ internal sealed class EndChecks(
 
     private void Freeze(SimMember node)
     {
-        if (!node.Up && plan.Extras.CoreIsFound && !IsPermanentlyDown(node.Index))
+        if (!node.Up && plan.Core is null && !IsPermanentlyDown(node.Index))
         {
             sim.Start(node);
         }
@@ -135,10 +135,10 @@ internal sealed class EndChecks(
                 sim.Crash(node, 0);
                 break;
             case Frozen.Mute:
-                sim.Network.Cut(sim.Network.Links(new Fault(0, FaultKind.Mute, node.Index, -1, 0, 0), node.Index), 1);
+                sim.Network.Cut(sim.Network.Links(new Fault(FaultKind.Mute), node.Index), 1);
                 break;
             case Frozen.Deaf:
-                sim.Network.Cut(sim.Network.Links(new Fault(0, FaultKind.Deafen, node.Index, -1, 0, 0), node.Index), 1);
+                sim.Network.Cut(sim.Network.Links(new Fault(FaultKind.Deafen), node.Index), 1);
                 break;
             case Frozen.Slow:
                 sim.Network.Slow(node.Index, Plan.ElectionTimeout / 3);

@@ -56,7 +56,7 @@ internal sealed class LoadChecker(Plan plan)
 
     public void OnInstalled(int node, int bytes, long now)
     {
-        var share = bytes * 1e6 / (now - _snapshotBeganAt) / plan.Extras.Bandwidths![node];
+        var share = bytes * 1e6 / (now - _snapshotBeganAt) / plan.Bandwidths![node];
         if (share < MinSnapshotShare)
         {
             throw new ViolationException("slow catch-up", $"the snapshot for n{node + 1} used {share:P0} of the link");

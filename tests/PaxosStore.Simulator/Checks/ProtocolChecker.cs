@@ -28,7 +28,7 @@ internal sealed partial class ProtocolChecker
     {
         _clock = new ClockCheck(plan);
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(_ => new ObservedMember())];
-        _origin = _watermark = _announcedSlot = new Slot(plan.Extras.Origin);
+        _origin = _watermark = _announcedSlot = new Slot(plan.Origin);
         OnBootstrapped(first);
     }
 

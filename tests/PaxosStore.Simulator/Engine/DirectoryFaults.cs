@@ -38,7 +38,7 @@ internal sealed class DirectoryFaults(
                 DamageJournal(node, fault.For);
                 break;
             case FaultKind.SnapshotDamage:
-                DamageSnapshots(node, fault.Arg % 3 == 0, fault.For);
+                DamageSnapshots(node, fault.AllSnapshots, fault.For);
                 break;
             case FaultKind.OldImage:
                 RestoreImage(node);

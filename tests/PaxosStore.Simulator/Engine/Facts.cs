@@ -136,8 +136,8 @@ internal sealed class ClockCheck(Plan plan)
 
     private readonly double _fastestClock = plan
         .Faults.Where(f => f.Kind == FaultKind.Drift)
-        .Select(f => f.Arg / 1000.0)
-        .Concat(plan.Extras.Rates)
+        .Select(f => f.Rate)
+        .Concat(plan.ClockRates ?? [1])
         .Max();
 
     private double _bound = double.MaxValue;

@@ -1,9 +1,12 @@
 namespace PaxosStore.Simulator;
 
 /// <summary>The result of a run.</summary>
-internal sealed record Outcome(ulong Seed, ulong Hash, Counters Counters, string? Invariant, string? Detail)
+internal sealed record Outcome(Plan Plan, ulong Hash, Counters Counters, string? Invariant, string? Detail)
 {
     public bool Failed => Invariant is not null;
+
+    /// <summary>Gets the options that draw the plan again.</summary>
+    public string Options => $"--world {Plan.World} --seed {Plan.Seed}";
 }
 
 /// <summary>The execution of one plan.</summary>
@@ -18,35 +21,34 @@ internal interface IRun
     void Run();
 }
 
-/// <summary>Runs seeds.</summary>
+/// <summary>Runs plans.</summary>
 internal static class Runner
 {
-    public static Outcome Run(ulong seed, Defects? defects = null, Action<string>? line = null, bool whole = false) =>
-        Run(whole ? Plan.FullSystemFromSeed(seed) : Plan.FromSeed(seed), defects, line);
+    /// <summary>The command that starts the simulator in the repository, up to its options.</summary>
+    public const string Command = "dotnet run -c Release --project tests/PaxosStore.Simulator --";
 
     public static Outcome Run(Plan plan, Defects? defects = null, Action<string>? line = null)
     {
-        var seed = plan.Seed;
         var trace = new Trace(line);
         defects ??= Defects.None;
         IRun simulation =
-            seed >= FullSystem.QuotaRun.First ? new FullSystem.QuotaRun(seed, trace)
+            plan.IsQuotaRun ? new FullSystem.QuotaRun(plan.Seed, trace)
             : plan.Story == Story.None ? new Simulation(plan, defects, trace)
             : new Stories.StoryRun(plan, defects, trace);
         try
         {
             simulation.Run();
-            return new Outcome(seed, trace.Hash, simulation.Counters, null, null);
+            return new Outcome(plan, trace.Hash, simulation.Counters, null, null);
         }
         catch (GuaranteeEndedException x)
         {
             line?.Invoke($"{simulation.Now, 9} {x.Message}");
-            return new Outcome(seed, trace.Hash, simulation.Counters, null, null);
+            return new Outcome(plan, trace.Hash, simulation.Counters, null, null);
         }
         catch (ViolationException x)
         {
             line?.Invoke($"{simulation.Now, 9} VIOLATION {x.Message}");
-            return new Outcome(seed, trace.Hash, simulation.Counters, x.Invariant, x.Message);
+            return new Outcome(plan, trace.Hash, simulation.Counters, x.Invariant, x.Message);
         }
         catch (Exception x)
             when (x
@@ -61,7 +63,7 @@ internal static class Runner
             // A node must not throw these exceptions: in production they would terminate the process.
             line?.Invoke($"{simulation.Now, 9} EXCEPTION {x}");
             return new Outcome(
-                seed,
+                plan,
                 trace.Hash,
                 simulation.Counters,
                 "exception",
@@ -71,29 +73,12 @@ internal static class Runner
     }
 
     /// <summary>
-    /// Returns the outcome of the first failing seed among <paramref name="count"/>, or null when none fails.
-    /// </summary>
-    public static Outcome? FirstFailure(Defects defects, ulong from, ulong count, bool whole = false)
-    {
-        for (var seed = from; seed < from + count; seed++)
-        {
-            if (Run(seed, defects, whole: whole) is { Failed: true } outcome)
-            {
-                return outcome;
-            }
-        }
-
-        return null;
-    }
-
-    /// <summary>
     /// Returns a report on a failed seed: its plan, the last lines of its trace, and the command that replays it.
     /// </summary>
-    public static string Report(Outcome outcome, bool whole = false, int lines = 60)
+    public static string Report(Outcome outcome, int lines = 60)
     {
         var last = new Queue<string>();
-        var plan = whole ? Plan.FullSystemFromSeed(outcome.Seed) : Plan.FromSeed(outcome.Seed);
-        Run(plan, null, text =>
+        Run(outcome.Plan, null, text =>
         {
             if (last.Count == lines)
             {
@@ -103,13 +88,11 @@ internal static class Runner
             last.Enqueue(text);
         });
         return $"""
-            FAILED seed {outcome.Seed}: {outcome.Detail}
-            {plan}
+            FAILED seed {outcome.Plan.Seed}: {outcome.Detail}
+            {outcome.Plan}
             last {last.Count} lines of the trace:
             {string.Join(Environment.NewLine, last)}
-            replay: dotnet run -c Release --project tests/PaxosStore.Simulator -- {(
-                whole ? "--whole " : ""
-            )}--seed {outcome.Seed} --trace
+            replay: {Command} {outcome.Options} --trace
             """;
     }
 }

@@ -45,7 +45,7 @@ internal sealed partial class Simulation
         }
 
         _loadChecker?.OnVoted(node.Index, node.Acceptor.UnchosenBytes);
-        var work = node.AcceptorRules.TakeJournalWork(node.Elapsed(_now));
+        var work = node.Rules.Acceptor.TakeJournalWork(node.Elapsed(_now));
         if (!work.Records.IsEmpty)
         {
             BeginWrite(node, work.Records);
@@ -229,7 +229,7 @@ internal sealed partial class Simulation
         Files?.CheckSizes(node);
         Disks?.Check(node);
         var latency = 20 + (long)(-Math.Log(1 - _diskRandom.NextUnit()) * _plan.DiskMean);
-        latency = (long)(latency * _plan.Extras.DiskFactors[node.Index]);
+        latency = (long)(latency * node.DiskFactor);
         if (node.SlowFlush > 0)
         {
             latency += node.SlowFlush + _diskRandom.Below((int)node.SlowFlush / 4);
@@ -260,7 +260,7 @@ internal sealed partial class Simulation
         }
         else
         {
-            Perform(node, node.AcceptorRules.OnWritten(node.AcceptorRules.Facts.LastWrite + 1));
+            Perform(node, node.Rules.Acceptor.OnWritten(node.Rules.Acceptor.Facts.LastWrite + 1));
         }
     }
 
@@ -431,7 +431,7 @@ internal sealed partial class Simulation
 
     /// <summary>Hands a message to a node's own proposer immediately.</summary>
     public void ProposeHere(SimMember node, Message message) =>
-        Perform(node, node.ProposerRules.Step(node.Id, message, node.Instant(_now)));
+        Perform(node, node.Rules.Proposer.Step(node.Id, message, node.Instant(_now)));
 
     // Crashes.
 

@@ -14,7 +14,7 @@ internal sealed partial class Simulation
             return;
         }
 
-        var target = fault.Node >= 0 ? fault.Node : LeaderIndex();
+        var target = fault.Node ?? LeaderIndex();
         if (target < 0)
         {
             return;
@@ -24,7 +24,7 @@ internal sealed partial class Simulation
         Trace.Note(_now, target, $"fault {fault.Kind}");
         if (HasHosts)
         {
-            var host = fault.Node >= 0 ? Hosts[target] : Hosts.Of(target);
+            var host = fault.Node is null ? Hosts.Of(target) : Hosts[target];
             if (Hosts.InjectFault(host, fault))
             {
                 return;
@@ -37,21 +37,21 @@ internal sealed partial class Simulation
         switch (fault.Kind)
         {
             case FaultKind.Crash when node.Up:
-                node.DiesAfter = fault.Arg;
+                node.DiesAfter = fault.Effects;
                 node.DownFor = fault.For;
-                if (fault.Arg == 0)
+                if (fault.Effects == 0)
                 {
                     Crash(node, fault.For);
                 }
 
                 break;
-            case FaultKind.CrashFollower when _nodes[(target + fault.Arg) % _plan.Voters] is { Up: true } follower:
+            case FaultKind.CrashFollower when _nodes[(target + fault.Places) % _plan.Voters] is { Up: true } follower:
                 Crash(follower, fault.For);
                 break;
             case FaultKind.PowerLoss or FaultKind.TornWrites:
                 foreach (var n in _nodes.Where(n => n.Up))
                 {
-                    var tears = fault.Kind == FaultKind.TornWrites && ((fault.Arg >> n.Index) & 1) != 0;
+                    var tears = fault.Kind == FaultKind.TornWrites && fault.Group!.Contains(n.Index);
                     Crash(
                         n,
                         1 + (fault.For / 2) + _faultRandom.Below(1 + (int)fault.For),
@@ -85,7 +85,7 @@ internal sealed partial class Simulation
                 ReportDown(node, leader, 0);
                 break;
             case FaultKind.SlowFollower:
-                Network.DivideBandwidth((target + 1) % _plan.Voters, fault.Arg);
+                Network.DivideBandwidth((target + 1) % _plan.Voters, fault.Divisor);
                 break;
             case FaultKind.DiskStall:
                 Counters.DiskFaults++;
@@ -97,11 +97,11 @@ internal sealed partial class Simulation
                 break;
             case FaultKind.Drift:
                 Counters.ClockFaults++;
-                node.SetRate(fault.Arg / 1000.0, _now);
+                node.SetRate(fault.Rate, _now);
                 break;
             case FaultKind.WallJump:
                 Counters.ClockFaults++;
-                node.WallOffset += fault.Arg;
+                node.WallOffset += fault.JumpMs;
                 break;
             case FaultKind.JournalDamage or FaultKind.SnapshotDamage or FaultKind.Wipe or FaultKind.OldImage:
                 Directories.Inject(node, fault);
@@ -120,7 +120,7 @@ internal sealed partial class Simulation
     {
         Trace.Note(_now, node.Index, "is muted");
         Counters.Partitions++;
-        var links = Network.Links(new Fault(0, FaultKind.Mute, node.Index, -1, 0, 0), node.Index);
+        var links = Network.Links(new Fault(FaultKind.Mute), node.Index);
         Network.Cut(links, 1);
         After(time, new Event(EventKind.Heal, Node: node.Index, Arg: (long)links));
     }

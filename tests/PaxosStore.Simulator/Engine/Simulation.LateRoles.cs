@@ -40,7 +40,7 @@ internal sealed partial class Simulation
         AcceptorEffects effects;
         try
         {
-            effects = node.AcceptorRules.Step(node.Id, learned, node.Instant(_now));
+            effects = node.Rules.Acceptor.Step(node.Id, learned, node.Instant(_now));
         }
         catch (InvariantViolationException x) when (hasGap)
         {

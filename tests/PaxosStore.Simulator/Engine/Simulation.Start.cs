@@ -14,7 +14,7 @@ internal sealed partial class Simulation
     /// </summary>
     public void StartInitialMember(SimMember node)
     {
-        var origin = new Slot(_plan.Extras.Origin);
+        var origin = new Slot(_plan.Origin);
         var start = new LogBase(origin, default, [new EffectiveConfiguration(origin.Next, _initialMembers)]);
         node.Identity = new Identity(node.Id.Value, start);
         if (origin > Slot.Zero)
@@ -31,7 +31,7 @@ internal sealed partial class Simulation
         try
         {
             node.Files = node.Disk is { } disk ? new MemberFiles(this, node, _plan, disk) : null;
-            node.Start(_now, node.Files?.MeasureDisk ?? Disks?.CreateMeasure(node) ?? SimMember.MeasureEndlessDisk);
+            node.Start(_now, node.Files?.MeasureDisk ?? Disks?.CreateMeasure(node));
         }
         catch (InvariantViolationException x)
         {
@@ -76,7 +76,7 @@ internal sealed partial class Simulation
         }
 
         node.Files?.EndReplay();
-        yield return () => Perform(node, node.AcceptorRules.Begin(lastWrite: 0, node.Elapsed(_now)));
+        yield return () => Perform(node, node.Rules.Acceptor.Begin(lastWrite: 0, node.Elapsed(_now)));
         foreach (var ready in node.Roles.BeginLearner(node.Instant(_now)))
         {
             yield return () => Perform(node, ready);

@@ -51,7 +51,7 @@ internal sealed partial class Simulation : IRun
                 )
             )
             .Select((member, i) => HasHosts ? member with { Address = Host.AddressOf(i) } : member);
-        _initialMembers = new Configuration(0, plan.Extras.Alpha, initialMembers);
+        _initialMembers = new Configuration(0, plan.Alpha, initialMembers);
         _nodes = [.. Enumerable.Range(0, plan.Nodes).Select(i => new SimMember(i, plan, defects))];
         _checker = new ProtocolChecker(plan, _initialMembers) { ChecksDisksWhenDone = !defects.HidesUntilOutage };
         _guarantees = new Guarantees(_checker, () => _now);
@@ -67,7 +67,7 @@ internal sealed partial class Simulation : IRun
             ? new Clients(this, plan, defects, _nodes, _checker)
             : new FullSystem.StoreWorkload(this, plan, defects, _nodes, _checker);
         _checker.Asked = Workload.Asked;
-        if (plan.Extras.Churn != Churn.None)
+        if (plan.Churn != Churn.None)
         {
             Operator = new Operator(this, plan, _nodes, _checker);
         }
@@ -288,7 +288,7 @@ internal sealed partial class Simulation : IRun
                     Deliver(node, e);
                     break;
                 case EventKind.Deadline:
-                    Perform(node, node.ProposerRules.Tick(node.Instant(_now)));
+                    Perform(node, node.Rules.Proposer.Tick(node.Instant(_now)));
                     break;
                 case EventKind.SnapshotDone:
                     Storage.OnSnapshotDone(node);
@@ -366,12 +366,16 @@ internal sealed partial class Simulation : IRun
         switch (role)
         {
             case Role.Proposer:
-                var effects = CheckMemory(node.ProposerRules.Step(from, message, now));
+                var effects = CheckMemory(node.Rules.Proposer.Step(from, message, now));
                 CheckAnswer(node, message, effects.Messages);
                 Perform(node, effects);
                 break;
             case Role.Acceptor:
-                Perform(node, CheckMemory(node.AcceptorRules.Step(from, message, now)), answersFetch: message is Fetch);
+                Perform(
+                    node,
+                    CheckMemory(node.Rules.Acceptor.Step(from, message, now)),
+                    answersFetch: message is Fetch
+                );
                 break;
             default:
                 Perform(node, CheckMemory(node.Roles.Step(role, from, message, now)));
@@ -420,7 +424,7 @@ internal sealed partial class Simulation : IRun
 
         if (HasStarted(node, Role.Proposer))
         {
-            Perform(node, node.ProposerRules.Tick(node.Instant(_now)));
+            Perform(node, node.Rules.Proposer.Tick(node.Instant(_now)));
         }
 
         if (IsStill(node, e))
@@ -430,8 +434,8 @@ internal sealed partial class Simulation : IRun
 
         if (IsStill(node, e) && HasStarted(node, Role.Acceptor))
         {
-            Perform(node, node.AcceptorRules.Tick(node.Instant(_now)));
-            Counters.WritesWithoutFreeSpace += node.AcceptorRules.IsWriteDelayed ? 1 : 0;
+            Perform(node, node.Rules.Acceptor.Tick(node.Instant(_now)));
+            Counters.WritesWithoutFreeSpace += node.Rules.Acceptor.IsWriteDelayed ? 1 : 0;
         }
 
         if (IsStill(node, e) && HasStarted(node, Role.Learner))

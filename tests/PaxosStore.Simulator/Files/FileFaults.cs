@@ -19,7 +19,7 @@ internal sealed class FileFaults(Simulation sim, Plan plan, FileChecks checks)
                 sim.Crash(node, fault.For, Ending.PowerFailure);
                 break;
             case FaultKind.CrashAtChange:
-                disk.EndsAtChange = fault.Arg;
+                disk.EndsAtChange = fault.Change;
                 break;
             case FaultKind.FlushError:
                 disk.FailsFlush = true;
@@ -58,7 +58,7 @@ internal sealed class FileFaults(Simulation sim, Plan plan, FileChecks checks)
     {
         var values = StoredValues.Of(node.Files!.Machine.View).ToList();
         var random = node.Disk!.Random;
-        for (var count = values.Count > 0 ? fault.Arg : 0; count > 0; count--)
+        for (var count = values.Count > 0 ? fault.Values : 0; count > 0; count--)
         {
             var value = values[random.Below(values.Count)];
             if (FindFile(node, value) is not { } file || _damagedOn.GetValueOrDefault(value.Hash, node) != node)

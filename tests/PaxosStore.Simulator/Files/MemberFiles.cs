@@ -68,7 +68,7 @@ internal sealed partial class MemberFiles : IDisposable
     public ValueFiles Values { get; }
 
     /// <summary>Gets the step that the disk has reached.</summary>
-    public DiskLevel Level => _node.AcceptorRules.Facts.DiskLevel;
+    public DiskLevel Level => _node.Rules.Acceptor.Facts.DiskLevel;
 
     public MeasureDisk MeasureDisk => _space.RecordJournal;
 
@@ -117,7 +117,7 @@ internal sealed partial class MemberFiles : IDisposable
     public void BeginReplay()
     {
         var headStart = StoragePolicy.GetHeadStart(_node.Learner.ActiveConfigurations[^1].Configuration, _node.Id);
-        _policy = new StoragePolicy(_plan.Extras.SnapshotEvery, _node.Acceptor.Base.Number, headStart)
+        _policy = new StoragePolicy(_plan.SnapshotEvery, _node.Acceptor.Base.Number, headStart)
         {
             OldestSlot = _node.ReadJournal().Summary.Oldest?.Number,
         };

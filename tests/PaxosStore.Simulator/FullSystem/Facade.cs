@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -39,13 +38,11 @@ internal sealed class Facade
 
     /// <param name="node">The node that hosts the facade.</param>
     /// <param name="replica">The node's state.</param>
-    /// <param name="requestTimeout">The request timeout.</param>
     /// <param name="newClientId">Generates the IDs of client sessions.</param>
     /// <param name="ask">Called before each command is sent, with the request that it belongs to.</param>
     public Facade(
         SimMember node,
         KvMemberState replica,
-        TimeSpan requestTimeout,
         Func<ulong> newClientId,
         Action<ReadOnlyMemory<byte>, Call?> ask
     )
@@ -54,14 +51,9 @@ internal sealed class Facade
         Roles = replica;
         Incarnation = node.Incarnation;
         _ask = ask;
-        var heartbeat = TimeSpan.FromMicroseconds(Plan.Heartbeat);
-        var electionTimeout = TimeSpan.FromMicroseconds(Plan.ElectionTimeout);
-        Checksums = new ChecksumRules(node.Roles, replica.Machine, node, heartbeat, NullLogger.Instance);
-        _rules = new FacadeRules(
-            node,
-            new RequestTracker(replica.Machine.View, requestTimeout, electionTimeout, newClientId),
-            new ChangeTracker(requestTimeout, electionTimeout, 0)
-        );
+        node.Rules.AddStore(replica.Machine, newClientId);
+        Checksums = node.Rules.Checksums;
+        _rules = node.Rules.Facade;
     }
 
     public SimMember Node { get; }

@@ -41,9 +41,6 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
     public ulong Digest =>
         _digest ??= Applied % DigestEvery == 0 ? BitConverter.ToUInt64(Machine.View.ComputeDigest()) : Chain;
 
-    /// <summary>In a quarter of the runs a share holds only a few requests, so that batches defer the others.</summary>
-    private long Share => plan.Seed % 4 == 3 ? 1 + (long)(plan.Seed / 4 % 40) : Costs.UnitsPerShare;
-
     private DiskUsage Usage =>
         new(0, 1L << 40)
         {
@@ -61,7 +58,7 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
     public void Reset()
     {
         Machine = CreateMachine();
-        _policy = new StoragePolicy(plan.Extras.SnapshotEvery);
+        _policy = new StoragePolicy(plan.SnapshotEvery);
         _snapshotBytes = 0;
         _writing = null;
         _written = null;
@@ -76,7 +73,7 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
         var batch = new LogBatch(slot.Number, (ulong)value.Ballot.Round, logTime, value.WallClock, value.Commands);
         var asked = batch;
         var before = Machine.View;
-        Machine.Share = Share;
+        Machine.Share = plan.BatchShare ?? Costs.UnitsPerShare;
         if (defects.SystemDefect != FullSystemDefect.None)
         {
             batch = Tampering.WithBatch(defects.SystemDefect, batch, before, node.Index, ref _term);
@@ -151,7 +148,7 @@ internal sealed class KvMemberState(SimMember node, Plan plan, Defects defects) 
     {
         Machine = StateIn(saved);
         _digest = null;
-        _policy = new StoragePolicy(plan.Extras.SnapshotEvery);
+        _policy = new StoragePolicy(plan.SnapshotEvery);
         _snapshotBytes = saved.Length;
     }
 

@@ -65,7 +65,7 @@ internal sealed class Model
     // The state of a node that has not received the first snapshot of an old cluster yet.
     private readonly ModelSlot _empty;
 
-    /// <param name="origin">The slot at which the run begins; see <see cref="Extras.Origin"/>.</param>
+    /// <param name="origin">The slot at which the run begins; see <see cref="Plan.Origin"/>.</param>
     public Model(long origin = 0)
     {
         Keys = new ModelKeys { HasLease = id => _leases.ContainsKey(id), Moved = Move };

@@ -17,8 +17,6 @@ namespace PaxosStore.Simulator.FullSystem;
 /// </summary>
 internal sealed class QuotaRun(ulong seed, Trace trace) : IRun
 {
-    public const ulong First = 1UL << 47;
-
     private const int StepCount = 300;
 
     private static readonly StepKind[] Kinds =

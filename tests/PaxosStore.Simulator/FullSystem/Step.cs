@@ -133,22 +133,16 @@ internal static class Steps
         (StepKind.ZnodeClose, 3),
     ];
 
-    /// <summary>
-    /// Returns whether half of a seed's steps are ZooKeeper operations. Excludes the seeds whose plans regression tests
-    /// rely on.
-    /// </summary>
-    private static bool HasZnodes(ulong seed) => seed >= 1_000 && seed % 5 < 2;
-
-    public static List<Step> Draw(SplitMix r, Plan plan)
+    /// <summary>Draws the steps of all clients. With znodes, half of the steps are ZooKeeper operations.</summary>
+    public static List<Step> Draw(SplitMix r, Plan plan, bool hasZnodes)
     {
         var steps = new List<Step>();
         var auth = r.Below(2) == 0;
         var compacts = r.Below(4) == 0;
 
-        // In three of seven runs, most writes use the Consul API. Regression tests rely on the plans of the other
-        // seeds.
-        var other = new SplitMix(Plan.Mix(plan.Seed, 43));
-        var consul = plan.Seed % 7 is 3 or 4 or 5;
+        // In three of seven runs, most writes use the Consul API.
+        var consul = r.Below(7) < 3;
+        var probes = r.Below(6) == 0;
         for (var client = 0; client < plan.Clients; client++)
         {
             var count = 0;
@@ -171,14 +165,14 @@ internal static class Steps
                     kind = compacts && r.Below(8) == 0 ? StepKind.Compact : Pick(r, Usual);
                 }
 
-                if (consul && Writes(kind) && other.Below(4) > 0)
+                if (consul && Writes(kind) && r.Below(4) > 0)
                 {
-                    kind = Pick(other, Consul);
+                    kind = Pick(r, Consul);
                 }
 
-                if (plan.Seed % 14 == 12 && kind is StepKind.ConsulTxn or StepKind.TellStatus && other.Below(4) > 0)
+                if (probes && kind is StepKind.ConsulTxn or StepKind.TellStatus && r.Below(4) > 0)
                 {
-                    kind = other.Below(3) == 0 ? StepKind.CatalogTxn : StepKind.Probe;
+                    kind = r.Below(3) == 0 ? StepKind.CatalogTxn : StepKind.Probe;
                 }
 
                 steps.Add(
@@ -195,9 +189,7 @@ internal static class Steps
             }
         }
 
-        return HasZnodes(plan.Seed)
-            ? [.. steps.SelectMany(step => WithZnodeStep(step, steps.Count + step.Id, other))]
-            : steps;
+        return hasZnodes ? [.. steps.SelectMany(step => WithZnodeStep(step, steps.Count + step.Id, r))] : steps;
     }
 
     /// <summary>

@@ -11,15 +11,8 @@ internal sealed partial class StoreWorkload
 {
     private const ulong OtherHistory = 0xD1FF;
 
-    // The index of the node that may restart with another history, or −1.
-    private readonly int _divergingNode;
+    private readonly int? _divergingNode;
     private readonly long _faultsEnd;
-
-    /// <summary>Picks a node only if the other voters always form a quorum without it.</summary>
-    private static int PickDivergingNode(Plan plan) =>
-        plan is { Voters: >= 3, Extras.Churn: Churn.None } && plan.Seed % 2 == 0
-            ? (int)(plan.Seed / 2 % (ulong)plan.FirstNodes)
-            : -1;
 
     private void BeginComparing(Facade facade)
     {

@@ -28,7 +28,7 @@ internal sealed partial class StoreWorkload : IWorkload
     private readonly Client[] _clients;
     private readonly Watchers _watchers;
     private readonly SplitMix _ids;
-    private readonly TimeSpan _requestTimeout;
+    private readonly long _requestTimeout;
     private readonly bool _awaitsContainers;
     private long _numbers;
     private bool _probing;
@@ -37,7 +37,7 @@ internal sealed partial class StoreWorkload : IWorkload
     public StoreWorkload(Simulation simulation, Plan plan, Defects defects, SimMember[] nodes, ProtocolChecker protocol)
     {
         _simulation = simulation;
-        _checker = new HistoryChecker(plan.Extras.Origin);
+        _checker = new HistoryChecker(plan.Origin);
         _defect = defects.SystemDefect;
         _nodes = nodes;
         _protocolChecker = protocol;
@@ -58,9 +58,9 @@ internal sealed partial class StoreWorkload : IWorkload
             defects.SystemDefect,
             new SplitMix(Plan.Mix(plan.Seed, 42))
         );
-        _requestTimeout = TimeSpan.FromMicroseconds(Plan.ElectionTimeout * (plan.Seed % 3 == 0 ? 3 : 10));
-        _awaitsContainers = plan.Seed % 25 == 0;
-        _divergingNode = PickDivergingNode(plan);
+        _requestTimeout = plan.RequestTimeout;
+        _awaitsContainers = plan.AwaitsContainers;
+        _divergingNode = plan.DivergingNode;
         _faultsEnd = plan.FaultsEnd;
     }
 
@@ -300,13 +300,7 @@ internal sealed partial class StoreWorkload : IWorkload
     {
         ulong id = 0;
         var replica = (KvMemberState)node.State;
-        var facade = new Facade(
-            node,
-            replica,
-            _requestTimeout,
-            () => id = _ids.Next(),
-            (bytes, call) => Ask(id, bytes, call)
-        );
+        var facade = new Facade(node, replica, () => id = _ids.Next(), (bytes, call) => Ask(id, bytes, call));
         _facades[node.Index] = facade;
         BeginComparing(facade);
     }
@@ -386,7 +380,7 @@ internal sealed partial class StoreWorkload : IWorkload
         Pump(node);
         if (_defect != FullSystemDefect.IdleStoreForgetsLeases)
         {
-            _simulation.Perform(node, node.ProposerRules.AdvanceLogTime(node.Instant(_simulation.Now)));
+            _simulation.Perform(node, node.Rules.Proposer.AdvanceLogTime(node.Instant(_simulation.Now)));
         }
     }
 
@@ -657,9 +651,7 @@ internal sealed partial class StoreWorkload : IWorkload
         }
 
         _simulation.End.CheckCoreCatchesUp();
-        _simulation.RunFor(8 * (long)_requestTimeout.TotalMicroseconds, () =>
-            core.All(n => _facades[n.Index] is not { Calls.Count: > 0 })
-        );
+        _simulation.RunFor(8 * _requestTimeout, () => core.All(n => _facades[n.Index] is not { Calls.Count: > 0 }));
         foreach (var node in core)
         {
             HistoryChecker.Check(

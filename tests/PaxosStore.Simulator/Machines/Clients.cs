@@ -42,7 +42,7 @@ internal sealed class Clients : IWorkload
     /// <summary>Picks a random node. Runs with changes or slowness pick a running node if there is one.</summary>
     private int PickHome()
     {
-        if (_plan.Extras.Churn == Churn.None && _plan.Hosts == 0 && _plan.Slowness is null)
+        if (_plan.Churn == Churn.None && _plan.Hosts == 0 && _plan.Slowness is null)
         {
             return _random.Below(_plan.Nodes);
         }

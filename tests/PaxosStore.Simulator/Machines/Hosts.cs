@@ -30,7 +30,7 @@ internal sealed class Hosts(
     private readonly Dictionary<MemberId, long> _publishedAt = [];
     private readonly HashSet<Host> _wipedBeforeBootstrap = [];
     private ulong _clusterId;
-    private ulong _lastDirectory = Extras.MaxNodes;
+    private ulong _lastDirectory = Plan.MaxNodes;
     private ulong _runs;
     private ulong _joinChanges;
 
@@ -64,7 +64,7 @@ internal sealed class Hosts(
 
     public void Start()
     {
-        _clusterId = plan.Extras.Fresh ? 0UL : 1;
+        _clusterId = plan.Fresh ? 0UL : 1;
         for (var i = 0; i < plan.Hosts; i++)
         {
             var host = new Host(i) { Directory = (ulong)i + 1 };
@@ -77,7 +77,7 @@ internal sealed class Hosts(
             }
 
             _hostOf[i] = host;
-            if (!plan.Extras.Fresh)
+            if (!plan.Fresh)
             {
                 host.Member = nodes[i];
                 _publishedAt[nodes[i].Id] = 0;

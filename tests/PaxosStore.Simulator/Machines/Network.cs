@@ -9,8 +9,8 @@ internal sealed class Network(Plan plan, Counters counters)
 
     private readonly SplitMix _random = new(Plan.Mix(plan.Seed, 2));
     private readonly int[,] _cuts = new int[plan.Nodes, plan.Nodes];
-    private readonly long[] _slow = [.. plan.Extras.Delays];
-    private readonly long[]? _bandwidths = plan.Extras.Bandwidths?.ToArray();
+    private readonly long[] _slow = plan.Delays?.ToArray() ?? new long[plan.Nodes];
+    private readonly long[]? _bandwidths = plan.Bandwidths?.ToArray();
     private readonly Link?[,] _links = new Link[plan.Nodes, plan.Nodes];
     private bool _faultsStopped;
 
@@ -31,10 +31,10 @@ internal sealed class Network(Plan plan, Counters counters)
                         FaultKind.Isolate => from == node || to == node,
                         FaultKind.Mute => from == node,
                         FaultKind.Deafen => to == node,
-                        FaultKind.CutLink => (from == node && to == fault.Other) || (from == fault.Other && to == node),
+                        FaultKind.CutLink => (from == node && to == fault.Peer) || (from == fault.Peer && to == node),
                         FaultKind.Corner => (from == node || from == (node + 1) % plan.Voters)
                             != (to == node || to == (node + 1) % plan.Voters),
-                        FaultKind.Split => ((fault.Arg >> from) & 1) != ((fault.Arg >> to) & 1),
+                        FaultKind.Split => fault.Group!.Contains(from) != fault.Group!.Contains(to),
                         _ => false,
                     };
                 if (cut)

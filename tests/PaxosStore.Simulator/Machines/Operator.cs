@@ -21,7 +21,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimMember[] nod
     private SimMember? _mutedLeader;
     private int _successorPolls;
 
-    public void Begin() => Schedule(plan.Extras.Pace);
+    public void Begin() => Schedule(plan.Pace);
 
     public void Stop() => _stopped = true;
 
@@ -78,14 +78,14 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimMember[] nod
 
     private void ChooseNextAction()
     {
-        Schedule(plan.Extras.Pace);
+        Schedule(plan.Pace);
         if (PickNode() is not { } node)
         {
             return;
         }
 
         if (
-            plan.Extras.Rivals
+            plan.Rivals
             && _targetConfiguration is null
             && _random.Below(2) == 0
             && simulation.LeaderIndex() is var leading and >= 0
@@ -132,7 +132,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimMember[] nod
     private Configuration? PickChange(SimMember node)
     {
         var known = node.Learner.ActiveConfigurations[^1].Configuration;
-        var members = plan.Extras.Churn switch
+        var members = plan.Churn switch
         {
             Churn.Grow => Grow(known),
             Churn.Shrink => Shrink(known),
@@ -144,7 +144,7 @@ internal sealed class Operator(Simulation simulation, Plan plan, SimMember[] nod
             return null;
         }
 
-        var alpha = plan.Extras.Churn == Churn.Random && _random.Below(16) == 0 ? known.Alpha + 1 : known.Alpha;
+        var alpha = plan.Churn == Churn.Random && _random.Below(16) == 0 ? known.Alpha + 1 : known.Alpha;
         var next = new Configuration(known.Version + 1, alpha, members, ++_change);
         if (!ProtocolChecker.IsSafeChange(known, next))
         {

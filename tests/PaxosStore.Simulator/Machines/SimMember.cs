@@ -37,11 +37,11 @@ internal sealed partial class SimMember
         Index = index;
         _plan = plan;
         _defects = defects;
-        _rate = plan.Extras.Rates[index];
+        _rate = plan.ClockRates?[index] ?? 1;
         Id = new MemberId((ulong)index + 1);
         _seeds = new SplitMix(Plan.Mix(plan.Seed, 20 + (ulong)index));
         State = plan.Steps is null
-            ? new StateMachine(plan.Clients + 1, plan.Extras, defects)
+            ? new StateMachine(plan, defects)
             : new FullSystem.KvMemberState(this, plan, defects);
         Journal = plan.FileDisks is null
             ? new SimulatedJournal(defects.Journal)
@@ -111,7 +111,10 @@ internal sealed partial class SimMember
     /// <summary>Gets or sets whether the learner is in the middle of a step, so that the pause must not end.</summary>
     public bool IsBlocked { get; set; }
 
-    public Roles Roles { get; private set; } = null!;
+    /// <summary>Gets the roles and rules of the last process.</summary>
+    public MemberRules<SimMember> Rules { get; private set; } = null!;
+
+    public Roles Roles => Rules.Roles;
 
     public Proposer Proposer => Roles.Proposer;
 
@@ -143,6 +146,9 @@ internal sealed partial class SimMember
 
     public bool WasLeading { get; set; }
 
+    /// <summary>Gets the latency of the node's disk, as a multiple of the plan's.</summary>
+    public double DiskFactor => _plan.DiskFactors?[Index] ?? 1;
+
     /// <summary>Gets or sets the time until which the node's disk is slow.</summary>
     public long DiskSlowUntil { get; set; }
 
@@ -168,7 +174,7 @@ internal sealed partial class SimMember
     public long[] LocalArrival { get; } = new long[16];
 
     /// <summary>Starts a new process from the node's disk.</summary>
-    public void Start(long now, MeasureDisk measureDisk)
+    public void Start(long now, MeasureDisk? measureDisk)
     {
         Incarnation++;
         Up = true;
@@ -192,14 +198,8 @@ internal sealed partial class SimMember
             var refusal => throw new ViolationException("start refused", $"n{Index + 1}: {refusal}"),
         };
         var start = plan.ToRolesStart(covered) with { Run = Run, Seed = _seeds.Next() };
-        var options = _plan.Options;
-        if (_defects.Flow == FlowDefect.NoWindow)
-        {
-            options = options with { PipelineBytes = int.MaxValue };
-        }
-
-        Roles = new Roles(start, options, _defects.Rules);
-        CreateRules(measureDisk);
+        AppliedAt = TimeSpan.Zero;
+        Rules = new MemberRules<SimMember>(start, _plan, _defects, _ => this, measureDisk);
         if (snapshot is not null)
         {
             State.Load(snapshot.Data);

@@ -18,7 +18,7 @@ internal sealed class SizedDisks(Simulation sim, Plan plan)
 
     private readonly Disk[] _disks = [.. plan.Disks!.Select(disk => new Disk(disk))];
 
-    private long StateBytes { get; } = new StateMachine(plan.Clients + 1, plan.Extras, Defects.None).Save()().Length;
+    private long StateBytes { get; } = new StateMachine(plan, Defects.None).Save()().Length;
 
     private DiskDefect Defect => sim.Defects.Disk;
 

@@ -7,11 +7,11 @@ namespace PaxosStore.Simulator;
 /// A minimal state machine for protocol-only runs. Stores each client's last request with its slot, and a hash chain
 /// over all applied values.
 /// </summary>
-internal sealed class StateMachine(int clients, Extras extras, Defects defects) : IMemberState
+internal sealed class StateMachine(Plan plan, Defects defects) : IMemberState
 {
     private const int SessionBytes = sizeof(int) + sizeof(long);
 
-    private readonly (int Request, long Slot)[] _sessions = new (int, long)[clients];
+    private readonly (int Request, long Slot)[] _sessions = new (int, long)[plan.Clients + 1];
 
     /// <summary>Gets the highest slot applied.</summary>
     public long Applied { get; private set; }
@@ -54,7 +54,7 @@ internal sealed class StateMachine(int clients, Extras extras, Defects defects) 
         }
     }
 
-    public bool WantsSnapshot(int slots) => slots >= extras.SnapshotEvery;
+    public bool WantsSnapshot(int slots) => slots >= plan.SnapshotEvery;
 
     private void Begin(ChosenValue chosen)
     {
@@ -95,20 +95,20 @@ internal sealed class StateMachine(int clients, Extras extras, Defects defects) 
         return () => saved;
     }
 
-    public byte[] CreateOld(long origin) => new StateMachine(clients, extras, defects) { Applied = origin }.Saved();
+    public byte[] CreateOld(long origin) => new StateMachine(plan, defects) { Applied = origin }.Saved();
 
     public void Install(byte[] saved) => Load(saved);
 
     public IMemberState Read(byte[] saved)
     {
-        var state = new StateMachine(clients, extras, defects);
+        var state = new StateMachine(plan, defects);
         state.Load(saved);
         return state;
     }
 
     private byte[] Saved()
     {
-        var bytes = new byte[16 + (_sessions.Length * SessionBytes) + extras.SnapshotPadding];
+        var bytes = new byte[16 + (_sessions.Length * SessionBytes) + plan.SnapshotPadding];
         BinaryPrimitives.WriteInt64LittleEndian(bytes, Applied);
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(8), Chain);
         for (var i = 0; i < _sessions.Length && !defects.SnapshotWithoutSessions; i++)

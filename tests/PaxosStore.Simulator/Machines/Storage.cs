@@ -21,7 +21,7 @@ internal sealed class Storage(
             return;
         }
 
-        if (plan.Extras.SnapshotEvery == 0 || node.Writing is not null)
+        if (plan.SnapshotEvery == 0 || node.Writing is not null)
         {
             return;
         }
@@ -52,7 +52,7 @@ internal sealed class Storage(
     }
 
     public long DrawStorageDelay(SimMember node, int times) =>
-        20 + (long)(-Math.Log(1 - random.NextUnit()) * plan.DiskMean * times * plan.Extras.DiskFactors[node.Index]);
+        20 + (long)(-Math.Log(1 - random.NextUnit()) * plan.DiskMean * times * node.DiskFactor);
 
     public void OnSnapshotDone(SimMember node)
     {
@@ -87,7 +87,7 @@ internal sealed class Storage(
         }
 
         var unchosen = new Truncate(new LogBase(acceptor.Last, default, acceptor.Configurations));
-        sim.Perform(node, node.AcceptorRules.Step(node.Id, unchosen, node.Instant(sim.Now)));
+        sim.Perform(node, node.Rules.Acceptor.Step(node.Id, unchosen, node.Instant(sim.Now)));
     }
 
     /// <summary>Stores a durable snapshot and checks it.</summary>
@@ -133,7 +133,7 @@ internal sealed class Storage(
     public Message ReadSnapshotChunk(SimMember node, SnapshotRequest m)
     {
         var snapshot = m.Slot == Slot.Zero || m.Slot == node.Snapshots.Newest?.Slot ? node.Snapshots.Newest : null;
-        var size = plan.Extras.PieceBytes;
+        var size = plan.PieceBytes;
         var count = snapshot is null ? 0 : (snapshot.Data.Length + size - 1) / size;
         if (snapshot is null || snapshot.Slot <= m.Above || m.Index >= count)
         {

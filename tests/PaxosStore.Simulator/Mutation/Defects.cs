@@ -81,6 +81,9 @@ internal sealed record Defects
     /// <summary>A leader promotes a candidate whatever its settings.</summary>
     public bool PromotesAnybody { get; init; }
 
+    /// <summary>A leader promotes a candidate whose quota is too small.</summary>
+    public bool PromotionIgnoresQuota { get; init; }
+
     /// <summary>A member never goes out of service.</summary>
     public bool KeepsClients { get; init; }
 

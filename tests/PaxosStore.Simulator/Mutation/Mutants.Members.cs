@@ -51,6 +51,12 @@ internal sealed partial record Mutant
                 "a candidate gets a vote although its settings would stop all writes",
                 new Defects { PromotesAnybody = true }
             ),
+            new(
+                "promotion-ignores-quota",
+                5,
+                "a candidate gets a vote although the data exceeds its quota",
+                new Defects { PromotionIgnoresQuota = true }
+            ),
             new("keeps-clients", 5, "a member that can't serve keeps its clients", new Defects { KeepsClients = true }),
         ];
 

@@ -9,6 +9,7 @@ internal enum OldImageDefect
     BootstrapsAgain,
     TrustsOwnList,
     CountsOwnVoters,
+    ComparesWithStrangers,
 }
 
 /// <summary>Mutants of the rules for old images and lost disks.</summary>
@@ -30,6 +31,11 @@ internal sealed partial record Mutant
                 "counts-own-voters",
                 "a member that differs stops only if the voters in its own list differ from it",
                 OldImageDefect.CountsOwnVoters
+            ),
+            CreateOldImageMutant(
+                "compares-with-strangers",
+                "a member compares a stranger's checksum before it has reported its journal",
+                OldImageDefect.ComparesWithStrangers
             ),
             CreateRuleMutant(
                 "votes-before-confirmed",

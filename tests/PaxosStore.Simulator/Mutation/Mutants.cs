@@ -263,12 +263,6 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
         .. OfWholeStore,
     ];
 
-    /// <summary>Gets a seed that detects each mutant, by mutant name.</summary>
-    public static IReadOnlyDictionary<string, ulong> KnownSeeds { get; } =
-        File.ReadLines(Path.Combine(AppContext.BaseDirectory, "Mutants.txt"))
-            .Select(l => l.Split(' '))
-            .ToDictionary(p => p[0], p => ulong.Parse(p[1], System.Globalization.CultureInfo.InvariantCulture));
-
     /// <summary>Gets the system that had the bug, with its bug report.</summary>
     public string Seen =>
         Source switch
@@ -321,6 +315,11 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
             72 => "ClickHouse #111102",
             _ => "",
         };
+
+    /// <exception cref="FormatException">No mutant has this name.</exception>
+    public static Mutant Find(string name) =>
+        All.FirstOrDefault(m => m.Name == name)
+        ?? throw new FormatException($"no mutant '{name}'; there are: {string.Join(", ", All.Select(m => m.Name))}");
 
     private static Mutant CreateRuleMutant(string name, int row, string what, SafetyRules rules) =>
         new(name, row, what, new Defects { Rules = rules, SafetyOnly = true });

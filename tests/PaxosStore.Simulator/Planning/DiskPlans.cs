@@ -13,31 +13,30 @@ internal sealed record DiskPlan(long Bytes, long FillsFrom, long FillsFor, long 
 /// <summary>Generates runs in which disks have a size and fill slowly; see <see cref="SizedDisks"/>.</summary>
 internal static class DiskPlans
 {
-    /// <summary>All seeds from here on give such runs.</summary>
-    public const ulong First = 1UL << 45;
-
     /// <summary>The scale of <see cref="DiskUsage"/>: a few records.</summary>
     public const int SegmentBytes = 2_048;
 
     public const int QuotaBytes = 8 * SegmentBytes;
 
-    // The lower seeds are those of the other mutants.
-    private const ulong FirstMixed = 1_000_000;
     private const long DocumentedBytes = (6 * QuotaBytes) + (8 * SegmentBytes);
 
-    public static bool Includes(ulong seed) =>
-        seed >= First || (seed is >= FirstMixed and < RarePlans.First && Plan.Mix(seed, 120) % 32 == 0);
-
-    public static Plan From(Plan usual)
+    public static Plan Draw(SplitMix r)
     {
-        var r = new SplitMix(Plan.Mix(usual.Seed, 121));
+        var usual = UsualPlans.DrawSimple(r);
         var nodes = usual.FirstNodes;
         var end = usual.FaultsEnd + 1_000_000 + r.Below(2_000_000);
-        var faults = usual.Faults.Concat(Faults.DrawAdditionalFaults(r, nodes, usual.FaultsEnd, end));
+        var faults = usual.Faults.Concat(Faults.DrawRandom(r, nodes, usual.FaultsEnd, end));
         if (r.Below(2) == 0)
         {
             var (node, at) = (r.Below(nodes), r.Below((int)end));
-            faults = faults.Append(new Fault(at, FaultKind.Crash, node, -1, r.Below((int)end / 2), 0));
+            faults = faults.Append(
+                new Fault(FaultKind.Crash)
+                {
+                    At = at,
+                    Node = node,
+                    For = r.Below((int)end / 2),
+                }
+            );
         }
 
         var stateBytes = Plan.Pick(r, 0, QuotaBytes / 2, QuotaBytes, 2 * QuotaBytes);
@@ -45,7 +44,7 @@ internal static class DiskPlans
         return usual with
         {
             FaultsEnd = end,
-            Faults = [.. faults.OrderBy(fault => fault.At)],
+            Faults = Faults.Merge(faults),
             Drop = Plan.Pick(r, 0, 0, 0.01),
             Tail = Plan.Pick(r, 0, 0.01),
             DelayMean = 500,
@@ -62,12 +61,9 @@ internal static class DiskPlans
                 LogMemoryBytes = 2 * SegmentBytes,
                 BacklogBytes = 8 * SegmentBytes,
             },
-            Extras = RarePlans.CreateQuietExtras(nodes) with
-            {
-                SnapshotEvery = Plan.Pick(r, 20, 60, 100_000),
-                SnapshotPadding = stateBytes,
-                PieceBytes = 4_000,
-            },
+            SnapshotEvery = Plan.Pick(r, 20, 60, 100_000),
+            SnapshotPadding = stateBytes,
+            PieceBytes = 4_000,
             Disks = [.. Enumerable.Range(0, nodes).Select(_ => shared ?? DrawDisk(r, end, stateBytes))],
         };
     }

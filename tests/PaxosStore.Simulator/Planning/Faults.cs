@@ -2,145 +2,10 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>Kinds of faults.</summary>
-internal enum FaultKind
-{
-    /// <summary>
-    /// The process crashes after <see cref="Fault.Arg"/> more effects. Records that were not durable are lost from some
-    /// point on.
-    /// </summary>
-    Crash,
-
-    /// <summary>All nodes crash simultaneously.</summary>
-    PowerLoss,
-
-    /// <summary>The process pauses, and its messages queue up.</summary>
-    Pause,
-
-    /// <summary>The node neither sends nor receives.</summary>
-    Isolate,
-
-    /// <summary>The node receives, but does not send.</summary>
-    Mute,
-
-    /// <summary>The node sends, but does not receive.</summary>
-    Deafen,
-
-    /// <summary>One link is cut in both directions.</summary>
-    CutLink,
-
-    /// <summary>The node and the next one are cut off from the others.</summary>
-    Corner,
-
-    /// <summary>The nodes are split into two groups; <see cref="Fault.Arg"/> is the mask of one.</summary>
-    Split,
-
-    /// <summary>The next writes take very long.</summary>
-    DiskStall,
-
-    /// <summary>A write fails, and the node stops.</summary>
-    DiskError,
-
-    /// <summary>The monotonic clock runs at <see cref="Fault.Arg"/> per mille of true time.</summary>
-    Drift,
-
-    /// <summary>The wall clock jumps by <see cref="Fault.Arg"/> ms.</summary>
-    WallJump,
-
-    /// <summary>The process crashes and finds its journal damaged when it starts again.</summary>
-    JournalDamage,
-
-    /// <summary>
-    /// The process crashes and finds its newest snapshot damaged, or all snapshots (<see cref="Fault.Arg"/> divisible
-    /// by 3).
-    /// </summary>
-    SnapshotDamage,
-
-    /// <summary>The node loses its disks. In a run with hosts, its host starts again with an empty directory.</summary>
-    Wipe,
-
-    /// <summary>Messages with values are dropped, others arrive, as on a path that drops large packets.</summary>
-    LoseValues,
-
-    /// <summary>The node is told that the leader's process has ended.</summary>
-    FalseAlarm,
-
-    /// <summary>The bandwidth of the next node after the leader is divided by <see cref="Fault.Arg"/>.</summary>
-    SlowFollower,
-
-    /// <summary>All nodes lose power, and the nodes in the mask <see cref="Fault.Arg"/> tear a write.</summary>
-    TornWrites,
-
-    /// <summary>Somebody takes an image of the node's journal.</summary>
-    DiskCopy,
-
-    /// <summary>The process crashes and starts again from the image of its journal.</summary>
-    OldImage,
-
-    /// <summary>A host and the next one lose their disks at the same time.</summary>
-    WipeTwo,
-
-    /// <summary>The node that comes <see cref="Fault.Arg"/> places after the leader crashes.</summary>
-    CrashFollower,
-
-    /// <summary>The node loses power.</summary>
-    PowerCut,
-
-    /// <summary>The process ends at the change of its files that has the number <see cref="Fault.Arg"/>.</summary>
-    CrashAtChange,
-
-    /// <summary>The next fsync of a value file or a snapshot fails.</summary>
-    FlushError,
-
-    /// <summary>Other work falls between reads and between flushes, and new values wait for the disk.</summary>
-    SlowReads,
-
-    /// <summary>All reads of values fail for a while.</summary>
-    ReadErrors,
-
-    /// <summary>A bit flips in each of <see cref="Fault.Arg"/> values.</summary>
-    FlippedBit,
-
-    /// <summary>A sector in each of <see cref="Fault.Arg"/> values can never be read again.</summary>
-    BrokenSector,
-
-    /// <summary>The oldest value file, history file or snapshot can never be deleted.</summary>
-    UndeletableFile,
-
-    /// <summary>The node scrubs its values.</summary>
-    Scrub,
-
-    /// <summary>A backup pins the node's state for a while.</summary>
-    Backup,
-}
-
-/// <summary>One fault of a plan. Times are microseconds of virtual time.</summary>
-/// <param name="At">When it begins.</param>
-/// <param name="Kind">Kind of fault.</param>
-/// <param name="Node">Index of the node; −1 for the leader at that moment.</param>
-/// <param name="Other">Index of the second node of a link; −1 if there is none.</param>
-/// <param name="For">How long it lasts.</param>
-/// <param name="Arg">Depends on the kind.</param>
-internal readonly record struct Fault(long At, FaultKind Kind, int Node, int Other, long For, int Arg)
-{
-    public override string ToString() =>
-        $"{At, 9} us  {Kind, -9} "
-        + $"{(Node < 0 ? "leader" : $"n{Node + 1}")}{(Other >= 0 ? $" n{Other + 1}" : "")} for {For} us arg "
-        + $"{Arg}";
-}
-
-/// <summary>State of the nodes outside the core while the core must make progress at the end.</summary>
-internal enum Frozen
-{
-    Dead,
-    Mute,
-    Deaf,
-    Slow,
-}
-
 /// <summary>A pattern of faults, in addition to random ones.</summary>
 internal enum Schedule
 {
+    None,
     Swizzle,
     HuntLeader,
     Comeback,
@@ -177,9 +42,12 @@ internal static class Faults
             faults.Add(DrawFault(r, nodes, r.Below((int)end)));
         }
 
-        faults.Sort((a, b) => a.At.CompareTo(b.At));
-        return faults;
+        return Merge(faults);
     }
+
+    /// <summary>Returns faults in the order of their times.</summary>
+    public static List<Fault> Merge(params IEnumerable<Fault>[] lists) =>
+        [.. lists.SelectMany(faults => faults).OrderBy(fault => fault.At)];
 
     private static Fault DrawFault(SplitMix r, int nodes, long at)
     {
@@ -202,20 +70,25 @@ internal static class Faults
             FaultKind.Drift,
             FaultKind.WallJump,
         ];
-        var kind = kinds[r.Below(kinds.Length)];
-        var node = r.Below(3) == 0 ? -1 : r.Below(nodes);
-        var other = kind == FaultKind.CutLink ? r.Below(nodes) : -1;
-        long lasts = r.Below(4) == 0 ? r.Below(8 * (int)ElectionTimeout) : r.Below(2 * (int)ElectionTimeout);
-        var arg = kind switch
+        var fault = new Fault(Plan.Pick(r, kinds))
         {
-            FaultKind.Crash => r.Below(24),
-            FaultKind.Split => 1 + r.Below((1 << nodes) - 1),
-            FaultKind.Drift => 900 + r.Below(201),
-            FaultKind.WallJump => r.Below(7_200_000) - 3_600_000,
-            _ => 0,
+            At = at,
+            Node = r.Below(3) == 0 ? null : r.Below(nodes),
+            For = r.Below(Plan.Pick(r, 2, 2, 2, 8) * (int)ElectionTimeout),
         };
-        return new Fault(at, kind, node, other, lasts, arg);
+        return fault.Kind switch
+        {
+            FaultKind.Crash => fault with { Effects = r.Below(24) },
+            FaultKind.CutLink => fault with { Peer = r.Below(nodes) },
+            FaultKind.Split => fault with { Group = GetNodes(mask: 1 + r.Below((1 << nodes) - 1)) },
+            FaultKind.Drift => fault with { Rate = (900 + r.Below(201)) / 1000.0 },
+            FaultKind.WallJump => fault with { JumpMs = r.Below(7_200_000) - 3_600_000 },
+            _ => fault,
+        };
     }
+
+    private static int[] GetNodes(int mask) =>
+        [.. Enumerable.Range(0, Plan.MaxNodes).Where(node => (mask & (1 << node)) != 0)];
 
     /// <summary>Adds faults that take nodes down in one random order and bring them back in another.</summary>
     private static void AddSwizzleFaults(SplitMix r, int nodes, long end, List<Fault> faults)
@@ -238,7 +111,14 @@ internal static class Faults
                 FaultKind.Pause,
                 FaultKind.Crash,
             ];
-            faults.Add(new Fault(at, kinds[r.Below(kinds.Length)], i, -1, r.Below((int)ElectionTimeout * 4), 0));
+            faults.Add(
+                new Fault(Plan.Pick(r, kinds))
+                {
+                    At = at,
+                    Node = i,
+                    For = r.Below((int)ElectionTimeout * 4),
+                }
+            );
         }
     }
 
@@ -257,15 +137,15 @@ internal static class Faults
         var only = r.Below(2) == 0 ? kinds[r.Below(kinds.Length)] : (FaultKind?)null;
         for (long at = ElectionTimeout; at < end; at += ElectionTimeout + r.Below(2 * (int)ElectionTimeout))
         {
+            var kind = only ?? Plan.Pick(r, kinds);
+            var effects = kind == FaultKind.Crash ? r.Below(12) : 0;
             faults.Add(
-                new Fault(
-                    at,
-                    only ?? kinds[r.Below(kinds.Length)],
-                    -1,
-                    -1,
-                    r.Below(3 * (int)ElectionTimeout),
-                    r.Below(12)
-                )
+                new Fault(kind)
+                {
+                    At = at,
+                    For = r.Below(3 * (int)ElectionTimeout),
+                    Effects = effects,
+                }
             );
         }
     }
@@ -280,10 +160,10 @@ internal static class Faults
         {
             var away = ElectionTimeout + r.Below(3 * (int)ElectionTimeout);
             var apart = r.Below(2) == 0 ? r.Below(6 * (int)ElectionTimeout) : 0;
-            faults.Add(new Fault(at, FaultKind.Pause, -1, -1, away + apart, 0));
+            faults.Add(new Fault(FaultKind.Pause) { At = at, For = away + apart });
             if (r.Below(3) > 0)
             {
-                faults.Add(new Fault(at, FaultKind.Isolate, -1, -1, away + apart + r.Below(30_000) - 20_000, 0));
+                faults.Add(new Fault(FaultKind.Isolate) { At = at, For = away + apart + r.Below(30_000) - 20_000 });
             }
 
             if (apart == 0)
@@ -293,7 +173,14 @@ internal static class Faults
 
             for (var i = 0; i < nodes; i++)
             {
-                faults.Add(new Fault(at + 1, FaultKind.Isolate, i, -1, apart, 0));
+                faults.Add(
+                    new Fault(FaultKind.Isolate)
+                    {
+                        At = at + 1,
+                        Node = i,
+                        For = apart,
+                    }
+                );
             }
         }
     }
@@ -309,37 +196,25 @@ internal static class Faults
             var silence = (ElectionTimeout * 5 / 4) + r.Below((int)ElectionTimeout / 2);
             for (var i = 0; i < nodes; i++)
             {
-                faults.Add(new Fault(at, FaultKind.Isolate, i, -1, silence, 0));
+                faults.Add(
+                    new Fault(FaultKind.Isolate)
+                    {
+                        At = at,
+                        Node = i,
+                        For = silence,
+                    }
+                );
             }
 
             var again = at + silence + ElectionTimeout + r.Below((int)ElectionTimeout);
             var away = ElectionTimeout + r.Below(2 * (int)ElectionTimeout);
-            faults.Add(new Fault(again, FaultKind.Pause, -1, -1, away, 0));
-            faults.Add(new Fault(again, FaultKind.Isolate, -1, -1, away + r.Below(40_000) - 20_000, 0));
+            faults.Add(new Fault(FaultKind.Pause) { At = again, For = away });
+            faults.Add(new Fault(FaultKind.Isolate) { At = again, For = away + r.Below(40_000) - 20_000 });
         }
     }
 
-    /// <summary>
-    /// Isolates the leader and a neighbour until about when the leader steps down. When the next leader starts, the old
-    /// proposals lack a quorum and the neighbour's votes are still in flight.
-    /// </summary>
-    public static IEnumerable<Fault> DrawCornerCaseFaults(SplitMix r, long end)
-    {
-        for (var at = ElectionTimeout * 3 / 2; at < end; at += ElectionTimeout * 3)
-        {
-            yield return new Fault(
-                at,
-                FaultKind.Corner,
-                -1,
-                -1,
-                ElectionTimeout + r.Below((int)ElectionTimeout / 2),
-                0
-            );
-        }
-    }
-
-    /// <summary>Generates additional random faults for an extended run, on all nodes.</summary>
-    public static IEnumerable<Fault> DrawAdditionalFaults(SplitMix r, int nodes, long from, long end)
+    /// <summary>Generates up to seven random faults between two times.</summary>
+    public static IEnumerable<Fault> DrawRandom(SplitMix r, int nodes, long from, long end)
     {
         var count = r.Below(8);
         for (var i = 0; i < count; i++)
@@ -362,14 +237,21 @@ internal static class Faults
                 FaultKind.OldImage
             );
             long at = r.Below((int)end);
-            var node = r.Below(4) == 0 && kind != FaultKind.OldImage ? -1 : r.Below(nodes);
+            int? node = r.Below(4) == 0 && kind != FaultKind.OldImage ? null : r.Below(nodes);
             if (kind == FaultKind.OldImage)
             {
-                yield return new Fault(at, FaultKind.DiskCopy, node, -1, 0, 0);
+                yield return new Fault(FaultKind.DiskCopy) { At = at, Node = node };
                 at = (at + end) / 2;
             }
 
-            yield return new Fault(at, kind, node, -1, r.Below(2 * (int)ElectionTimeout), r.Below(1_000));
+            yield return new Fault(kind)
+            {
+                At = at,
+                Node = node,
+                For = r.Below(2 * (int)ElectionTimeout),
+                Group = kind == FaultKind.TornWrites ? GetNodes(mask: r.Below(1 << nodes)) : null,
+                AllSnapshots = kind == FaultKind.SnapshotDamage && r.Below(3) == 0,
+            };
         }
     }
 }

@@ -6,9 +6,6 @@ namespace PaxosStore.Simulator;
 /// <summary>Generates whole-store runs in which the members have files; see <see cref="Files.MemberFiles"/>.</summary>
 internal static class FilePlans
 {
-    /// <summary>All whole-store seeds from here on give such runs.</summary>
-    public const ulong First = 1UL << 46;
-
     /// <summary>Stands for the 8 MiB of a file of the journal or of the values.</summary>
     public const int FileBytes = 4_096;
 
@@ -18,35 +15,29 @@ internal static class FilePlans
     /// <summary>Stands for a second of the product's storage, in microseconds.</summary>
     public const long Second = 125_000;
 
-    // The lower seeds are those of the other mutants.
-    private const ulong FirstMixed = 1_000_000;
-
-    public static bool Includes(ulong seed) =>
-        seed >= First || (seed is >= FirstMixed and < RarePlans.First && Plan.Mix(seed, 130) % 2 == 0);
-
     public static bool MayFill(DiskPlan disk, long faultsEnd) => disk.Bytes < AmpleBytes || disk.FillsFrom < faultsEnd;
 
-    public static Plan From(Plan usual)
+    public static Plan Draw(SplitMix r) => Draw(r, isSmall: false);
+
+    /// <summary>Draws a run on small disks. Some of these fail; docs/internals/simulator.md says why.</summary>
+    public static Plan DrawSmall(SplitMix r) => Draw(r, isSmall: true);
+
+    private static Plan Draw(SplitMix r, bool isSmall)
     {
-        var r = new SplitMix(Plan.Mix(usual.Seed, 131));
+        var usual = UsualPlans.DrawSimple(r);
         var voters = Plan.Pick(r, 1, 2, 3, 3, 3, 3);
         var end = 1_000_000 + r.Below(1_500_000);
-
-        // Some runs on a small disk fail; docs/internals/simulator.md says why. So CI's random seeds have none.
-        var isSmall = r.Below(4) == 0 && usual.Seed >= First;
         var fills = isSmall && r.Below(2) == 0;
         var bytes = isSmall ? ((fills ? 24 : 40) + r.Below(12)) * FileBytes : AmpleBytes;
-        var faults = Faults
-            .DrawAdditionalFaults(r, voters, 0, end)
-            .Concat(Enumerable.Range(0, 4 + r.Below(16)).SelectMany(_ => DrawFaults(r, voters, r.Below(end))));
+        var fileFaults = Enumerable.Range(0, 4 + r.Below(16)).SelectMany(_ => DrawFaults(r, voters, r.Below(end)));
         var plan = usual with
         {
             Voters = voters,
             NonVoting = 0,
-            Core = (1 << voters) - 1,
+            Core = [.. Enumerable.Range(0, voters)],
             Clients = 3 + r.Below(3),
             FaultsEnd = end,
-            Faults = [.. faults.OrderBy(fault => fault.At)],
+            Faults = Faults.Merge(Faults.DrawRandom(r, voters, 0, end), fileFaults),
             Drop = Plan.Pick(r, 0, 0.01, 0.05),
             Duplicate = Plan.Pick(r, 0, 0.05),
             Tail = Plan.Pick(r, 0, 0.01),
@@ -63,12 +54,13 @@ internal static class FilePlans
                 LogMemoryBytes = 2 * FileBytes,
                 BacklogBytes = 8 * FileBytes,
             },
-            Extras = RarePlans.CreateQuietExtras(voters) with { SnapshotEvery = Plan.Pick(r, 10, 30, 100_000) },
+            SnapshotEvery = Plan.Pick(r, 10, 30, 100_000),
             FileDisks = [.. Enumerable.Range(0, voters).Select(_ => DrawDisk(r, bytes, end))],
         };
         var compacts = isSmall || r.Below(4) > 0;
         var erases = r.Below(3) == 0;
-        var steps = Steps.Draw(r, plan).Select(step => fills ? step with { Kind = StepKind.Put } : step);
+        plan = StorePlans.WithStore(r, plan);
+        var steps = plan.Steps!.Select(step => fills ? step with { Kind = StepKind.Put } : step);
         return plan with { Steps = [.. steps.Select(step => Enlarge(r, step, compacts, erases))] };
     }
 
@@ -102,21 +94,27 @@ internal static class FilePlans
         return r.Below(16) switch
         {
             // The power fails after the next process has built on what a killed one has left in the page cache.
-            < 3 => [Create(FaultKind.CrashAtChange, arg: 1 + r.Below(30)), Later(FaultKind.PowerCut)],
+            < 3 => [Create(FaultKind.CrashAtChange) with { Change = 1 + r.Below(30) }, Later(FaultKind.PowerCut)],
             3 => [Create(FaultKind.Crash, brief), Later(FaultKind.PowerCut)],
             4 => [Create(FaultKind.FlushError), Later(FaultKind.PowerCut)],
             5 => Enumerable.Range(0, nodes).Select(all => Create(FaultKind.PowerCut, brief) with { Node = all }),
             6 => [Create(FaultKind.Crash, lasting)],
             7 => [Create(FaultKind.SlowReads, lasting)],
             8 => [Create(FaultKind.ReadErrors, Plan.Pick(r, brief, lasting))],
-            9 or 10 => [Create(FaultKind.FlippedBit, arg: 1 + r.Below(4)), Later(FaultKind.Scrub)],
-            11 => [Create(FaultKind.BrokenSector, arg: 1 + r.Below(4))],
+            9 or 10 => [Create(FaultKind.FlippedBit) with { Values = 1 + r.Below(4) }, Later(FaultKind.Scrub)],
+            11 => [Create(FaultKind.BrokenSector) with { Values = 1 + r.Below(4) }],
             12 => [Create(FaultKind.UndeletableFile)],
             13 => [Create(FaultKind.SlowReads, 2 * lasting)],
             _ => [Create(FaultKind.Backup, lasting)],
         };
 
-        Fault Create(FaultKind kind, long time = 0, int arg = 0) => new(at, kind, node, -1, time, arg);
+        Fault Create(FaultKind kind, long time = 0) =>
+            new(kind)
+            {
+                At = at,
+                Node = node,
+                For = time,
+            };
 
         Fault Later(FaultKind kind) => Create(kind, brief) with { At = at + brief + (lasting / 2) };
     }

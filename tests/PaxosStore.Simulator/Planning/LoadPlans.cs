@@ -34,11 +34,8 @@ internal static class LoadPlans
 
     private const long ElectionTimeout = Plan.ElectionTimeout;
 
-    public static bool Includes(ulong seed) => Plan.Mix(seed, 70) % 16 == 0;
-
-    public static Plan From(Plan usual)
+    public static Plan Draw(SplitMix r)
     {
-        var r = new SplitMix(Plan.Mix(usual.Seed, 71));
         var load = (Load)(1 + r.Below(5));
         var voters = load == Load.CatchUp ? 3 : Plan.Pick(r, 3, 3, 5);
         var transferTime = load is Load.Steady or Load.LeaderDies
@@ -46,7 +43,7 @@ internal static class LoadPlans
             : ElectionTimeout / (load == Load.CatchUp ? 40 : 20);
         var end = FaultAt + (20 * ElectionTimeout) + (30 * transferTime);
         var bandwidth = ValueBytes * 1_000_000L / transferTime;
-        return usual with
+        return UsualPlans.DrawSimple(r) with
         {
             Voters = voters,
             NonVoting = 0,
@@ -59,25 +56,20 @@ internal static class LoadPlans
             DiskMean = load == Load.CatchUp ? 300 : Plan.Pick(r, 300, 2_000),
             ReadShare = 0.2,
             CommandBytes = ValueBytes,
-            Core = (1 << voters) - 1,
+            Core = [.. Enumerable.Range(0, voters)],
             Load = load,
             Options = new PaxosOptions
             {
-                HeartbeatInterval = usual.Options.HeartbeatInterval,
-                ElectionTimeout = usual.Options.ElectionTimeout,
                 BatchBytes = ValueBytes / 4,
                 MaxBatchBytes = ValueBytes,
                 MessageBytes = ValueBytes,
                 PipelineBytes = 4 * ValueBytes,
                 LogMemoryBytes = 8 * ValueBytes,
             },
-            Extras = RarePlans.CreateQuietExtras(voters) with
-            {
-                Bandwidths = [.. Enumerable.Repeat(bandwidth, voters)],
-                SnapshotEvery = load == Load.CatchUp ? 30 : 0,
-                SnapshotPadding = 60 * ValueBytes,
-                PieceBytes = ValueBytes,
-            },
+            Bandwidths = [.. Enumerable.Repeat(bandwidth, voters)],
+            SnapshotEvery = load == Load.CatchUp ? 30 : 0,
+            SnapshotPadding = 60 * ValueBytes,
+            PieceBytes = ValueBytes,
             Faults = [.. DrawFaults(r, load, voters, transferTime, end)],
         };
     }
@@ -90,29 +82,44 @@ internal static class LoadPlans
                 var misled = r.Below(voters);
                 for (var at = FaultAt; at < end; at += r.Below(4 * (int)ElectionTimeout))
                 {
-                    yield return new Fault(at, FaultKind.FalseAlarm, misled, -1, 0, 0);
+                    yield return new Fault(FaultKind.FalseAlarm) { At = at, Node = misled };
                 }
 
                 break;
             case Load.SlowFollower:
-                yield return new Fault(FaultAt, FaultKind.SlowFollower, -1, -1, 0, Plan.Pick(r, 5, 40));
+                yield return new Fault(FaultKind.SlowFollower) { At = FaultAt, Divisor = Plan.Pick(r, 5, 40) };
                 break;
             case Load.LeaderDies:
                 var stall = 6 * transferTime;
                 for (var node = 0; node < voters; node++)
                 {
-                    yield return new Fault(FaultAt, FaultKind.DiskStall, node, -1, stall, 0);
+                    yield return new Fault(FaultKind.DiskStall)
+                    {
+                        At = FaultAt,
+                        Node = node,
+                        For = stall,
+                    };
                 }
 
-                yield return new Fault(FaultAt + stall - 1, FaultKind.Crash, -1, -1, end, 0);
+                yield return new Fault(FaultKind.Crash) { At = FaultAt + stall - 1, For = end };
                 break;
             case Load.CatchUp:
                 var downFor = 6 * ElectionTimeout;
-                yield return new Fault(FaultAt, FaultKind.CrashFollower, -1, -1, downFor, 1);
-                yield return new Fault(FaultAt + downFor + Plan.Heartbeat, FaultKind.CrashFollower, -1, -1, end, 2);
+                yield return new Fault(FaultKind.CrashFollower)
+                {
+                    At = FaultAt,
+                    For = downFor,
+                    Places = 1,
+                };
+                yield return new Fault(FaultKind.CrashFollower)
+                {
+                    At = FaultAt + downFor + Plan.Heartbeat,
+                    For = end,
+                    Places = 2,
+                };
                 break;
             case Load.LeaderStalls:
-                yield return new Fault(FaultAt, FaultKind.DiskStall, -1, -1, end - FaultAt, 0);
+                yield return new Fault(FaultKind.DiskStall) { At = FaultAt, For = end - FaultAt };
                 break;
         }
     }

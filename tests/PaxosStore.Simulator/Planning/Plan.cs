@@ -1,363 +1,209 @@
-using System.Text;
 using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
+/// <summary>How the operators of a run change the members.</summary>
+internal enum Churn
+{
+    /// <summary>The membership never changes.</summary>
+    None,
+
+    /// <summary>Random changes: add, promote, remove, hand over leadership, and unsafe ones.</summary>
+    Random,
+
+    /// <summary>Grow to five voters.</summary>
+    Grow,
+
+    /// <summary>Shrink to one voter.</summary>
+    Shrink,
+
+    /// <summary>Replace one node after the other.</summary>
+    Replace,
+}
+
+/// <summary>State of the nodes outside the core while the core must make progress at the end.</summary>
+internal enum Frozen
+{
+    Dead,
+    Mute,
+    Deaf,
+    Slow,
+}
+
 /// <summary>
-/// Everything that determines a run, generated from its seed: sizes, rates, faults. Equal seeds give equal plans. Times
-/// are microseconds.
+/// Everything that determines a run: sizes, rates, faults. A <see cref="Simulator.World"/> draws it, or a
+/// <see cref="PlanFile"/> holds it. Times are microseconds, and node 0 is the n1 of the trace.
 /// </summary>
+/// <remarks>
+/// Plan files omit the defaults. So give a new setting the default that leaves a run as it was, and keep the other
+/// defaults: otherwise the stored plans mean other runs, and may miss their mutants.
+/// </remarks>
 internal sealed record Plan
 {
     public const long Heartbeat = 20_000;
     public const long ElectionTimeout = 120_000;
+    public const int MaxNodes = 8;
 
-    private static readonly int UsualBacklog = new PaxosOptions().BacklogBytes;
+    /// <summary>Gets the name of the world that has drawn the plan. The run does not depend on it.</summary>
+    public string? World { get; init; }
 
-    public required ulong Seed { get; init; }
-    public required int Voters { get; init; }
-    public required int NonVoting { get; init; }
-    public required int Clients { get; init; }
-    public required long FaultsEnd { get; init; }
-    public required double Drop { get; init; }
-    public required double Duplicate { get; init; }
-    public required double Tail { get; init; }
-    public required long TailMean { get; init; }
-    public required long DelayMean { get; init; }
-    public required long DiskMean { get; init; }
-    public required long ThinkMean { get; init; }
-    public required double ReadShare { get; init; }
-    public required int CommandBytes { get; init; }
-    public required PaxosOptions Options { get; init; }
-    public required List<Fault> Faults { get; init; }
+    /// <summary>Gets the seed of the choices that the plan leaves open, such as the delay of each message.</summary>
+    public ulong Seed { get; init; }
 
-    /// <summary>
-    /// Gets the mask of the nodes that must make progress at the end: a quorum of voters, sometimes more.
-    /// </summary>
-    public required int Core { get; init; }
-
-    public required Frozen Rest { get; init; }
-
-    public required Extras Extras { get; init; }
+    // The kind of run.
 
     public Load Load { get; init; }
 
     public Story Story { get; init; }
 
-    /// <summary>Gets the disk of each node in a run of <see cref="FilePlans"/>, and null in any other.</summary>
-    public DiskPlan[]? FileDisks { get; init; }
+    /// <summary>Gets whether this is a <see cref="FullSystem.QuotaRun"/>, which reads only the seed.</summary>
+    public bool IsQuotaRun { get; init; }
 
     /// <summary>Gets what is slow in a run of <see cref="SlowPlans"/>, and null in any other.</summary>
     public Slowness? Slowness { get; init; }
 
-    /// <summary>Gets the disk of each node in a run of <see cref="DiskPlans"/>, and null in any other.</summary>
-    public DiskPlan[]? Disks { get; init; }
+    // Members.
+
+    public int Voters { get; init; } = 3;
+
+    public int NonVoting { get; init; }
+
+    /// <summary>Gets the number of spare nodes that may join.</summary>
+    public int Spares { get; init; }
 
     /// <summary>Gets the number of hosts in a run of <see cref="HealingPlans"/>, and 0 in any other.</summary>
     public int Hosts { get; init; }
 
+    /// <summary>Gets whether the hosts start with empty disks, and must bootstrap their cluster first.</summary>
+    public bool Fresh { get; init; }
+
+    /// <summary>Gets the slot at which the run begins: 0 in a new cluster, and beyond 2^32 in an old one.</summary>
+    public long Origin { get; init; }
+
+    /// <summary>Gets the number of slots from a configuration's entry to the first slot that it governs.</summary>
+    public int Alpha { get; init; } = Configuration.DefaultAlpha;
+
+    public Churn Churn { get; init; }
+
+    /// <summary>Gets the mean time between two changes by an operator.</summary>
+    public long Pace { get; init; } = Heartbeat;
+
+    /// <summary>
+    /// Gets whether operators request conflicting changes: one from a muted leader, and one from its successor, which
+    /// may crash while proposing it.
+    /// </summary>
+    public bool Rivals { get; init; }
+
+    /// <summary>Gets the limits of the protocol. Its two timeouts are always those of the simulator.</summary>
+    public PaxosOptions Options
+    {
+        get;
+        init => field = WithTimeouts(value);
+    } = WithTimeouts(new());
+
+    // Snapshots.
+
+    /// <summary>Gets the number of slots between snapshots; 0 = no snapshots.</summary>
+    public int SnapshotEvery { get; init; }
+
+    public int PieceBytes { get; init; } = 1_000;
+
+    /// <summary>Gets the number of bytes that make the snapshots of a protocol-only run larger.</summary>
+    public int SnapshotPadding { get; init; }
+
+    // The network, disks and clocks.
+
+    public double Drop { get; init; }
+
+    public double Duplicate { get; init; }
+
+    /// <summary>Gets the share of the messages that arrive late, by <see cref="TailMean"/> on average.</summary>
+    public double Tail { get; init; }
+
+    public long TailMean { get; init; } = ElectionTimeout;
+
+    public long DelayMean { get; init; } = 500;
+
+    public long DiskMean { get; init; } = 300;
+
+    /// <summary>Gets the delay that each node's network adds, or null for none.</summary>
+    public long[]? Delays { get; init; }
+
+    /// <summary>
+    /// Gets the bandwidth of each node's links, in bytes per second. Such links keep the order of messages. Null if the
+    /// links have no limit and reorder messages.
+    /// </summary>
+    public long[]? Bandwidths { get; init; }
+
+    /// <summary>Gets the latency of each node's disk as a multiple of the plan's, or null for equal disks.</summary>
+    public double[]? DiskFactors { get; init; }
+
+    /// <summary>Gets the rate of each node's monotonic clock, or null for exact clocks.</summary>
+    public double[]? ClockRates { get; init; }
+
+    /// <summary>Gets the disk of each node in a run of <see cref="DiskPlans"/>, and null in any other.</summary>
+    public DiskPlan[]? Disks { get; init; }
+
+    /// <summary>Gets the disk of each node in a run of <see cref="FilePlans"/>, and null in any other.</summary>
+    public DiskPlan[]? FileDisks { get; init; }
+
+    // Faults, and their end.
+
+    public IReadOnlyList<Fault> Faults { get; init; } = [];
+
+    public long FaultsEnd { get; init; }
+
+    /// <summary>
+    /// Gets the nodes that must make progress at the end: a quorum of voters, sometimes more. Null if the run selects
+    /// them at its end, because it changes the members or destroys disks.
+    /// </summary>
+    public int[]? Core { get; init; }
+
+    public Frozen Rest { get; init; }
+
+    // Clients.
+
+    public int Clients { get; init; } = 1;
+
+    public long ThinkMean { get; init; } = 10_000;
+
+    public double ReadShare { get; init; } = 0.2;
+
+    public int CommandBytes { get; init; } = 24;
+
+    // The whole store.
+
+    public long RequestTimeout { get; init; } = 10 * ElectionTimeout;
+
+    /// <summary>Gets the units of a client's share of a batch, or null for the product's.</summary>
+    public long? BatchShare { get; init; }
+
+    /// <summary>Gets the node that may restart with a history that the others don't have, or null.</summary>
+    public int? DivergingNode { get; init; }
+
+    /// <summary>Gets whether the run lasts until ZooKeeper's empty containers are deleted.</summary>
+    public bool AwaitsContainers { get; init; }
+
     /// <summary>Gets the client steps of a whole-store run, or null in a protocol-only run.</summary>
-    public List<FullSystem.Step>? Steps { get; init; }
+    public IReadOnlyList<FullSystem.Step>? Steps { get; init; }
 
     /// <summary>Gets the number of nodes at the beginning.</summary>
     public int FirstNodes => Voters + NonVoting;
 
-    public int Nodes => FirstNodes + Extras.Spares;
-
-    public static Plan FromSeed(ulong seed)
-    {
-        if (DiskPlans.Includes(seed))
-        {
-            return DiskPlans.From(DrawUsual(seed));
-        }
-
-        if (StoryPlans.Includes(seed))
-        {
-            return StoryPlans.From(DrawUsual(seed));
-        }
-
-        if (SlowPlans.Includes(seed))
-        {
-            return SlowPlans.From(DrawUsual(seed));
-        }
-
-        if (HealingPlans.Includes(seed))
-        {
-            return HealingPlans.From(DrawUsual(seed));
-        }
-
-        return seed < RarePlans.First && LoadPlans.Includes(seed)
-            ? LoadPlans.From(DrawUsual(seed))
-            : DrawWithFaults(seed);
-    }
-
-    public static Plan DrawWithFaults(ulong seed)
-    {
-        if (seed >= RarePlans.First)
-        {
-            return RarePlans.FromSeed(seed);
-        }
-
-        var plan = DrawUsual(seed);
-        var r = new SplitMix(Mix(seed, 7));
-        var corners = r.Below(16) == 0;
-        if (corners)
-        {
-            plan = plan with
-            {
-                Voters = 5,
-                NonVoting = 0,
-                Drop = 0.15,
-                Duplicate = 0.3,
-                Tail = 0.2,
-                TailMean = ElectionTimeout,
-                Core = 0b10111,
-            };
-        }
-
-        var extras = Extras.Draw(r, plan.FirstNodes, corners);
-        var usualEnd = plan.FaultsEnd;
-        var end = plan.FaultsEnd + extras.Longer;
-        if (extras.Longer > 0)
-        {
-            plan.Faults.AddRange(
-                Simulator.Faults.DrawAdditionalFaults(r, plan.FirstNodes + extras.Spares, usualEnd / 2, end)
-            );
-        }
-
-        if (corners)
-        {
-            plan = plan with { Faults = [.. Simulator.Faults.DrawCornerCaseFaults(r, end)] };
-        }
-
-        if (extras.Storage)
-        {
-            plan.Faults.AddRange(Simulator.Faults.DrawStorageFaults(r, plan.FirstNodes + extras.Spares, end));
-        }
-
-        if (extras.Longer > 0 || extras.Storage)
-        {
-            plan.Faults.Sort((a, b) => a.At.CompareTo(b.At));
-        }
-
-        return plan with
-        {
-            FaultsEnd = end,
-            Extras = extras with { Bandwidths = BandwidthsOf(seed, plan.FirstNodes + extras.Spares) },
-            Options = plan.Options with
-            {
-                BacklogBytes = BacklogOf(seed),
-                LogMemoryBytes = LogMemoryOf(seed),
-                PipelineBytes = WindowOf(seed),
-            },
-        };
-    }
-
-    /// <summary>Picks the bandwidths. In an eighth of the runs the links have one.</summary>
-    private static long[]? BandwidthsOf(ulong seed, int nodes)
-    {
-        var r = new SplitMix(Mix(seed, 72));
-        return r.Below(8) == 0
-            ? [.. Enumerable.Range(0, nodes).Select(_ => Pick(r, 50_000L, 200_000, 1_000_000))]
-            : null;
-    }
-
-    /// <summary>Picks the window. In a quarter of the runs it is small, so that followers skip slots.</summary>
-    private static int WindowOf(ulong seed)
-    {
-        var r = new SplitMix(Mix(seed, 73));
-        return r.Below(4) == 0 ? Pick(r, 300, 2_000, 8_000) : new PaxosOptions().PipelineBytes;
-    }
-
-    /// <summary>
-    /// Picks the memory of the log. In a quarter of the runs it is small, so that acceptors evict values.
-    /// </summary>
-    private static int LogMemoryOf(ulong seed)
-    {
-        var r = new SplitMix(Mix(seed, 61));
-        return r.Below(4) == 0 ? Pick(r, 0, 1_000, 5_000) : new PaxosOptions().LogMemoryBytes;
-    }
-
-    /// <summary>
-    /// Picks the backlog limit. In a quarter of the runs it is small, so that nodes with a slow disk drop messages.
-    /// </summary>
-    private static int BacklogOf(ulong seed) =>
-        Pick(
-            new SplitMix(Mix(seed, 60)),
-            UsualBacklog,
-            UsualBacklog,
-            UsualBacklog,
-            UsualBacklog,
-            UsualBacklog,
-            UsualBacklog,
-            2_000,
-            500
-        );
-
-    /// <summary>
-    /// Creates the whole-store plan for a seed. Runs are longer so that leases can expire, and snapshot pieces are
-    /// larger.
-    /// </summary>
-    public static Plan FullSystemFromSeed(ulong seed)
-    {
-        if (FilePlans.Includes(seed))
-        {
-            return FilePlans.From(DrawUsual(seed));
-        }
-
-        var plan = DrawWithFaults(seed);
-        var r = new SplitMix(Mix(seed, 40));
-        var usualEnd = plan.FaultsEnd;
-        var end = plan.FaultsEnd + 500_000 + r.Below(1_500_000);
-        var faults = plan
-            .Faults.Concat(Simulator.Faults.DrawAdditionalFaults(r, plan.Nodes, usualEnd / 2, end))
-            .OrderBy(f => f.At);
-        plan = plan with
-        {
-            FaultsEnd = end,
-            Faults = [.. faults],
-            Clients = 3 + r.Below(5),
-            Extras = plan.Extras with { PieceBytes = Pick(r, 300, 1_000, 4_000) },
-            Options = plan.Options with { MaxBatchBytes = Pick(r, 1 << 20, 1 << 20, 400, 60) },
-        };
-        return plan with { Steps = FullSystem.Steps.Draw(r, plan) };
-    }
-
-    private static Plan DrawUsual(ulong seed)
-    {
-        var r = new SplitMix(Mix(seed, 1));
-        int[] sizes = [3, 3, 3, 3, 3, 3, 2, 1, 5, 5];
-        var voters = sizes[r.Below(sizes.Length)];
-        var nonVoting = r.Below(8) == 0 ? 1 : 0;
-        var end = 600_000 + r.Below(900_000);
-        var schedule = (Schedule)r.Below(8);
-        var stutter = schedule == Schedule.Stutter;
-        var options = new PaxosOptions
-        {
-            HeartbeatInterval = TimeSpan.FromMicroseconds(Heartbeat),
-            ElectionTimeout = TimeSpan.FromMicroseconds(ElectionTimeout),
-            PipelineWindow = Pick(r, 1, 2, 4, 8, 64),
-            EagerSlots = Pick(r, 1, 2, 2, 64),
-            MessageBytes = Pick(r, 1 << 20, 200, 200, 400),
-            MaxBatchBytes = Pick(r, 1 << 20, 60),
-            QueueCommands = Pick(r, 20_000, 20_000, 2),
-            QueueReads = Pick(r, 20_000, 20_000, 2),
-            ReadRounds = Pick(r, 1, 2),
-            LearnerWindow = Pick(r, 4096, 16, 3),
-        };
-        return new Plan
-        {
-            Seed = seed,
-            Voters = voters,
-            NonVoting = nonVoting,
-            Clients = 2 + r.Below(4),
-            FaultsEnd = end,
-            Drop = Pick(r, 0, 0.01, 0.05, 0.15),
-            Duplicate = stutter ? 0.3 : Pick(r, 0, 0.05, 0.15, 0.3),
-            Tail = stutter ? 0.2 : Pick(r, 0, 0.01, 0.05, 0.15),
-            TailMean = stutter ? 3 * ElectionTimeout : Pick(r, Heartbeat, ElectionTimeout, 3 * ElectionTimeout),
-            DelayMean = Pick(r, 500, 2_000, 5_000),
-            DiskMean = Pick(r, 300, 2_000, 8_000),
-            ThinkMean = Pick(r, 3_000, 10_000, 30_000),
-            ReadShare = Pick(r, 0.2, 0.5, 0.7),
-            CommandBytes = Pick(r, 24, 24, 120),
-            Options = options,
-            Faults = Simulator.Faults.Draw(r, schedule, voters + nonVoting, end),
-            Core = DrawCore(r, voters, nonVoting),
-            Rest = (Frozen)r.Below(4),
-            Extras = null!,
-        };
-    }
+    public int Nodes => FirstNodes + Spares;
 
     /// <summary>Derives the seed of an independent random stream for one purpose.</summary>
     public static ulong Mix(ulong seed, ulong purpose) =>
         new SplitMix((seed * 0x9E3779B97F4A7C15) ^ (purpose * 0xD1B54A32D192ED03)).Next();
 
-    public override string ToString()
-    {
-        if (Seed >= FullSystem.QuotaRun.First)
-        {
-            return $"seed {Seed}: quotas";
-        }
-
-        if (Story != Story.None)
-        {
-            return $"seed {Seed}: {Story}, delay {DelayMean} us, disk {DiskMean} us";
-        }
-
-        var text = new StringBuilder();
-        text.AppendLine(
-            $"seed {Seed}: {Voters} voters, {NonVoting} nonVoting, {Clients} clients, faults until {FaultsEnd} us"
-        );
-        text.AppendLine(
-            $"network: drop {Drop}, duplicate {Duplicate}, late {Tail} by {TailMean} us, delay {DelayMean} "
-                + $"us; disk {DiskMean} us"
-        );
-        text.AppendLine($"work: think {ThinkMean} us, reads {ReadShare}, command {CommandBytes} B, load {Load}");
-        text.AppendLine(
-            $"options: window {Options.PipelineWindow} or {Options.PipelineBytes} B, "
-                + $"eager {Options.EagerSlots}, message "
-                + $"{Options.MessageBytes} B, batch {Options.MaxBatchBytes} B, queue {Options.QueueCommands}, reads "
-                + $"{Options.QueueReads}, rounds {Options.ReadRounds}, learner {Options.LearnerWindow}, backlog "
-                + $"{Options.BacklogBytes} B"
-        );
-        text.AppendLine(Extras.ToString());
-        if (Slowness is not null)
-        {
-            text.AppendLine($"  {Slowness}");
-        }
-
-        foreach (var disk in Disks ?? FileDisks ?? [])
-        {
-            text.AppendLine($"  {disk}");
-        }
-
-        foreach (var fault in Faults)
-        {
-            text.AppendLine($"  {fault}");
-        }
-
-        foreach (var step in Steps ?? [])
-        {
-            text.AppendLine(
-                $"  client {step.Client} after {step.Think} us: {step.Kind} key {step.Key} arg {step.Arg} at "
-                    + $"n{step.Home + 1}, step {step.Id}"
-            );
-        }
-
-        if (Hosts > 0)
-        {
-            text.Append($"end: all {Hosts} hosts must heal");
-        }
-        else if (Extras.CoreIsFound)
-        {
-            text.Append($"end: core found then, rest {Rest}");
-        }
-        else
-        {
-            var coreNodes = Enumerable.Range(0, Nodes).Where(i => (Core & (1 << i)) != 0).Select(i => $"n{i + 1}");
-            text.Append($"end: core {string.Join(' ', coreNodes)}, rest {Rest}");
-        }
-
-        return text.ToString();
-    }
-
     public static T Pick<T>(SplitMix r, params ReadOnlySpan<T> choices) => choices[r.Below(choices.Length)];
 
-    private static int DrawCore(SplitMix r, int voters, int nonVoting)
-    {
-        var core = 0;
-        var size = r.Below(3) == 0 ? voters : (voters / 2) + 1;
-        while (System.Numerics.BitOperations.PopCount((uint)core) < size)
-        {
-            core |= 1 << r.Below(voters);
-        }
+    public override string ToString() => PlanFile.Format(this);
 
-        if (nonVoting > 0 && r.Below(2) == 0)
+    private static PaxosOptions WithTimeouts(PaxosOptions options) =>
+        options with
         {
-            core |= 1 << voters;
-        }
-
-        return core;
-    }
+            HeartbeatInterval = TimeSpan.FromMicroseconds(Heartbeat),
+            ElectionTimeout = TimeSpan.FromMicroseconds(ElectionTimeout),
+        };
 }

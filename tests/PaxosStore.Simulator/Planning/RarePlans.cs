@@ -2,38 +2,44 @@ using PaxosStore.Consensus;
 
 namespace PaxosStore.Simulator;
 
-/// <summary>
-/// Generates fault sequences that are unlikely to occur at random. Seeds from <see cref="First"/> upwards use them.
-/// </summary>
+/// <summary>Generates fault sequences that are unlikely to occur at random.</summary>
 internal static class RarePlans
 {
-    public const ulong First = 1UL << 40;
-
     private const int ElectionTimeout = (int)Plan.ElectionTimeout;
 
-    public static Plan FromSeed(ulong seed)
+    /// <summary>
+    /// Isolates each leader of five voters together with a neighbour, until about when the leader steps down. When the
+    /// next leader starts, the old proposals lack a quorum and the neighbour's votes are still in flight. One voter has
+    /// a fast clock.
+    /// </summary>
+    public static Plan DrawCorners(SplitMix r)
     {
-        var plan = Plan.DrawWithFaults(seed % First);
-        var r = new SplitMix(Plan.Mix(seed, 8));
-        return (seed % 3) switch
+        var plan = UsualPlans.DrawSimple(r);
+        plan = plan with
         {
-            0 => DrawLateReplies(plan with { Seed = seed }, r),
-            1 => DrawChangeWithLaggards(plan with { Seed = seed }, r),
-            _ => DrawStaleStamps(plan with { Seed = seed }, r),
+            Voters = 5,
+            NonVoting = 0,
+            Drop = 0.15,
+            Duplicate = 0.3,
+            Tail = 0.2,
+            TailMean = ElectionTimeout,
+            Core = [0, 1, 2, 4],
+            Faults = [.. DrawCornerFaults(r, plan.FaultsEnd)],
         };
+        return UsualPlans.WithVariety(r, plan) with { ClockRates = [1.1, 0.9, 0.9, 0.9, 0.9] };
     }
 
     /// <summary>
     /// Keeps a minority of the voters down while the operator changes the members. The run ends soon after they return,
     /// so the final outage meets them before they have caught up.
     /// </summary>
-    private static Plan DrawChangeWithLaggards(Plan plan, SplitMix r)
+    public static Plan DrawLaggards(SplitMix r)
     {
         var churn = Plan.Pick(r, Churn.Shrink, Churn.Replace);
         var voters = churn == Churn.Shrink ? 5 : 3;
         var downFor = (3L + r.Below(6)) * ElectionTimeout;
         var laggards = Enumerable.Range(r.Below(voters), voters / 2);
-        return plan with
+        return DrawBase(r) with
         {
             Voters = voters,
             NonVoting = 0,
@@ -41,22 +47,20 @@ internal static class RarePlans
             Drop = 0,
             Tail = 0,
             ThinkMean = Plan.Pick(r, 3_000, 300_000),
-            Extras = CreateQuietExtras(Extras.MaxNodes) with
-            {
-                Churn = churn,
-                Alpha = Plan.Pick(r, 1, 4),
-                Spares = Extras.MaxNodes - voters,
-                SnapshotEvery = Plan.Pick(r, 0, 10),
-                PieceBytes = 4,
-                Origin = Extras.DrawOrigin(r),
-            },
-            Faults = [.. laggards.Select(node => new Fault(0, FaultKind.Crash, node % voters, -1, downFor, 0))],
+            Churn = churn,
+            Alpha = Plan.Pick(r, 1, 4),
+            Spares = Plan.MaxNodes - voters,
+            SnapshotEvery = Plan.Pick(r, 0, 10),
+            PieceBytes = 4,
+            Origin = UsualPlans.DrawOrigin(r),
+            Core = null,
+            Faults = [.. laggards.Select(node => new Fault(FaultKind.Crash) { Node = node % voters, For = downFor })],
         };
     }
 
-    private static Plan DrawStaleStamps(Plan plan, SplitMix r)
+    public static Plan DrawStaleStamps(SplitMix r)
     {
-        return plan with
+        return DrawBase(r) with
         {
             Voters = 3,
             NonVoting = 0,
@@ -64,16 +68,15 @@ internal static class RarePlans
             Drop = 0,
             Duplicate = 0,
             Tail = 0,
-            Core = 0b111,
-            Extras = CreateQuietExtras(3),
+            Core = [0, 1, 2],
             Faults = [.. DrawStaleStampFaults(r)],
         };
     }
 
     /// <summary>Delays and duplicates replies, so that they arrive after the node has asked again.</summary>
-    private static Plan DrawLateReplies(Plan plan, SplitMix r)
+    public static Plan DrawLateReplies(SplitMix r)
     {
-        return plan with
+        return DrawBase(r) with
         {
             Voters = 3,
             NonVoting = 0,
@@ -84,8 +87,7 @@ internal static class RarePlans
             TailMean = 6 * ElectionTimeout,
             Clients = 4,
             ReadShare = 0.7,
-            Core = 0b111,
-            Extras = CreateQuietExtras(3),
+            Core = [0, 1, 2],
             Faults = [.. DrawReelectionFaults(r)],
         };
     }
@@ -98,12 +100,22 @@ internal static class RarePlans
     {
         var restart = 8L * ElectionTimeout;
         var isolated = restart + ((3L + r.Below(3)) * ElectionTimeout);
-        yield return new Fault(restart, FaultKind.PowerLoss, 0, -1, 1_000, 0);
-        yield return new Fault(isolated, FaultKind.Drift, -1, -1, 0, 200);
-        yield return new Fault(isolated, FaultKind.Isolate, -1, -1, 5L * ElectionTimeout, 0);
+        yield return new Fault(FaultKind.PowerLoss)
+        {
+            At = restart,
+            Node = 0,
+            For = 1_000,
+        };
+        yield return new Fault(FaultKind.Drift) { At = isolated, Rate = 0.2 };
+        yield return new Fault(FaultKind.Isolate) { At = isolated, For = 5L * ElectionTimeout };
         for (var node = 0; node < 3; node++)
         {
-            yield return new Fault(isolated + (5L * ElectionTimeout), FaultKind.Drift, node, -1, 0, 1_000);
+            yield return new Fault(FaultKind.Drift)
+            {
+                At = isolated + (5L * ElectionTimeout),
+                Node = node,
+                Rate = 1,
+            };
         }
     }
 
@@ -116,34 +128,24 @@ internal static class RarePlans
     {
         var asleep = 2L * ElectionTimeout;
         var awake = asleep + ((6 + r.Below(3)) * (long)ElectionTimeout);
-        yield return new Fault(asleep, FaultKind.Pause, -1, -1, awake - asleep, 0);
-        yield return new Fault(asleep + r.Below(ElectionTimeout / 4), FaultKind.Isolate, -1, -1, awake - asleep, 0);
-        yield return new Fault(
-            asleep + r.Below(ElectionTimeout),
-            FaultKind.LoseValues,
-            0,
-            -1,
-            awake - asleep + r.Below(ElectionTimeout),
-            0
-        );
-        yield return new Fault(awake + r.Below(ElectionTimeout), FaultKind.Pause, -1, -1, 4L * ElectionTimeout, 0);
+        yield return new Fault(FaultKind.Pause) { At = asleep, For = awake - asleep };
+        yield return new Fault(FaultKind.Isolate) { At = asleep + r.Below(ElectionTimeout / 4), For = awake - asleep };
+        yield return new Fault(FaultKind.LoseValues)
+        {
+            At = asleep + r.Below(ElectionTimeout),
+            Node = 0,
+            For = awake - asleep + r.Below(ElectionTimeout),
+        };
+        yield return new Fault(FaultKind.Pause) { At = awake + r.Below(ElectionTimeout), For = 4L * ElectionTimeout };
     }
 
-    public static Extras CreateQuietExtras(int nodes) =>
-        new()
+    private static IEnumerable<Fault> DrawCornerFaults(SplitMix r, long end)
+    {
+        for (var at = ElectionTimeout * 3 / 2; at < end; at += ElectionTimeout * 3)
         {
-            Churn = Churn.None,
-            Alpha = Configuration.DefaultAlpha,
-            Spares = 0,
-            Longer = 0,
-            Pace = Plan.Heartbeat,
-            Rivals = false,
-            SnapshotEvery = 0,
-            PieceBytes = 1_000,
-            Storage = false,
-            Corners = false,
-            DiskFactors = [.. Enumerable.Repeat(1.0, nodes)],
-            Delays = new long[nodes],
-            Rates = [.. Enumerable.Repeat(1.0, nodes)],
-        };
+            yield return new Fault(FaultKind.Corner) { At = at, For = ElectionTimeout + r.Below(ElectionTimeout / 2) };
+        }
+    }
+
+    private static Plan DrawBase(SplitMix r) => UsualPlans.WithSmallBuffers(r, UsualPlans.DrawSimple(r));
 }

@@ -29,32 +29,19 @@ internal enum Story
 /// <summary>Generates the runs that play a <see cref="Story"/>.</summary>
 internal static class StoryPlans
 {
-    /// <summary>All seeds from here to <see cref="DiskPlans.First"/> give such runs.</summary>
-    public const ulong First = 1UL << 43;
-
-    // The lower seeds are those of the other mutants.
-    private const ulong FirstMixed = 1_000_000;
-
-    public static bool Includes(ulong seed) =>
-        seed >= First || (seed is >= FirstMixed and < RarePlans.First && Plan.Mix(seed, 93) % 32 == 0);
-
-    public static Plan From(Plan usual) =>
-        usual with
+    public static Plan Draw(SplitMix r) =>
+        new()
         {
-            Story = (Plan.Mix(usual.Seed, 92) % 6) switch
-            {
-                0 => Story.InitialMemberIsWiped,
-                1 => Story.UnfitMemberJoins,
-                2 => Story.MajorityGoesBack,
-                _ when Plan.Mix(usual.Seed, 94) % 3 == 0 => Story.MembersFallIll,
-                _ => Story.InitialMemberGoesBack,
-            },
-            Faults = [],
-            Options = new PaxosOptions
-            {
-                HeartbeatInterval = usual.Options.HeartbeatInterval,
-                ElectionTimeout = usual.Options.ElectionTimeout,
-            },
-            Extras = RarePlans.CreateQuietExtras(Extras.MaxNodes),
+            Story = Plan.Pick(
+                r,
+                Story.InitialMemberIsWiped,
+                Story.InitialMemberGoesBack,
+                Story.InitialMemberGoesBack,
+                Story.MajorityGoesBack,
+                Story.UnfitMemberJoins,
+                Story.MembersFallIll
+            ),
+            DelayMean = Plan.Pick(r, 500, 2_000, 5_000),
+            DiskMean = Plan.Pick(r, 300, 2_000, 8_000),
         };
 }

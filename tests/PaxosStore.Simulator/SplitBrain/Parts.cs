@@ -36,7 +36,7 @@ internal readonly record struct View(int Version, Set Voters, Set Replicas = def
 }
 
 /// <summary>A data directory.</summary>
-/// <param name="Cluster">The index of its cluster in <see cref="World.Clusters"/>.</param>
+/// <param name="Cluster">The index of its cluster in <see cref="Deployment.Clusters"/>.</param>
 /// <param name="View">Its state.</param>
 /// <param name="IsBootstrappedByFlags">Whether its member has bootstrapped because of plain flags.</param>
 /// <param name="IsFenced">Whether it has the file <c>fenced</c>.</param>

@@ -9,11 +9,11 @@ internal static class Properties
     /// <summary>
     /// No member stops without a cause: its cluster was replaced, or it has bootstrapped in another's place.
     /// </summary>
-    public static void CheckCause(World world, Host member)
+    public static void CheckCause(Deployment deployment, Host member)
     {
-        var own = world.Clusters[member.Cluster];
-        var clocksWereWrong = world.Clusters.Any(cluster => cluster.HadWrongClock);
-        var isReplaced = world
+        var own = deployment.Clusters[member.Cluster];
+        var clocksWereWrong = deployment.Clusters.Any(cluster => cluster.HadWrongClock);
+        var isReplaced = deployment
             .Clusters.Index()
             .Any(other =>
                 other.Item.Store == own.Store
@@ -23,8 +23,8 @@ internal static class Properties
             );
 
         // The first cluster of a member must not lose it to a second one, whose disk it had in between.
-        var isInOthersPlace = world.Hosts.Any(other =>
-            ListsAsVoter(world, other, member)
+        var isInOthersPlace = deployment.Hosts.Any(other =>
+            ListsAsVoter(deployment, other, member)
             && (other.Cluster < member.Cluster || member.View.Voters.Count == 1 || clocksWereWrong)
         );
         Check(isReplaced || isInOthersPlace, "stopped without cause", member);
@@ -49,19 +49,24 @@ internal static class Properties
         }
     }
 
-    /// <summary>Checks a world in which nothing changes any more.</summary>
-    public static void CheckSettled(World world)
+    /// <summary>Checks a deployment in which nothing changes any more.</summary>
+    public static void CheckSettled(Deployment deployment)
     {
-        foreach (var member in world.Hosts.Where(host => host.MayServe))
+        foreach (var member in deployment.Hosts.Where(host => host.MayServe))
         {
-            foreach (var other in world.Hosts.Where(host => host.IsRunning && world.CanCall(host.Index, member.Index)))
+            foreach (
+                var other in deployment.Hosts.Where(host =>
+                    host.IsRunning && deployment.CanCall(host.Index, member.Index)
+                )
+            )
             {
-                CheckCaller(world, other, member);
+                CheckCaller(deployment, other, member);
             }
 
             Check(!(member.IsLate && member.HasLeader), "elected a leader after the takeover", member);
-            var mayWait = world.HasStandby && member.View.Replicas.Count > 0 && !ReachesOwnStandby(world, member);
-            Check(member.HasLeader || mayWait || !world.HasMajority(member), "waits without cause", member);
+            var mayWait =
+                deployment.HasStandby && member.View.Replicas.Count > 0 && !ReachesOwnStandby(deployment, member);
+            Check(member.HasLeader || mayWait || !deployment.HasMajority(member), "waits without cause", member);
         }
     }
 
@@ -69,12 +74,12 @@ internal static class Properties
     /// Of two generations that can connect in either direction, one stops. <see cref="CheckCause"/> makes sure that it
     /// is the earlier one.
     /// </summary>
-    private static void CheckCaller(World world, Host caller, Host member)
+    private static void CheckCaller(Deployment deployment, Host caller, Host member)
     {
-        var cluster = world.Clusters[caller.Cluster];
+        var cluster = deployment.Clusters[caller.Cluster];
         var isListed = caller.View.Members.Has(member.Index);
         var isOtherGeneration =
-            caller.Cluster != member.Cluster && cluster.Store == world.Clusters[member.Cluster].Store;
+            caller.Cluster != member.Cluster && cluster.Store == deployment.Clusters[member.Cluster].Store;
         var knowsAddress = isListed || cluster.Unfenced.Has(member.Index);
         Check(!(caller.MayServe && isOtherGeneration && knowsAddress), "two generations serve", member);
 
@@ -84,23 +89,27 @@ internal static class Properties
             "not told by a peer",
             member
         );
-        Check(!(ListsAsVoter(world, caller, member) && member.View.Voters.Count == 1), "bootstrapped twice", member);
+        Check(
+            !(ListsAsVoter(deployment, caller, member) && member.View.Voters.Count == 1),
+            "bootstrapped twice",
+            member
+        );
     }
 
-    private static bool ListsAsVoter(World world, Host other, Host member) =>
+    private static bool ListsAsVoter(Deployment deployment, Host other, Host member) =>
         member.Disk!.Value.IsBootstrappedByFlags
         && other is { MayServe: true, HasLeader: true }
         && other.View.Voters.Has(member.Index)
-        && world.Clusters[other.Cluster].Store != world.Clusters[member.Cluster].Store;
+        && deployment.Clusters[other.Cluster].Store != deployment.Clusters[member.Cluster].Store;
 
-    private static bool ReachesOwnStandby(World world, Host voter) =>
-        World.Each(voter.View.Replicas).All(standby => world.AreConnected(voter, world.Hosts[standby]));
+    private static bool ReachesOwnStandby(Deployment deployment, Host voter) =>
+        Deployment.Each(voter.View.Replicas).All(standby => deployment.AreConnected(voter, deployment.Hosts[standby]));
 
     private static void Check(bool holds, string property, Host member)
     {
         if (!holds)
         {
-            throw new ViolationException(property, World.NameOf(member.Index));
+            throw new ViolationException(property, Deployment.NameOf(member.Index));
         }
     }
 }

@@ -28,19 +28,15 @@ internal sealed class RunningMember
     private readonly Site _site;
     private readonly Machine _machine;
     private readonly DirectoryIdentity _identity;
-    private readonly Roles _roles;
-    private readonly FactWriters _writers;
-    private readonly ProposerRules _proposer;
-    private readonly AcceptorRules _acceptor;
+    private readonly MemberRules<MemberFacts> _rules;
     private readonly LogApplier _applier;
-    private readonly ChecksumRules _checksums;
-    private readonly FacadeRules _facade;
     private readonly OutageRules _outages;
     private readonly HousekeepingRules _housekeeping;
     private readonly List<(PendingWrite Write, long SentAt)> _writes = [];
     private readonly Dictionary<MemberId, string> _routes = [];
     private readonly Dictionary<MemberId, long> _heardAt = [];
     private readonly Dictionary<Slot, LogHash> _hashes = [];
+    private FactWriters _writers = null!;
     private PendingWrite? _chore;
 
     public RunningMember(Site site, Machine machine, RolesStart start)
@@ -48,58 +44,53 @@ internal sealed class RunningMember
         _site = site;
         _machine = machine;
         _identity = machine.Disk.Identity!;
-        _roles = new Roles(start with { Seed = site.Random.Next() }, site.Plan.Options, site.Defects.Rules);
-        _writers = new FactWriters(_identity.Owner, Newest, new FactChanges(site));
-        var facts = new MemberFacts(_writers);
         var state = new KvStateMachine();
         var log = NullLogger.Instance;
-        var timeout = site.Plan.Options.ElectionTimeout;
-        _proposer = new ProposerRules(_roles, facts, log);
-        _acceptor = new AcceptorRules(_roles, facts, SimMember.MeasureEndlessDisk, log);
+        _rules = new MemberRules<MemberFacts>(
+            start with
+            {
+                Seed = site.Random.Next(),
+            },
+            site.Plan,
+            site.Defects,
+            CreateFacts
+        );
+        _rules.AddStore(state, site.CreateId);
+        var facts = _rules.Facts;
         _applier = new LogApplier(state, facts, _writers.Applied, _writers.Watchdog, site.Clock, log)
         {
             Name = machine.Name,
             MaxFeatureLevel = machine.Settings.SupportedLevel,
             AddRoutes = AddRoutes,
         };
-        _checksums = new ChecksumRules(_roles, state, facts, site.Plan.Options.HeartbeatInterval, log);
-        _facade = new FacadeRules(
-            facts,
-            new RequestTracker(state.View, 10 * timeout, timeout, site.CreateId),
-            new ChangeTracker(10 * timeout, timeout, 0)
-        );
-        _outages = new OutageRules(facts, 10 * timeout, log)
+        _outages = new OutageRules(facts, TimeSpan.FromMicroseconds(site.Plan.RequestTimeout), log)
         {
             GracePeriod = TimeSpan.FromMicroseconds(2 * Machine.Second),
         };
         _housekeeping = new HousekeepingRules(facts, new MemberAttributes(machine.Name, [], machine.Address));
-        if (site.Defects.PromotesAnybody)
-        {
-            _roles.Proposer.MayPromote = static _ => true;
-        }
     }
 
     public ulong ClusterId => _identity.Owner.ClusterId;
 
-    public Configuration Newest => _roles.Learner.ActiveConfigurations[^1].Configuration;
+    public Configuration Newest => _rules.Roles.Learner.ActiveConfigurations[^1].Configuration;
 
-    public bool Leads => _roles.Proposer.Phase == ProposerPhase.Leading;
+    public bool Leads => _rules.Roles.Proposer.Phase == ProposerPhase.Leading;
 
     /// <summary>Gets whether no membership change is in progress.</summary>
-    public bool IsSettled => _roles.Acceptor.DoneVersion >= Newest.Version;
+    public bool IsSettled => _rules.Roles.Acceptor.DoneVersion >= Newest.Version;
 
     /// <summary>Gets whether the member's settings are in effect. A server is ready only then.</summary>
     public bool IsReady => _housekeeping.GetNextCommand(_applier.View, _machine.Settings) is null;
 
-    public Slot Applied => _roles.Learner.LastDeliveredSlot;
+    public Slot Applied => _rules.Roles.Learner.LastDeliveredSlot;
 
     public bool SendsClientsAway => _outages.Facts.Outage != Outage.None;
 
     /// <summary>Gets or sets whether the member applies nothing, as when its values can't reach the disk.</summary>
     public bool IsStalled
     {
-        get => _roles.IsApplyBehind;
-        set => _roles.IsApplyBehind = value;
+        get => _rules.Roles.IsApplyBehind;
+        set => _rules.Roles.IsApplyBehind = value;
     }
 
     private MemberId Self => _identity.Owner.Self;
@@ -112,10 +103,14 @@ internal sealed class RunningMember
 
     public void Begin()
     {
-        _applier.FollowMembership(_roles.Learner);
-        _checksums.Record(_roles.Learner.LastDeliveredSlot, _roles.Learner.Base.Hash, _applier.View.Checksum);
-        Perform(_acceptor.Begin(_machine.Writes.Count, Now.Elapsed));
-        foreach (var output in _roles.BeginLearner(Now))
+        _applier.FollowMembership(_rules.Roles.Learner);
+        _rules.Checksums.Record(
+            _rules.Roles.Learner.LastDeliveredSlot,
+            _rules.Roles.Learner.Base.Hash,
+            _applier.View.Checksum
+        );
+        Perform(_rules.Acceptor.Begin(_machine.Writes.Count, Now.Elapsed));
+        foreach (var output in _rules.Roles.BeginLearner(Now))
         {
             Perform(output);
         }
@@ -135,6 +130,9 @@ internal sealed class RunningMember
     /// <summary>Asks this member's proposer for other members.</summary>
     public void Change(IEnumerable<Member> members) =>
         Step(Role.Proposer, Self, new Reconfigure(0, Newest.With(members, _site.CreateId())));
+
+    /// <summary>Writes a key, in addition to the client's own writes.</summary>
+    public PendingWrite Put(string key, string value) => Submit(Commands.Put(key, value));
 
     public void Receive(Machine from, object content)
     {
@@ -159,6 +157,13 @@ internal sealed class RunningMember
         }
     }
 
+    private MemberFacts CreateFacts(Roles roles)
+    {
+        var newest = roles.Learner.ActiveConfigurations[^1].Configuration;
+        _writers = new FactWriters(_identity.Owner, newest, new FactChanges(_site));
+        return new MemberFacts(_writers);
+    }
+
     private void Repeat(long interval, Action action, long delay = 0) => _machine.After(delay, () =>
         {
             Repeat(interval, action, interval);
@@ -167,17 +172,17 @@ internal sealed class RunningMember
 
     private void TickRoles()
     {
-        Perform(_proposer.Tick(Now));
-        Perform(_proposer.AdvanceLogTime(Now));
-        Perform(_acceptor.Tick(Now));
-        Perform(_roles.Tick(Role.Learner, Now));
-        _checksums.Tick(Now.Elapsed);
+        Perform(_rules.Proposer.Tick(Now));
+        Perform(_rules.Proposer.AdvanceLogTime(Now));
+        Perform(_rules.Acceptor.Tick(Now));
+        Perform(_rules.Roles.Tick(Role.Learner, Now));
+        _rules.Checksums.Tick(Now.Elapsed);
         _applier.Tick();
         CompareChecksums();
         StepFacade(Tick.Instance);
         if (!_site.Defects.KeepsClients && _outages.Tick(Now.Elapsed))
         {
-            _facade.OnOutage();
+            _rules.Facade.OnOutage();
         }
     }
 
@@ -188,7 +193,7 @@ internal sealed class RunningMember
             Id = Self.Value,
             Name = _machine.Name,
             Version = MemberStatus.ProgramVersion,
-            LeaderId = _proposer.Facts.Leader?.Value ?? 0,
+            LeaderId = _rules.Proposer.Facts.Leader?.Value ?? 0,
             AppliedSlot = Applied.Number,
             Outage = _outages.Facts.Outage,
         };
@@ -198,7 +203,7 @@ internal sealed class RunningMember
         }
     }
 
-    private void Write() => _writes.Add((Submit(Commands.Put(_machine.Name, $"{_site.Now}")), _site.Now));
+    private void Write() => _writes.Add((Put(_machine.Name, $"{_site.Now}"), _site.Now));
 
     private void KeepHouse()
     {
@@ -214,8 +219,8 @@ internal sealed class RunningMember
     private PendingWrite Submit(KvCommand command)
     {
         var write = new PendingWrite(command);
-        _facade.Write(write, Now.Elapsed);
-        Send(_facade.Flush(Now.Elapsed));
+        _rules.Facade.Write(write, Now.Elapsed);
+        Send(_rules.Facade.Flush(Now.Elapsed));
         return write;
     }
 
@@ -233,20 +238,20 @@ internal sealed class RunningMember
                 StepFacade(message);
                 break;
             case Role.Proposer:
-                Perform(_proposer.Step(from, message, Now));
+                Perform(_rules.Proposer.Step(from, message, Now));
                 break;
             case Role.Acceptor:
-                Perform(_acceptor.Step(from, message, Now));
+                Perform(_rules.Acceptor.Step(from, message, Now));
                 break;
             case Role.Learner when message is StateChecksum report:
-                _checksums.OnReport(
+                _rules.Checksums.OnReport(
                     from,
                     Defect == OldImageDefect.CountsOwnVoters ? report with { Version = 0 } : report
                 );
                 CompareChecksums();
                 break;
             default:
-                Perform(_roles.Step(role, from, message, Now));
+                Perform(_rules.Roles.Step(role, from, message, Now));
                 break;
         }
     }
@@ -255,28 +260,28 @@ internal sealed class RunningMember
     {
         if (input is not null && !HasStopped)
         {
-            _facade.Step(input, Now.Elapsed);
-            Send(_facade.Flush(Now.Elapsed));
+            _rules.Facade.Step(input, Now.Elapsed);
+            Send(_rules.Facade.Flush(Now.Elapsed));
         }
     }
 
     private void Perform(ProposerEffects effects)
     {
         Send(effects.Messages);
-        _writers.Leadership.Publish(_proposer.Facts);
+        _writers.Leadership.Publish(_rules.Proposer.Facts);
         StepFacade(effects.LeaderChange);
     }
 
     private void Perform(AcceptorEffects effects)
     {
-        _writers.Acceptor.Publish(_acceptor.Facts);
+        _writers.Acceptor.Publish(_rules.Acceptor.Facts);
         Send(effects.Messages);
-        if (_acceptor.TakeJournalWork(Now.Elapsed).Records is { IsEmpty: false } records)
+        if (_rules.Acceptor.TakeJournalWork(Now.Elapsed).Records is { IsEmpty: false } records)
         {
             _machine.After(20 + _machine.DiskDelay + _site.Random.Below((int)_site.Plan.DiskMean), () =>
             {
                 _machine.Append(records);
-                Perform(_acceptor.OnWritten(_machine.Writes.Count));
+                Perform(_rules.Acceptor.OnWritten(_machine.Writes.Count));
             });
         }
 
@@ -289,7 +294,7 @@ internal sealed class RunningMember
 
     private void Perform(RoleOutput output)
     {
-        _applier.FollowMembership(_roles.Learner);
+        _applier.FollowMembership(_rules.Roles.Learner);
         foreach (var chosen in output.ValuesToApply)
         {
             Apply(chosen);
@@ -306,7 +311,7 @@ internal sealed class RunningMember
     {
         var batch = _applier.Apply(chosen)!.Value.Batch;
         _hashes[chosen.Slot] = chosen.Hash;
-        _checksums.Record(chosen.Slot, chosen.Hash, batch.View.Checksum);
+        _rules.Checksums.Record(chosen.Slot, chosen.Hash, batch.View.Checksum);
         StepFacade(batch);
         foreach (var (write, sentAt) in _writes)
         {
@@ -340,7 +345,7 @@ internal sealed class RunningMember
             return;
         }
 
-        var effects = _checksums.Compare();
+        var effects = _rules.Checksums.Compare();
         Send(effects.Messages);
         StepFacade(effects.ServingChange);
         if (effects.CorruptSlot is { } slot)
@@ -390,8 +395,8 @@ internal sealed class RunningMember
             AllowsChange = true,
             DistrustsPeers = false,
             MaxNonVoting = 1,
-            ActiveConfigurations = _roles.Learner.ActiveConfigurations,
-            Leader = _facade.Leader,
+            ActiveConfigurations = _rules.Roles.Learner.ActiveConfigurations,
+            Leader = _rules.Facade.Leader,
             NameOf = id => _applier.View.Members.GetValueOrDefault(id.Value)?.Name,
             SilenceOf = id => TimeSpan.FromMicroseconds(_site.Now - _heardAt.GetValueOrDefault(id, _machine.StartedAt)),
             MinSilence = TimeSpan.FromMicroseconds(3 * Machine.Second),

@@ -1,4 +1,5 @@
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Lifecycle.Startup;
 
@@ -86,16 +87,26 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
         _site.Cut([initialMember], others);
         initialMember.Start();
         Pause(6);
-        if (Random.Below(2) == 0)
+        var hidesJournal = Random.Below(2) == 0;
+        if (hidesJournal)
         {
             // A journal that has outgrown its stored position and starts again shows only in the checksums.
             _site.Run(MaxWait);
             initialMember.Stop();
             initialMember.Start();
         }
+        else if (Random.Below(2) == 0)
+        {
+            // The image writes beyond the slot of the cluster's last change. A peer's checksum and the journal's
+            // position then both prove it outdated, and the order in which it looks at them decides how it stops.
+            _site.Run(MaxWait);
+        }
 
         _site.Heal();
         ExpectOnly(others, [initialMember]);
+
+        // A member whose journal proves outdated replaces itself. One that stops as corrupt waits for an operator.
+        Check(hidesJournal || !initialMember.IsCorrupt, "outdated member needs an operator", initialMember.Name);
     }
 
     private void MajorityGoesBack()
@@ -130,11 +141,12 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
         Grow(first, Machines[1..voters]);
         var joiner = Machines[voters];
         var fit = joiner.Settings;
-        joiner.Settings = Random.Below(3) switch
+        joiner.Settings = Random.Below(4) switch
         {
             0 => fit with { QuotaBytes = 3 << 20 },
             1 => fit with { MemoryBytes = 3 << 20 },
-            _ => fit with { Retention = new Retention(TimeSpan.FromSeconds(1)) },
+            2 => fit with { Retention = new Retention(TimeSpan.FromSeconds(1)) },
+            _ => fit with { QuotaBytes = WriteLargeValues(first) - (1 << 20) },
         };
         Join(first, joiner);
         AwaitWrites([joiner]);
@@ -213,6 +225,23 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
             Join(via, machine);
             AwaitVote(via, machine, voters);
         }
+    }
+
+    /// <summary>
+    /// Writes values that count against the quota but take little memory, and returns their bytes. The quota bounds the
+    /// memory too, so with small values the check of a candidate's memory would hide a missing check of its quota.
+    /// </summary>
+    private long WriteLargeValues(Machine via)
+    {
+        const int Count = 6;
+        const int ValueBytes = 1 << 20;
+        for (var i = 0; i < Count; i++)
+        {
+            var write = via.Member!.Put($"large{i}", new string('x', ValueBytes)).Completion.Task;
+            Await(() => write is { IsCompletedSuccessfully: true, Result: not RefusedResult }, "a large write fails");
+        }
+
+        return Count * ValueBytes;
     }
 
     private void Join(Machine via, Machine machine)

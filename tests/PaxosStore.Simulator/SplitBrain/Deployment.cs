@@ -11,7 +11,7 @@ namespace PaxosStore.Simulator.SplitBrain;
 /// Five hosts and their links. Each fault and command returns whether it has changed anything. Consensus is taken as
 /// given: a voter that may run for leader leads once it has links to a majority. All else is asked of the rules.
 /// </summary>
-internal sealed class World
+internal sealed class Deployment
 {
     private const string Names = "ABCSX";
     private const int Standby = 3;
@@ -22,7 +22,7 @@ internal sealed class World
     private int _cutLinks;
 
     /// <summary>A has bootstrapped alone with plain flags, and the others were added.</summary>
-    public World(SplitBrainRules rules, bool hasStandby)
+    public Deployment(SplitBrainRules rules, bool hasStandby)
     {
         _rules = rules;
         HasStandby = hasStandby;
@@ -49,9 +49,9 @@ internal sealed class World
 
     public static IEnumerable<int> Each(Set hosts) => Enumerable.Range(0, Names.Length).Where(hosts.Has);
 
-    public World Clone()
+    public Deployment Clone()
     {
-        var copy = (World)MemberwiseClone();
+        var copy = (Deployment)MemberwiseClone();
         copy.Hosts = [.. Hosts];
         copy.Clusters = [.. Clusters];
         return copy;
@@ -252,7 +252,7 @@ internal sealed class World
 
     /// <summary>Lets the members call and elect until nothing changes. Then the fenced ones exit.</summary>
     /// <exception cref="ViolationException">A property does not hold.</exception>
-    public World Settle()
+    public Deployment Settle()
     {
         var answers = new Generation?[Names.Length, Names.Length];
         Elect(answers, hasCalled: false);
