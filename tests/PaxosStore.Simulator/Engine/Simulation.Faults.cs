@@ -70,6 +70,7 @@ internal sealed partial class Simulation
             or FaultKind.Mute
             or FaultKind.Deafen
             or FaultKind.CutLink
+            or FaultKind.CutOneWay
             or FaultKind.Split
             or FaultKind.Corner:
                 Counters.Partitions++;

@@ -32,6 +32,7 @@ internal sealed class Network(Plan plan, Counters counters)
                         FaultKind.Mute => from == node,
                         FaultKind.Deafen => to == node,
                         FaultKind.CutLink => (from == node && to == fault.Peer) || (from == fault.Peer && to == node),
+                        FaultKind.CutOneWay => from == node && to == fault.Peer,
                         FaultKind.Corner => (from == node || from == (node + 1) % plan.Voters)
                             != (to == node || to == (node + 1) % plan.Voters),
                         FaultKind.Split => fault.Group!.Contains(from) != fault.Group!.Contains(to),

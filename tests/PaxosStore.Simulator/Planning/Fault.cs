@@ -27,6 +27,12 @@ internal enum FaultKind
     /// <summary>The link to <see cref="Fault.Peer"/> is cut in both directions.</summary>
     CutLink,
 
+    /// <summary>
+    /// The node's messages to <see cref="Fault.Peer"/> are lost, but that peer's messages arrive, as behind a wrong
+    /// firewall rule. Both still reach all other nodes.
+    /// </summary>
+    CutOneWay,
+
     /// <summary>The node and the next one are cut off from the others.</summary>
     Corner,
 

@@ -64,6 +64,7 @@ internal static class Faults
             FaultKind.Mute,
             FaultKind.Deafen,
             FaultKind.CutLink,
+            FaultKind.CutOneWay,
             FaultKind.Split,
             FaultKind.DiskStall,
             FaultKind.DiskError,
@@ -79,7 +80,7 @@ internal static class Faults
         return fault.Kind switch
         {
             FaultKind.Crash => fault with { Effects = r.Below(24) },
-            FaultKind.CutLink => fault with { Peer = r.Below(nodes) },
+            FaultKind.CutLink or FaultKind.CutOneWay => fault with { Peer = r.Below(nodes) },
             FaultKind.Split => fault with { Group = GetNodes(mask: 1 + r.Below((1 << nodes) - 1)) },
             FaultKind.Drift => fault with { Rate = (900 + r.Below(201)) / 1000.0 },
             FaultKind.WallJump => fault with { JumpMs = r.Below(7_200_000) - 3_600_000 },
