@@ -258,7 +258,7 @@ internal static class CommandLine
             {
                 var flaw = RunMutant(mutant, world, parsed);
                 Interlocked.Add(ref survivors, flaw is null ? 0 : 1);
-                var verdict = flaw is null ? MutantPlans.Find(mutant)!.Invariant : $"**not caught**: {flaw}";
+                var verdict = flaw is null ? MutantPlans.Find(mutant, out var _)!.Invariant : $"**not caught**: {flaw}";
                 Console.WriteLine($"| {mutant.Name} | {mutant.Source}, {mutant.Seen} | {mutant.What} | {verdict} |");
             }
         });
@@ -276,12 +276,12 @@ internal static class CommandLine
     /// <summary>Returns why no plan catches a mutant, or null if one does.</summary>
     private static string? RunMutant(Mutant mutant, World? world, ParseResult parsed)
     {
-        var stored = MutantPlans.Find(mutant)?.Plan;
+        var stored = MutantPlans.Find(mutant, out _)?.Plan;
         var flaw = MutantPlans.FindFlaw(mutant);
         var plan = flaw is null && parsed.GetValue(ShrinksAgain) ? stored : null;
         if (flaw is not null && parsed.GetValue(Record))
         {
-            world ??= stored?.World is { } name ? World.Find(name) : GetMix(mutant);
+            world ??= World.All.FirstOrDefault(w => w.Name == stored?.World) ?? GetMix(mutant);
             plan = MutantPlans.Search(mutant, world, parsed.GetValue(From), parsed.GetValue(Budget));
         }
 

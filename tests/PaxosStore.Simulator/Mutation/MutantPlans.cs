@@ -14,15 +14,29 @@ internal static class MutantPlans
     public static IEnumerable<string> Names =>
         new DirectoryInfo(Folder).GetFiles().Select(file => Path.GetFileNameWithoutExtension(file.Name));
 
-    /// <summary>Returns the stored plan of a mutant, or null.</summary>
-    public static PlanFile? Find(Mutant mutant) => File.Exists(PathOf(mutant)) ? PlanFile.Read(PathOf(mutant)) : null;
+    /// <summary>Returns the stored plan of a mutant, or null and the reason why there is none.</summary>
+    public static PlanFile? Find(Mutant mutant, out string absence)
+    {
+        absence = "it has no plan";
+        try
+        {
+            var file = File.Exists(PathOf(mutant)) ? PlanFile.Read(PathOf(mutant)) : null;
+            return file?.Mutant == mutant.Name ? file : null;
+        }
+        catch (FormatException x)
+        {
+            // The file may name a setting that no longer exists. A new plan must then be able to replace it.
+            absence = x.Message;
+            return null;
+        }
+    }
 
     /// <summary>Replays the plan of a mutant. Returns why it does not catch the mutant, or null if it does.</summary>
     public static string? FindFlaw(Mutant mutant)
     {
-        if (Find(mutant) is not { } file || file.Mutant != mutant.Name)
+        if (Find(mutant, out var absence) is not { } file)
         {
-            return "it has no plan";
+            return absence;
         }
 
         var mutated = Runner.Run(file.Plan, mutant.Defects);

@@ -46,15 +46,8 @@ internal sealed class RunningMember
         _identity = machine.Disk.Identity!;
         var state = new KvStateMachine();
         var log = NullLogger.Instance;
-        _rules = new MemberRules<MemberFacts>(
-            start with
-            {
-                Seed = site.Random.Next(),
-            },
-            site.Plan,
-            site.Defects,
-            CreateFacts
-        );
+        var seeded = start with { Seed = site.Random.Next() };
+        _rules = new MemberRules<MemberFacts>(seeded, site.Plan, site.Defects, CreateFacts);
         _rules.AddStore(state, site.CreateId);
         var facts = _rules.Facts;
         _applier = new LogApplier(state, facts, _writers.Applied, _writers.Watchdog, site.Clock, log)
