@@ -16,7 +16,7 @@ Task("Build")
     .Does(() => BuildSolution());
 
 Task("Test")
-    .Description("Runs all checks, or some shards (--shard=ci,core,programs,cluster,clients). Needs a C compiler.")
+    .Description("Runs all shards, or some (--shard=ci,core,programs,cluster,clients). Needs a C compiler.")
     .IsDependentOn("Build")
     .Does(() => RequireGreen(() => RunShards(chosenShards)));
 

@@ -14,9 +14,9 @@ Runs a command as root in a sandbox. Build first, because the sandbox has no net
   scripts/sandbox.sh [--write DIRECTORY]... COMMAND...
 
 The command gets
-  * its own network, mounts and processes. It fails if it tries to reach an IPv4 address outside;
+  * its own network, mounts and processes. It fails if it tries to reach a name server or an IPv4 address outside;
   * this machine's files read-only, except for the checkout, each --write, and a new $TMPDIR that a failure keeps;
-  * an empty /tmp, /run and home directory, and no device of the machine but free loop devices;
+  * an empty /tmp, /run and $HOME, and no device of the machine but free loop devices;
   * half of the machine's memory, if the kernel offers a limit.
 
 However the command or this script ends, no process, mount, frozen disk or control group is left.
@@ -59,7 +59,7 @@ choose_groups() {
   while [ -e "$parent/cgroup.procs" ] && ! grep -qw memory "$parent/cgroup.subtree_control"; do
     parent=$(dirname "$parent")
   done
-  [ -e "$parent/cgroup.procs" ] || parent=$own
+  [ -w "$parent/cgroup.procs" ] || parent=$own
   [ ! -w "$parent" ] || echo "$parent/$name"
 }
 
@@ -80,15 +80,21 @@ create_groups() {
 
 # --- Inside
 
+# The command may create control groups below the sandbox's, but change no others.
+list_own_groups() {
+  local controller
+  for controller in memory pids ''; do own_group "$controller" | grep "/$name\$" || true; done
+}
+
 protect_files() {
   local target descriptor
   local -A descriptors
-  for target in "$repo" "$directory" "${writable[@]}"; do
+  for target in "$repo" "$directory" "${writable[@]}" $(list_own_groups); do
     exec {descriptor}<"$target"
     descriptors[$target]=$descriptor
   done
 
-  findmnt --list --noheadings --output TARGET | grep -vE '^/(dev|proc|sys|run|tmp)(/|$)' | while IFS= read -r target; do
+  findmnt --list --noheadings --output TARGET | grep -vE '^/(dev|proc|run|tmp)(/|$)' | while IFS= read -r target; do
     # Another mount may hide this one.
     if mountpoint --quiet "$target"; then mount -o remount,bind,ro "$target"; fi
   done
@@ -98,12 +104,12 @@ protect_files() {
   # A descriptor reaches its directory even below the old /tmp.
   for target in "${!descriptors[@]}"; do
     descriptor=${descriptors[$target]}
-    mount --mkdir --no-canonicalize --bind "/proc/self/fd/$descriptor" "$target"
+    mkdir -p "$target"
+    mount --no-canonicalize --bind "/proc/self/fd/$descriptor" "$target"
     mount -o remount,bind,rw "$target"
     exec {descriptor}<&-
   done
 
-  mount -o remount,bind,ro /sys
   mount --bind /proc/sys /proc/sys
   mount --bind /proc/sys/net /proc/sys/net
   mount -o remount,bind,ro /proc/sys
@@ -113,10 +119,12 @@ protect_files() {
 # Patroni, for one, arms /dev/watchdog if it can open it, and its kill -9 then resets the machine.
 replace_devices() {
   local new=/run/dev number mounted
-  mount --mkdir -t tmpfs -o mode=755 tmpfs $new
+  mkdir $new
+  mount -t tmpfs -o mode=755 tmpfs $new
+  mkdir $new/{shm,pts}
   cp -a /dev/{null,zero,full,random,urandom,tty,fd,stdin,stdout,stderr} $new
-  mount --mkdir -t tmpfs tmpfs $new/shm
-  mount --mkdir -t devpts -o newinstance,ptmxmode=666 devpts $new/pts
+  mount -t tmpfs tmpfs $new/shm
+  mount -t devpts -o newinstance,ptmxmode=666 devpts $new/pts
   ln -s pts/ptmx $new/ptmx
   if [ -e /dev/loop-control ]; then
     cp -a /dev/loop-control $new
@@ -130,12 +138,19 @@ replace_devices() {
 
 # The default route ends at a bridge without ports. It exists only so that the firewall sees and lists each attempt.
 create_network() {
+  local resolver
   ip link set lo up
   ip link add name outside up type bridge
   ip address add 192.0.2.1/32 dev outside
   ip route add default dev outside
   iptables -A OUTPUT -o outside -p igmp -j DROP
   iptables -A OUTPUT -o outside -m recent --name outside --rdest --set -j REJECT --reject-with icmp-net-unreachable
+
+  # A name server on loopback would hide the lookups. The file may be a link into /run.
+  resolver=$(realpath -m /etc/resolv.conf)
+  echo 'nameserver 192.0.2.53' >/run/resolver
+  [[ $resolver != /run/* ]] || install -D /run/resolver "$resolver"
+  [ ! -e "$resolver" ] || mount --bind /run/resolver "$resolver"
 }
 
 # This shell is the first process of the namespaces. When it ends, the kernel ends all others.
@@ -157,6 +172,7 @@ run_inside() {
   kill -KILL -1 2>/dev/null || true
   thaw_disks || true
   outside=$(sed 's/^src=\([^ ]*\).*/\1/' /proc/net/xt_recent/outside | paste -sd ' ')
+  outside=${outside/192.0.2.53/a name server}
   [ -z "$outside" ] || die "the command tried to reach $outside; tests may reach only loopback"
   exit $code
 }

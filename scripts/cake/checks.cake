@@ -9,6 +9,7 @@ var testEnvironment = new Dictionary<string, string>
     ["PAXOSTEST_PROFILE"] = EnvironmentVariable("PAXOSTEST_PROFILE", "ci"),
 };
 var currentShard = "";
+var shardsWithTests = new ConcurrentBag<string>();
 
 // Without root, the tests that need the sandbox skip.
 string[] sandbox = IsRunningOnLinux() && Environment.IsPrivilegedProcess ? ["./scripts/sandbox.sh"] : [];
@@ -48,9 +49,12 @@ void RunProject(FilePath project, string filter, string part = "", int niceness 
         testEnvironment);
     var counts = ReadReport(name, exit);
 
-    // The test platform succeeds if a filter matches nothing. Only the other shards may lack tests in a project.
-    var isMissing = counts is (0, 0, 0) && currentShard == "ci";
-    tally.Add(isMissing ? Counts.Failure($"{name} has no test that matches {filter}") : counts);
+    // The test platform succeeds if a filter matches nothing. Only the nightly shards may lack tests in a project.
+    if (counts is not (0, 0, 0))
+        shardsWithTests.Add(currentShard);
+    else if (currentShard == "ci")
+        counts = Counts.Failure($"{name} has no test that matches {filter}");
+    tally.Add(counts);
 }
 
 // Returns the names of the tests that match a filter, with one for each case of a theory.

@@ -43,9 +43,8 @@ void RunShards(Shard[] chosen)
     {
         Information($"Shard {shard.Name}");
         currentShard = shard.Name;
-        var before = tally.ToString();
         Measure($"shard {shard.Name}", () => shard.Run(shard));
-        if (tally.ToString() == before)
+        if (!shardsWithTests.Contains(shard.Name))
             tally.Add(Counts.Failure($"the shard {shard.Name} has run no test"));
     }
 

@@ -42,12 +42,11 @@ public partial class SampleTests
     }
 
     [SkippableFact]
-    [Trait("Shard", "Manual")]
+    [Trait("Shard", "Nightly")]
     [Trait("Suite", "Long")]
     public async Task A_natively_compiled_program_uses_the_client_of_a_host()
     {
-        // In CI the analyzers check both packages, and the native paxosctl uses the client.
-        Skip.IfNot(Profile.IsFull, "PAXOSTEST_PROFILE=full runs it");
+        // In the shard "ci", the analyzers check both packages, and the native paxosctl uses the client.
         Skip.IfNot(RuntimeInformation.IsOSPlatform(OSPlatform.Linux), "The test links with gcc on Linux.");
         Programs.Require("gcc");
         var project = InRepository("tests/PaxosStore.Client.NativeProbe");

@@ -24,6 +24,11 @@ internal static partial class Isolation
         Environment.SetEnvironmentVariable("AWS_SHARED_CREDENTIALS_FILE", missing);
         Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
 
+        // Some tests start the .NET SDK, which would send telemetry and look for updates and advisories.
+        Environment.SetEnvironmentVariable("DOTNET_CLI_TELEMETRY_OPTOUT", "1");
+        Environment.SetEnvironmentVariable("DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE", "true");
+        Environment.SetEnvironmentVariable("NuGetAudit", "false");
+
         // On a host with an installation, paxosctl would otherwise use the cluster in /etc/paxosstore.
         Environment.SetEnvironmentVariable("PAXOSCTL_CONFIG_FILE", "");
         Environment.SetEnvironmentVariable("PAXOSSTORE_CONFIG_FILE", "");

@@ -16,6 +16,8 @@ public sealed class ReachableAddressTests : IDisposable
     [SkippableFact]
     public async Task A_typical_compose_command_starts_a_reachable_member_that_survives_an_address_change()
     {
+        // The members listen on all interfaces, without authentication.
+        Programs.RequireSandbox();
         var ports = FreePorts.Take(3);
         string[] Flags(int peer) =>
             [
@@ -77,6 +79,7 @@ public sealed class ReachableAddressTests : IDisposable
     [SkippableFact]
     public async Task Members_find_each_other_over_IPv6_and_clients_of_both_families_are_served()
     {
+        Programs.RequireSandbox();
         Skip.IfNot(HasIPv6(), "this machine has no IPv6 address on its loopback interface");
         var ports = FreePorts.Take(4);
         var cluster = $"n1=http://[::1]:{ports[0]},n2=http://[::1]:{ports[1]}";
