@@ -141,7 +141,7 @@ create_network() {
   local resolver
   ip link set lo up
   ip link add name outside up type bridge
-  ip address add 192.0.2.1/32 dev outside
+  ip address add 192.0.2.254/32 dev outside
   ip route add default dev outside
   iptables -A OUTPUT -o outside -p igmp -j DROP
   iptables -A OUTPUT -o outside -m recent --name outside --rdest --set -j REJECT --reject-with icmp-net-unreachable
