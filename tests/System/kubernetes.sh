@@ -21,8 +21,8 @@ The default is all scenarios, which take about 20 minutes on two cores:
 $(printf '  %s\n' "${known[@]}")
 
 The node runs in scripts/sandbox.sh, with control groups of its own. It changes no setting of the machine, and has no
-link to the outside. The script needs root on Debian 12, micromamba, the SeaweedFS of scripts/install-test-tools.sh, and these
-packages:
+link to the outside. The script needs root on Debian 12, micromamba, the SeaweedFS of scripts/install-test-tools.sh, and
+these packages:
 
   buildah containerd containernetworking-plugins debootstrap iproute2 iptables jq python3 runc
 
