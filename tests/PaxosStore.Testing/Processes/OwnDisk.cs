@@ -44,7 +44,7 @@ internal sealed partial class OwnDisk : IDisposable
     /// <exception cref="InvalidOperationException">No file system with our label is mounted there.</exception>
     public static OwnDisk Open(int processId, string directory)
     {
-        var target = Programs.Run("realpath", directory).EnsureSuccess().TrimEnd('\n');
+        var target = Links.Resolve(directory);
         var root = OpenDirectory($"/proc/{processId}/root{target}", OpenFlags);
         if (root.IsInvalid)
         {

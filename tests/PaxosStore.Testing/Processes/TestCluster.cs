@@ -20,7 +20,8 @@ internal sealed class TestCluster : IAsyncDisposable
     private TestCluster(ClusterPlan plan)
     {
         _plan = plan;
-        Directory = System.IO.Directory.CreateTempSubdirectory($"{plan.Target.Name}-{plan.Purpose}-").FullName;
+        var created = System.IO.Directory.CreateTempSubdirectory($"{plan.Target.Name}-{plan.Purpose}-");
+        Directory = Links.Resolve(created.FullName);
         var ports = Enumerable.Range(0, plan.Size).Select(_ => plan.Ports()).ToArray();
         var members = string.Join(
             ',',
