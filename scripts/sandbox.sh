@@ -193,7 +193,7 @@ thaw_disks() {
 }
 
 thaw_if_ours() {
-  [ "$(blkid --probe --output value --match-tag LABEL "$1")" = "$name" ] || return
+  [ "$(blkid --probe --output value --match-tag LABEL "$1")" = "$name" ] || return 1
 
   # fsfreeze fails for a disk that is not frozen.
   unshare --mount sh -c 'mount "$0" /tmp && fsfreeze --unfreeze /tmp' "$1" || true

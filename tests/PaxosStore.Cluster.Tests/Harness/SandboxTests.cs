@@ -17,6 +17,11 @@ public sealed class SandboxTests : IDisposable
         echo "$PAXOSTEST_SANDBOX"
         """;
 
+    private const string Thaw = """
+        mount "$(losetup --noheadings --output NAME --associated /run/image)" /run/disk
+        fsfreeze --unfreeze /run/disk
+        """;
+
     private static readonly string Script = Path.Combine(Repository.Root, "scripts", "sandbox.sh");
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
 
@@ -72,6 +77,15 @@ public sealed class SandboxTests : IDisposable
         Assert.Empty(await FindRemainsAsync(name));
     }
 
+    [SkippableFact]
+    public async Task The_cleanup_neither_thaws_a_disk_of_the_host_nor_waits_for_it()
+    {
+        // Only a disk that is still frozen can be thawed.
+        var result = await RunAsync($"{Freeze}\n'{Script}' true\n{Thaw}");
+
+        Assert.True(result.ExitCode == 0, result.ToString());
+    }
+
     [SkippableTheory]
     [InlineData(Signals.Interrupt)]
     [InlineData(Signals.Terminate)]
@@ -105,7 +119,10 @@ public sealed class SandboxTests : IDisposable
     /// <summary>Lists a sandbox's disks, and its control groups, which can't go before their processes.</summary>
     private static async Task<string> FindRemainsAsync(string name)
     {
-        var script = $"blkid --probe --match-tag LABEL /dev/loop[0-9]* | grep {name}; find /sys/fs/cgroup -name {name}";
+        var script = $"""
+            for device in $(losetup --noheadings --output NAME); do blkid --probe $device | grep {name}; done
+            find /sys/fs/cgroup -name {name}
+            """;
         return (await Programs.RunAsync("sh", ["-c", script])).Output;
     }
 }
