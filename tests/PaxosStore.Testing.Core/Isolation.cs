@@ -17,6 +17,13 @@ internal static partial class Isolation
             Environment.SetEnvironmentVariable(name, null);
         }
 
+        // Under "env -i" there is no PATH, and .NET, unlike a shell, has no default.
+        if (OperatingSystem.IsLinux() && Environment.GetEnvironmentVariable("PATH") is null)
+        {
+            var dotnet = Path.GetFullPath($"{RuntimeEnvironment.GetRuntimeDirectory()}/../../..");
+            Environment.SetEnvironmentVariable("PATH", $"{dotnet}:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
+        }
+
         // Without keys in the environment, the AWS SDK reads the user's profile, and then asks the cloud's metadata
         // service for the role of the host.
         var missing = Path.Combine(AppContext.BaseDirectory, "no-such-file");
