@@ -81,6 +81,9 @@ public readonly record struct StorageStatus
     /// <summary>Gets whether the database of the journal refuses writes.</summary>
     public bool IsDatabaseDown { get; init; }
 
+    /// <summary>Gets the settings with which the database of the journal can lose commits, or null.</summary>
+    public string? DatabaseRisk { get; init; }
+
     /// <summary>Gets whether the member is still copying history files that its peers have.</summary>
     public bool IsCopyingHistory { get; init; }
 
@@ -96,7 +99,7 @@ public readonly record struct StorageStatus
     /// <summary>Gets the description of one of the <see cref="DamagedValues"/>, or null.</summary>
     public string? ValueDamage { get; init; }
 
-    /// <summary>Gets the files that another program has deleted recently, or null.</summary>
+    /// <summary>Gets the files or commits that were lost recently, or null.</summary>
     public LostFiles? LostFiles { get; init; }
 
     /// <summary>Gets why the last snapshot has failed, or null.</summary>
@@ -359,6 +362,8 @@ public sealed record ClientLoad(
 );
 
 /// <summary>The loss of files that a member needs for its next start.</summary>
-/// <param name="Example">The path of one of them within the data directory.</param>
+/// <param name="Example">
+/// The path of one of them within the data directory, or null if the database of the journal has lost commits.
+/// </param>
 /// <param name="IsRepaired">Whether the member has written their data again.</param>
-public sealed record LostFiles(string Example, bool IsRepaired);
+public sealed record LostFiles(string? Example, bool IsRepaired);

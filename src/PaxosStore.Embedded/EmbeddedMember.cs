@@ -20,13 +20,14 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
         ILoggerFactory loggers,
         IMeterFactory? meters,
         JournalDatabaseFactory? databases,
-        BackupBucketFactory? buckets
+        BackupBucketFactory? buckets,
+        CancellationToken stopping = default
     )
     {
         var settings = EmbeddedSettings.From(options, databases, buckets);
         var log = loggers.CreateLogger("PaxosStore.Node");
         _backups = settings.Backups is { } schedule ? new ScheduledBackups(schedule, log) : null;
-        _member = PaxosMember.Start(settings.Member, log, meters, _backups);
+        _member = PaxosMember.Start(settings.Member, log, meters, _backups, stopping);
         _backups?.Start(_member);
         _api = new ApiApplication(_member, settings, options.User, loggers);
         _stop = new Lazy<Task>(() => Task.Run(StopCoreAsync));

@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Client;
@@ -33,7 +34,8 @@ public static class EmbeddedServiceCollectionExtensions
                 provider.GetRequiredService<ILoggerFactory>(),
                 provider.GetService<IMeterFactory>(),
                 provider.GetService<JournalDatabaseFactory>(),
-                provider.GetService<BackupBucketFactory>()
+                provider.GetService<BackupBucketFactory>(),
+                provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default
             ));
             services.AddSingleton(provider =>
                 EmbeddedMember.CreateClient(

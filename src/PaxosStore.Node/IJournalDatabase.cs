@@ -9,11 +9,12 @@ public delegate IJournalDatabase JournalDatabaseFactory(string provider, string 
 /// <summary>A database that keeps the journal instead of files. <c>PaxosStore.Sql</c> implements it.</summary>
 public interface IJournalDatabase
 {
-    /// <summary>Whether the database is another process, which can be down while the member runs.</summary>
-    bool IsServer { get; }
-
-    /// <summary>Adds the plug-in <c>akka.persistence.journal.sql</c> to the configuration of an ActorSystem.</summary>
+    /// <summary>Adds the plug-in <c>akka.persistence.journal.sql</c> to an ActorSystem that only reads.</summary>
     (Config Config, ActorSystemSetup Setup) AddPlugin(Config config, ActorSystemSetup setup);
+
+    /// <summary>Creates the writer of a member's journal. It does not connect yet.</summary>
+    /// <param name="config">The user's configuration of Akka, which may rename the table.</param>
+    IJournalWriter CreateWriter(Config config);
 
     /// <summary>Returns whether the database is a file that the member has yet to create.</summary>
     /// <exception cref="MemberStartupException">The connection string names no usable file.</exception>
@@ -23,5 +24,5 @@ public interface IJournalDatabase
     IJournalTable OpenTable(Config config);
 
     /// <summary>Returns the server's own error, or null if it accepts writes.</summary>
-    Task<string?> FindErrorAsync();
+    Task<DatabaseError?> FindErrorAsync();
 }

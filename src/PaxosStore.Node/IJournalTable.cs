@@ -13,16 +13,13 @@ public sealed record StoredJournal(string PersistenceId, long LastWrite, bool Is
 }
 
 /// <summary>
-/// The operations on the journal table that Akka.Persistence lacks: listing the journals, and deleting rows completely.
+/// The operations on the journal table that Akka.Persistence lacks: listing, deleting and keeping whole journals.
 /// Each task fails with a <see cref="DbException"/> if the database does.
 /// </summary>
 public interface IJournalTable
 {
     /// <summary>Lists the journals of all members, beginning with the one that has the newest row.</summary>
     Task<IReadOnlyList<StoredJournal>> ListAsync();
-
-    /// <summary>Deletes the rows of a journal up to a sequence number. The caller must leave a later row.</summary>
-    Task TruncateAsync(string persistenceId, long through);
 
     /// <summary>Deletes a whole journal, unless it has grown since it was listed. Returns whether it did.</summary>
     Task<bool> DeleteAsync(StoredJournal journal);

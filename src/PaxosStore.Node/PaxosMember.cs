@@ -8,7 +8,6 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
 using PaxosStore.Node.Disk.History;
-using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
@@ -33,6 +32,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly MemberSettings _settings;
     private readonly ILogger _log;
     private readonly DataDirectory _directory;
+    private readonly IJournalWriter? _journalWriter;
     private readonly bool _hasThrottler;
     private readonly KvStateMachine _state = new();
     private readonly PaxosKvStore _store;
@@ -53,6 +53,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _housekeeping;
     private readonly ActorSystem _system;
+    private volatile Task _journalClosed = Task.CompletedTask;
     private volatile bool _isTerminating;
     private int _disposed;
 
@@ -60,6 +61,7 @@ public sealed class PaxosMember : IAsyncDisposable
         MemberStart start,
         ILogger log,
         DataDirectory directory,
+        IJournalWriter? journalWriter,
         bool throttler,
         IMeterFactory? meters,
         TimeProvider time,
@@ -69,6 +71,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _settings = start.Settings;
         _log = log;
         _directory = directory;
+        _journalWriter = journalWriter;
         _hasThrottler = throttler;
 
         _writers = new FactWriters(start.Identity, MemberIdentity.FirstConfiguration(_settings), new FactChanges(time));
@@ -102,10 +105,6 @@ public sealed class PaxosMember : IAsyncDisposable
         _ = FailOnTerminationAsync(_system);
         StartActors(_system, start);
         _housekeeping = RunHousekeepingAsync();
-        if (_settings.Sql is { IsServer: true } sql)
-        {
-            _ = DatabaseMonitor.RunAsync(sql, _writers.IsDatabaseDown, log, _stopping.Token);
-        }
     }
 
     /// <summary>The member's ActorSystem.</summary>
@@ -151,15 +150,17 @@ public sealed class PaxosMember : IAsyncDisposable
 
     /// <summary>
     /// Reads the data directory and starts a member. The member accepts requests when a quorum is running; see
-    /// <see cref="Ready"/>.
+    /// <see cref="Ready"/>. If the journal's database is down, this method waits for it.
     /// </summary>
     /// <exception cref="MemberStartupException">The member can't start.</exception>
+    /// <exception cref="OperationCanceledException">The token has ended the wait for the database.</exception>
     public static PaxosMember Start(
         MemberSettings settings,
         ILogger log,
         IMeterFactory? meters = null,
-        IBackupSchedule? backups = null
-    ) => Start(settings, log, throttler: false, meters, tick: null, backups);
+        IBackupSchedule? backups = null,
+        CancellationToken cancellation = default
+    ) => Start(settings, log, throttler: false, meters, tick: null, backups, cancellation);
 
     /// <summary>Returns whether a member has already started in a data directory.</summary>
     public static bool HasMember(string dataDirectory) =>
@@ -171,18 +172,24 @@ public sealed class PaxosMember : IAsyncDisposable
         bool throttler,
         IMeterFactory? meters = null,
         SharedTick? tick = null,
-        IBackupSchedule? backups = null
+        IBackupSchedule? backups = null,
+        CancellationToken cancellation = default
     )
     {
         ArgumentNullException.ThrowIfNull(settings);
         var directory = DataDirectory.Open(settings.DataDirectory);
+        IJournalWriter? writer = null;
         try
         {
-            var start = MemberStart.Begin(settings, directory, log);
-            return new PaxosMember(start, log, directory, throttler, meters, tick ?? TimeProvider.System, backups);
+            writer = settings.Sql?.CreateWriter(settings.AkkaOverrides);
+            var database = writer is null ? null : new DatabaseSurvey(settings, writer, log, cancellation);
+            var start = MemberStart.Begin(settings, directory, log, database);
+            var time = tick ?? TimeProvider.System;
+            return new PaxosMember(start, log, directory, writer, throttler, meters, time, backups);
         }
         catch
         {
+            Task.WaitAny([CloseAsync(writer)], StopTimeout);
             directory.Dispose();
             throw;
         }
@@ -230,6 +237,8 @@ public sealed class PaxosMember : IAsyncDisposable
 
         // A disk that hangs must not prevent the stop.
         await Task.WhenAny(_history.Stopped, Task.Delay(StopTimeout)).ConfigureAwait(false);
+        _journalClosed = CloseAsync(_journalWriter);
+        await Task.WhenAny(_journalClosed, Task.Delay(StopTimeout)).ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
         RecordJournalEnd();
         await KeepCorruptJournalAsync().ConfigureAwait(false);
@@ -238,6 +247,9 @@ public sealed class PaxosMember : IAsyncDisposable
         _stopping.Dispose();
         _released.SetResult();
     }
+
+    /// <summary>Releases the lock of a journal in a database. That waits for a database that hangs.</summary>
+    private static Task CloseAsync(IJournalWriter? writer) => writer?.DisposeAsync().AsTask() ?? Task.CompletedTask;
 
     private void StartActors(ActorSystem system, MemberStart start)
     {
@@ -253,6 +265,7 @@ public sealed class PaxosMember : IAsyncDisposable
             History = _history,
             Values = _values,
             Repair = _repair,
+            JournalWriter = _journalWriter,
         };
         system.ActorOf(services.CreateSupervisor(), AkkaNames.RootActor);
         system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
@@ -265,7 +278,16 @@ public sealed class PaxosMember : IAsyncDisposable
         _context.Routes.Links = links;
         try
         {
-            return AkkaConfig.Start(_settings, _log, _tls, _hasThrottler, _directory, _context.Metrics, links);
+            return AkkaConfig.Start(
+                _settings,
+                _log,
+                _tls,
+                _hasThrottler,
+                _directory,
+                _context.Metrics,
+                links,
+                _journalWriter
+            );
         }
         catch (Exception e) when (e is not MemberStartupException && e.GetBaseException() is SocketException socket)
         {
@@ -301,13 +323,14 @@ public sealed class PaxosMember : IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits for the actors and their snapshot work. The last steps of a snapshot can't be cancelled, and must not
+    /// Waits for the actors and their work on the disk. The last steps of a snapshot can't be cancelled, and must not
     /// change files after another member has opened the directory.
     /// </summary>
     private async Task WaitForActorsAsync()
     {
         await _system.WhenTerminated.ConfigureAwait(false);
         await _context.Facts.Learner.SnapshotWork.ConfigureAwait(false);
+        await _journalClosed.ConfigureAwait(false);
     }
 
     /// <summary>

@@ -22,7 +22,8 @@ public static class PaxosStoreHosting
                 throttler: false,
                 provider.GetService<IMeterFactory>(),
                 provider.GetService<SharedTick>(),
-                provider.GetService<IBackupSchedule>()
+                provider.GetService<IBackupSchedule>(),
+                provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default
             )
         );
         services.AddSingleton(provider => provider.GetRequiredService<PaxosMember>().Store);

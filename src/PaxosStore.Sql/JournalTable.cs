@@ -1,5 +1,4 @@
 using System.Data.Common;
-using System.Diagnostics.CodeAnalysis;
 using Akka.Configuration;
 using Akka.Persistence.Sql.Config;
 using Microsoft.Data.Sqlite;
@@ -8,102 +7,131 @@ using PaxosStore.Node;
 
 namespace PaxosStore.Sql;
 
+/// <summary>The rows that a database has of one journal. All numbers are 0 if it has none.</summary>
+/// <param name="First">The sequence number of the first row.</param>
+/// <param name="Last">The sequence number of the last row.</param>
+/// <param name="LastWriter">The process that has written the last row.</param>
+internal readonly record struct StoredExtent(long First, long Last, string? LastWriter);
+
 /// <summary>Runs plain SQL on the table of Akka.Persistence.Sql, with the names from its configuration.</summary>
 internal sealed class JournalTable : IJournalTable
 {
     private const string KeepTag = "keep";
 
+    // A truncation may delete gigabytes, so it gets more time than a write.
+    private const int DeletionSeconds = 60;
+
     private readonly SqlStorage _storage;
-    private readonly string _table;
     private readonly string _id;
     private readonly string _number;
     private readonly string _ordering;
     private readonly string _tags;
+    private readonly string _writer;
 
     public JournalTable(SqlStorage storage, Config config)
     {
-        var tables = new JournalTableConfig(config.GetConfig("akka.persistence.journal.sql"));
+        var tables = new JournalTableConfig(config.GetConfig(SqlStorage.PluginId));
         var journal = tables.EventJournalTable;
         var hasSchema = storage.IsServer && !string.IsNullOrEmpty(tables.SchemaName);
         _storage = storage;
-        _table = hasSchema ? $"{Quote(tables.SchemaName!)}.{Quote(journal.Name)}" : Quote(journal.Name);
+        Name = hasSchema ? $"{Quote(tables.SchemaName!)}.{Quote(journal.Name)}" : Quote(journal.Name);
         _id = Quote(journal.ColumnNames.PersistenceId);
         _number = Quote(journal.ColumnNames.SequenceNumber);
         _ordering = Quote(journal.ColumnNames.Ordering);
         _tags = Quote(journal.ColumnNames.Tags);
+        _writer = Quote(journal.ColumnNames.WriterUuid);
     }
+
+    /// <summary>Gets the table's name, quoted for SQL.</summary>
+    public string Name { get; }
+
+    private string LastWrite => $"(SELECT max({_number}) FROM {Name} WHERE {_id} = @p0)";
 
     public Task<IReadOnlyList<StoredJournal>> ListAsync() =>
-        RunAsync(
-            $"""
-            SELECT {_id}, max({_number}), count(CASE WHEN {_tags} = '{KeepTag}' THEN 1 END) FROM {_table}
-            WHERE {_id} LIKE 'acceptor-%' GROUP BY {_id} ORDER BY max({_ordering}) DESC
-            """,
-            ReadJournalsAsync
+        ConnectAsync<IReadOnlyList<StoredJournal>>(async connection =>
+        {
+            var sql = $"""
+                SELECT {_id}, max({_number}), count(CASE WHEN {_tags} = '{KeepTag}' THEN 1 END) FROM {Name}
+                WHERE {_id} LIKE 'acceptor-%' GROUP BY {_id} ORDER BY max({_ordering}) DESC
+                """;
+            var rows = await connection.QueryAsync(sql).ConfigureAwait(false);
+            return [.. rows.Select(row => new StoredJournal((string)row[0], (long)row[1], IsKept: (long)row[2] > 0))];
+        });
+
+    public Task<bool> DeleteAsync(StoredJournal journal) =>
+        ConnectAsync(connection =>
+            EraseAsync(connection, $"{LastWrite} = @p1", journal.PersistenceId, journal.LastWrite)
         );
-
-    // Akka's own deletion keeps the last of the rows with its content, and only marks it as deleted. That row could
-    // hold a value that the operator has erased.
-    public Task TruncateAsync(string persistenceId, long through) =>
-        ChangeAsync($"DELETE FROM {_table} WHERE {_id} = @id AND {_number} <= @number", persistenceId, through);
-
-    public async Task<bool> DeleteAsync(StoredJournal journal)
-    {
-        var sql = $"DELETE FROM {_table} WHERE {_id} = @id AND {LastWrite} = @number";
-        return await ChangeAsync(sql, journal.PersistenceId, journal.LastWrite).ConfigureAwait(false) > 0;
-    }
 
     public Task KeepAsync(string persistenceId) =>
-        ChangeAsync(
-            $"UPDATE {_table} SET {_tags} = '{KeepTag}' WHERE {_id} = @id AND {_number} = {LastWrite}",
-            persistenceId
-        );
+        ConnectAsync(connection => SetLastTagsAsync(connection, persistenceId, $"'{KeepTag}'"));
 
-    public string FormatDeletion(string persistenceId) => $"DELETE FROM {_table} WHERE {_id} = '{persistenceId}'";
+    public string FormatDeletion(string persistenceId) => $"DELETE FROM {Name} WHERE {_id} = '{persistenceId}'";
 
-    private string LastWrite => $"(SELECT max({_number}) FROM {_table} WHERE {_id} = @id)";
+    /// <summary>Deletes the rows of a journal up to a sequence number. The caller must leave a later row.</summary>
+    /// <remarks>
+    /// Akka's own deletion keeps the last of the rows with its content, and only marks it as deleted. That row could
+    /// hold a value that the operator has erased.
+    /// </remarks>
+    public Task TruncateAsync(DbConnection connection, string persistenceId, long through) =>
+        EraseAsync(connection, $"{_number} <= @p1", persistenceId, through);
+
+    public async Task<StoredExtent> ReadExtentAsync(DbConnection connection, string persistenceId)
+    {
+        var sql = $"""
+            SELECT (SELECT min({_number}) FROM {Name} WHERE {_id} = @p0), {_number}, {_writer} FROM {Name}
+            WHERE {_id} = @p0 AND {_number} = {LastWrite}
+            """;
+        return await connection.QueryAsync(sql, persistenceId).ConfigureAwait(false) is [var row, ..]
+            ? new StoredExtent((long)row[0], (long)row[1], row[2] as string)
+            : default;
+    }
+
+    /// <summary>Waits until the rows that an earlier session has left are as durable as a new commit.</summary>
+    /// <remarks>
+    /// <list type="number">
+    /// <item>PostgreSQL commits a vote, and waits for its synchronous replica. The connection breaks.</item>
+    /// <item>The next session sees the row, although the replica may still lack it.</item>
+    /// <item>If the vote left now, a failover could lose it.</item>
+    /// </list>
+    /// So this commits an update that changes nothing. The replica confirms it only after all earlier commits.
+    /// </remarks>
+    public Task ConfirmAsync(DbConnection connection, string persistenceId) =>
+        SetLastTagsAsync(connection, persistenceId, _tags);
 
     private static string Quote(string name) => $"\"{name}\"";
 
-    private static async Task<IReadOnlyList<StoredJournal>> ReadJournalsAsync(DbCommand command)
+    private Task<int> SetLastTagsAsync(DbConnection connection, string persistenceId, string tags) =>
+        connection.ExecuteAsync(
+            $"UPDATE {Name} SET {_tags} = {tags} WHERE {_id} = @p0 AND {_number} = {LastWrite}",
+            persistenceId
+        );
+
+    /// <summary>Returns whether it has deleted any row.</summary>
+    private async Task<bool> EraseAsync(DbConnection connection, string condition, string persistenceId, long number)
     {
-        var journals = new List<StoredJournal>();
-        await using var rows = await command.ExecuteReaderAsync().ConfigureAwait(false);
-        while (await rows.ReadAsync().ConfigureAwait(false))
+        var sql = $"DELETE FROM {Name} WHERE {_id} = @p0 AND {condition}";
+        await using var command = connection.CreateCommand(sql, persistenceId, number);
+        command.CommandTimeout = DeletionSeconds;
+        var count = await command.ExecuteNonQueryAsync().ConfigureAwait(false);
+        if (!_storage.IsServer)
         {
-            journals.Add(new StoredJournal(rows.GetString(0), rows.GetInt64(1), IsKept: rows.GetInt64(2) > 0));
+            await SqliteFile.EmptyLogAsync(connection).ConfigureAwait(false);
         }
 
-        return journals;
+        return count > 0;
     }
-
-    private static void AddParameter(DbCommand command, string name, object value)
-    {
-        var parameter = command.CreateParameter();
-        parameter.ParameterName = name;
-        parameter.Value = value;
-        command.Parameters.Add(parameter);
-    }
-
-    private Task<int> ChangeAsync(string sql, string persistenceId, long number = 0) =>
-        RunAsync(_storage.IsServer ? sql : $"{SqliteFile.SecureDelete}; {sql}", command =>
-        {
-            AddParameter(command, "@id", persistenceId);
-            AddParameter(command, "@number", number);
-            return command.ExecuteNonQueryAsync();
-        });
 
     /// <summary>Leaves the caller's thread, because SQLite's driver blocks even in its asynchronous methods.</summary>
-    [SuppressMessage("Security", "CA2100", Justification = "Only the configured names are not parameters.")]
-    private Task<T> RunAsync<T>(string sql, Func<DbCommand, Task<T>> run) =>
+    private Task<T> ConnectAsync<T>(Func<DbConnection, Task<T>> run) =>
         Task.Run(async () =>
         {
             await using DbConnection connection = _storage.IsServer
                 ? new NpgsqlConnection(_storage.Connection)
-                : new SqliteConnection(_storage.Connection);
+                : new SqliteConnection(SqliteFile.WithoutPool(_storage.Connection));
             await connection.OpenAsync().ConfigureAwait(false);
-            await using var command = connection.CreateCommand();
-            command.CommandText = sql;
-            return await run(command).ConfigureAwait(false);
+            var settings = _storage.IsServer ? PostgresSession.DurableCommits : SqliteFile.Settings;
+            await connection.ExecuteAsync(settings).ConfigureAwait(false);
+            return await run(connection).ConfigureAwait(false);
         });
 }

@@ -1,39 +1,63 @@
 using Npgsql;
+using PaxosStore.Node;
 
 namespace PaxosStore.Sql;
 
-/// <summary>
-/// Checks that a PostgreSQL server accepts writes. The check shares the journal's connection pool, so it also discards
-/// the connections that a restart of the database has broken.
-/// </summary>
+/// <summary>Checks before a start that a PostgreSQL server can keep a journal.</summary>
 internal static class PostgresProbe
 {
+    public const string ReadOnly = "it is read-only";
+
+    public const string SharesSessions =
+        "a pooler shares one session between its clients; connect directly, or set its pool_mode to session";
+
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns the database's own error, or null if it accepts writes.</summary>
-    public static async Task<string?> FindErrorAsync(string connectionString)
+    public static async Task<DatabaseError?> FindErrorAsync(string connectionString)
     {
         using var timeout = new CancellationTokenSource(ProbeTimeout);
-        await using var connection = new NpgsqlConnection();
+        await using var first = new NpgsqlConnection();
+        await using var second = new NpgsqlConnection();
         try
         {
-            connection.ConnectionString = connectionString;
-            await connection.OpenAsync(timeout.Token).ConfigureAwait(false);
-            await using var command = new NpgsqlCommand("SHOW transaction_read_only", connection);
-            var isReadOnly = await command.ExecuteScalarAsync(timeout.Token).ConfigureAwait(false) is "on";
-            return isReadOnly ? "it is read-only" : null;
+            // A pooler that shares sessions usually gives the second connection the one that has just become idle.
+            first.ConnectionString = connectionString;
+            second.ConnectionString = connectionString;
+            var session = await FindWritableSessionAsync(first, timeout.Token).ConfigureAwait(false);
+            if (session is null)
+            {
+                // The pool would return to this server, although the name may lead to a new primary by then.
+                NpgsqlConnection.ClearPool(first);
+                return new DatabaseError(ReadOnly, MayPass: true);
+            }
+
+            var other = await FindWritableSessionAsync(second, timeout.Token).ConfigureAwait(false);
+            return session == other ? new DatabaseError(SharesSessions, MayPass: false) : null;
         }
         catch (Exception e) when (e is ArgumentException or FormatException)
         {
             // The driver's message can quote a part of the password.
-            return "the connection string is invalid";
+            return new DatabaseError("the connection string is invalid", MayPass: false);
         }
         catch (Exception e)
         {
-            NpgsqlConnection.ClearPool(connection);
+            NpgsqlConnection.ClearPool(first);
             return timeout.IsCancellationRequested
-                ? $"no answer within {ProbeTimeout.TotalSeconds} s"
-                : e.GetBaseException().Message;
+                ? new DatabaseError($"no answer within {ProbeTimeout.TotalSeconds} s", MayPass: true)
+                : new DatabaseError(e.GetBaseException().Message, MayPass: !IsRefusal(e));
         }
+    }
+
+    /// <summary>Returns whether the server runs, and refuses the login (class 28) or lacks the database (3D).</summary>
+    private static bool IsRefusal(Exception failure) =>
+        failure is PostgresException { SqlState: ['2', '8', ..] or ['3', 'D', ..] };
+
+    private static async Task<int?> FindWritableSessionAsync(NpgsqlConnection connection, CancellationToken timeout)
+    {
+        const string Sql = "SELECT pg_backend_pid() WHERE current_setting('transaction_read_only') = 'off'";
+        await connection.OpenAsync(timeout).ConfigureAwait(false);
+        await using var command = new NpgsqlCommand(Sql, connection);
+        return await command.ExecuteScalarAsync(timeout).ConfigureAwait(false) as int?;
     }
 }

@@ -12,7 +12,9 @@ namespace PaxosStore.Sql;
 /// <param name="Connection">The connection string; may hold a password.</param>
 public sealed record SqlStorage(string Provider, string Connection) : IJournalDatabase
 {
-    /// <inheritdoc/>
+    internal const string PluginId = "akka.persistence.journal.sql";
+
+    /// <summary>Gets whether the database is PostgreSQL.</summary>
     public bool IsServer => Provider == "PostgreSQL.15";
 
     /// <summary>The <see cref="JournalDatabaseFactory"/> of this package.</summary>
@@ -21,15 +23,23 @@ public sealed record SqlStorage(string Provider, string Connection) : IJournalDa
     /// <inheritdoc/>
     public (Config Config, ActorSystemSetup Setup) AddPlugin(Config config, ActorSystemSetup setup)
     {
-        var withPlugin = config
-            .WithFallback(ConfigurationFactory.ParseString($"akka.persistence.journal.sql.provider-name = {Provider}"))
-            .WithFallback(ConfigurationFactory.FromResource<SqlStorage>("sql.conf"))
-            .WithFallback(SqlPersistence.DefaultConfiguration);
-
         // The connection string stays outside the HOCON, because it may contain a password.
-        var database = new DataOptions().UseConnectionString(Provider, Connection);
-        database = IsServer ? database : database.UseAfterConnectionOpened(SqliteFile.Configure);
-        return (withPlugin, setup.And(new DataOptionsSetup(database)));
+        var database = IsServer
+            ? new DataOptions().UseConnectionString(Provider, Connection)
+            : new DataOptions()
+                .UseConnectionString(Provider, SqliteFile.WithoutPool(Connection))
+                .UseAfterConnectionOpened(SqliteFile.Configure);
+        return (AddDefaults(config), setup.And(new DataOptionsSetup(database)));
+    }
+
+    /// <inheritdoc/>
+    public IJournalWriter CreateWriter(Config config)
+    {
+        var table = new JournalTable(this, AddDefaults(config));
+        IWriterSession session = IsServer
+            ? new PostgresSession(Connection, table.Name)
+            : new SqliteSession(Connection, table.Name);
+        return new JournalWriter(this, session, table);
     }
 
     /// <inheritdoc/>
@@ -39,6 +49,12 @@ public sealed record SqlStorage(string Provider, string Connection) : IJournalDa
     public bool IsMissing(string dataDirectory) => !IsServer && SqliteFile.IsMissing(Connection, dataDirectory);
 
     /// <inheritdoc/>
-    public Task<string?> FindErrorAsync() =>
-        IsServer ? PostgresProbe.FindErrorAsync(Connection) : Task.FromResult<string?>(null);
+    public Task<DatabaseError?> FindErrorAsync() =>
+        IsServer ? PostgresProbe.FindErrorAsync(Connection) : Task.FromResult<DatabaseError?>(null);
+
+    private Config AddDefaults(Config config) =>
+        config
+            .WithFallback(ConfigurationFactory.ParseString($"{PluginId}.provider-name = {Provider}"))
+            .WithFallback(ConfigurationFactory.FromResource<SqlStorage>("sql.conf"))
+            .WithFallback(SqlPersistence.DefaultConfiguration);
 }

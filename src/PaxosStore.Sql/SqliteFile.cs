@@ -6,11 +6,23 @@ namespace PaxosStore.Sql;
 /// <summary>The file of a SQLite journal.</summary>
 internal static class SqliteFile
 {
-    /// <summary>
-    /// Makes a connection overwrite what it frees. Otherwise the file keeps erased values: in deleted rows, and in the
-    /// pages from which an insert has moved rows.
-    /// </summary>
-    public const string SecureDelete = "PRAGMA secure_delete = ON";
+    /// <summary>The settings of each connection, which the connection string can't change.</summary>
+    /// <remarks>
+    /// <list type="bullet">
+    /// <item>Without a write-ahead log, SQLite commits by deleting a file, and only EXTRA fsyncs that deletion. A power
+    /// failure would bring the file back, and roll back a vote that has left. With the log, EXTRA equals FULL.</item>
+    /// <item>On macOS, only <c>fullfsync</c> empties the disk's cache.</item>
+    /// <item>Without <c>secure_delete</c>, the file keeps erased values: in deleted rows, and in the pages from which
+    /// an insert has moved rows.</item>
+    /// <item>Without <c>busy_timeout</c>, the driver sleeps for 150 ms at each lock, and a checkpoint does not wait for
+    /// readers at all.</item>
+    /// </list>
+    /// </remarks>
+    public const string Settings =
+        "PRAGMA busy_timeout = 2000; PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON; PRAGMA secure_delete = ON";
+
+    /// <summary>SQLITE_BUSY: another connection holds a lock.</summary>
+    public const int Busy = 5;
 
     private const string NoFile = "--storage-connection names no SQLite file: set it to Data Source=<file>";
 
@@ -30,15 +42,35 @@ internal static class SqliteFile
         return !File.Exists(path);
     }
 
-    /// <summary>Applies <see cref="SecureDelete"/> to an open connection.</summary>
+    /// <summary>Applies <see cref="Settings"/> to an open connection.</summary>
     public static void Configure(DbConnection connection)
     {
-        using var command = connection.CreateCommand();
-        command.CommandText = SecureDelete;
+        using var command = connection.CreateCommand(Settings);
         command.ExecuteNonQuery();
     }
 
-    private static string PathOf(string connectionString)
+    /// <summary>A pool would keep the file open after the member's stop, and the last commits in its log.</summary>
+    public static string WithoutPool(string connectionString) =>
+        new SqliteConnectionStringBuilder(connectionString)
+        {
+            Pooling = false,
+            Cache = SqliteCacheMode.Private,
+        }.ConnectionString;
+
+    /// <summary>
+    /// Moves the write-ahead log into the file, and cuts the log to nothing. Until then, both still hold deleted rows.
+    /// </summary>
+    /// <exception cref="SqliteException">Another connection still reads the former rows.</exception>
+    public static async Task EmptyLogAsync(DbConnection connection)
+    {
+        if (await connection.QueryAsync("PRAGMA wal_checkpoint(TRUNCATE)").ConfigureAwait(false) is not [[0L, ..]])
+        {
+            throw new SqliteException("another connection keeps the deleted rows in SQLite's files", Busy);
+        }
+    }
+
+    /// <exception cref="MemberStartupException">The connection string names no usable file.</exception>
+    public static string PathOf(string connectionString)
     {
         try
         {

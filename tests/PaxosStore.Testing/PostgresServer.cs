@@ -8,7 +8,8 @@ namespace PaxosStore.Testing;
 /// </summary>
 public sealed class PostgresServer : IAsyncLifetime
 {
-    private const string Binaries = "/usr/lib/postgresql/15/bin";
+    /// <summary>The directory of PostgreSQL's programs.</summary>
+    public const string Binaries = "/usr/lib/postgresql/15/bin";
 
     private string _folder = "";
     private BackgroundProcess? _process;

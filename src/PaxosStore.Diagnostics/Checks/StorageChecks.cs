@@ -34,6 +34,7 @@ internal static class StorageChecks
             );
         var slowest = all.Max(found => found.Flushes.Total.TotalSeconds / Math.Max(1, found.Flushes.Count));
         return problems
+            .Concat(cluster.Reporting.SelectMany(found => CheckDatabase(found.Member, found.Status.Storage)))
             .Concat(cluster.NotChecked(status => status.Storage.Flushes is not null))
             .DefaultIfEmpty(Ok($"a flush takes {Units.Duration(slowest)} on average on the slowest disk"));
     }
@@ -166,14 +167,11 @@ internal static class StorageChecks
             );
         }
 
-        if (storage.LostFiles is { } lost)
+        if (storage.LostFiles is { Example: not null } lost)
         {
-            var advice = lost.IsRepaired
-                ? "The member has written its data again."
-                : "Stop no member, and run 'paxosctl snapshot save FILE'. The member tries to write its data again.";
             yield return Problem(
                 $"another program has deleted files of member {member.Name}, such as {lost.Example}",
-                $"{advice} Exclude the data directory from cleanup jobs.",
+                $"{AdviseOnLoss(lost)} Exclude the data directory from cleanup jobs.",
                 member
             );
         }
@@ -196,6 +194,33 @@ internal static class StorageChecks
             );
         }
     }
+
+    private static IEnumerable<Finding> CheckDatabase(MemberCondition member, StorageStatus storage)
+    {
+        if (storage.DatabaseRisk is not null)
+        {
+            yield return Problem(
+                $"the database of {member.Name} runs with {storage.DatabaseRisk}",
+                "A crash of the database can lose acknowledged writes. Turn fsync and full_page_writes on, and keep "
+                    + "the journal's table logged.",
+                member
+            );
+        }
+
+        if (storage.LostFiles is { Example: null } lost)
+        {
+            yield return Problem(
+                $"the database of {member.Name} went back in time, and has lost commits",
+                $"{AdviseOnLoss(lost)} Fail over only to a synchronous replica, and restore no backup of the database.",
+                member
+            );
+        }
+    }
+
+    private static string AdviseOnLoss(LostFiles lost) =>
+        lost.IsRepaired
+            ? "The member has written its data again."
+            : "Stop no member, and run 'paxosctl snapshot save FILE'. The member tries to write its data again.";
 
     private static string DescribeRepairs(MemberCondition member, StorageStatus storage) =>
         $"member {member.Name} has repaired {storage.RepairedValues} of its values since its start";

@@ -15,9 +15,8 @@ internal sealed record StartAcceptor : INoSerializationVerificationNeeded;
 
 /// <summary>The acceptor's journal.</summary>
 /// <param name="PersistenceId">Its ID in Akka.Persistence.</param>
-/// <param name="Table">Its table in a database, or null for a journal of files.</param>
 /// <param name="RecordWriteTime">Gets the duration of each write, for the metrics.</param>
-internal sealed record AcceptorJournal(string PersistenceId, IJournalTable? Table, Action<TimeSpan> RecordWriteTime);
+internal sealed record AcceptorJournal(string PersistenceId, Action<TimeSpan> RecordWriteTime);
 
 /// <summary>
 /// The acceptor of Multi-Paxos. <see cref="AcceptorRules"/> decides, and this actor persists and sends.
@@ -31,7 +30,8 @@ internal sealed record AcceptorJournal(string PersistenceId, IJournalTable? Tabl
 /// <item>When the record is durable, <see cref="AcceptorRules.OnWritten"/> returns <see cref="Accepted"/> for the
 /// leader. All votes that have arrived meanwhile share the next write.</item>
 /// </list>
-/// A failed or rejected write stops the member, because the content of the disk is then unknown.
+/// A failed or rejected write stops the member, because the content of the disk is then unknown. The journal in a
+/// database fails no write for an outage, but completes it afterwards.
 /// </remarks>
 internal sealed class AcceptorActor(
     AcceptorRules rules,
@@ -77,7 +77,7 @@ internal sealed class AcceptorActor(
             case DeleteMessagesFailure m:
                 Perform(rules.OnDeleted(m.ToSequenceNr, m.Cause, clock.Elapsed));
                 break;
-            case RenewJournal when journal.Table is null:
+            case RenewJournal:
                 Journal.Tell(message);
                 break;
         }
@@ -109,7 +109,7 @@ internal sealed class AcceptorActor(
 
         if (work.DeleteThroughWrite > 0)
         {
-            Delete(work.DeleteThroughWrite);
+            DeleteMessages(work.DeleteThroughWrite);
         }
 
         if (effects.EntriesToServe is { } read)
@@ -136,23 +136,5 @@ internal sealed class AcceptorActor(
             journal.RecordWriteTime(clock.Elapsed - startedAt);
             Perform(rules.OnWritten(LastSequenceNr));
         });
-    }
-
-    private void Delete(long through)
-    {
-        if (journal.Table is not { } table)
-        {
-            DeleteMessages(through);
-            return;
-        }
-
-        // Akka.Persistence.Sql would keep the last deleted row with its content, which may be an erased value.
-        table
-            .TruncateAsync(PersistenceId, through)
-            .PipeTo(
-                Self,
-                success: () => new DeleteMessagesSuccess(through),
-                failure: error => new DeleteMessagesFailure(error, through)
-            );
     }
 }

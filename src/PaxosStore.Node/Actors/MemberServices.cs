@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Node.Disk.History;
+using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
@@ -43,6 +44,9 @@ internal sealed class MemberServices(MemberContext context, FactWriters writers,
     /// <summary>Repairs the damaged values.</summary>
     public RepairWorker? Repair { get; init; }
 
+    /// <summary>Writes a journal in a database; null for one of files.</summary>
+    public IJournalWriter? JournalWriter { get; init; }
+
     public LogApplier Applier { get; } =
         new(state, context.Facts, writers.Applied, writers.Watchdog, context.Clock, log)
         {
@@ -54,8 +58,15 @@ internal sealed class MemberServices(MemberContext context, FactWriters writers,
     private MemberSettings Settings => context.Settings;
 
     /// <summary>Makes the start durable, and builds the roles from the disk.</summary>
-    public Task<StartupState> LoadAsync(ActorSystem system, JoinStep? joined) =>
-        Start.RunAsync(context, writers.Identity, Applier, system, joined, Guard, History, Values, Repair, Stopping);
+    public async Task<StartupState> LoadAsync(ActorSystem system, JoinStep? joined)
+    {
+        var startup = await Start
+            .RunAsync(context, writers.Identity, Applier, system, joined, Guard, History, Values, Repair, Stopping)
+            .ConfigureAwait(false);
+        var monitor = new DatabaseMonitor(Directory, writers.Database, log, Fail);
+        JournalWriter?.Begin(context.Identity.PersistenceId, startup.LastWrite, monitor);
+        return startup;
+    }
 
     public Props CreateSupervisor() => Props.Create(() => new MemberSupervisor(context, this, writers.Life, log));
 
@@ -94,14 +105,13 @@ internal sealed class MemberServices(MemberContext context, FactWriters writers,
         );
     }
 
-    public Props CreateAcceptor(Roles roles, DiskSpace disk, ActorSystem system)
+    public Props CreateAcceptor(Roles roles, DiskSpace disk)
     {
         var rules = new AcceptorRules(roles, context.Facts, disk.RecordJournal, log)
         {
             Owner = context.Identity.ToRecord(Settings.Name),
         };
-        var table = Settings.Sql?.OpenTable(system.Settings.Config);
-        var journal = new AcceptorJournal(context.Identity.PersistenceId, table, context.Metrics.RecordJournalWrite);
+        var journal = new AcceptorJournal(context.Identity.PersistenceId, context.Metrics.RecordJournalWrite);
         return Props.Create(() =>
             new AcceptorActor(rules, journal, context.Routes, context.Clock, writers.Acceptor, log)
         );

@@ -210,7 +210,7 @@ internal sealed class MemberSupervisor : UntypedActor, IWithTimers
 
         _services.Guard.Start(members);
         _acceptor = Context.ActorOf(
-            _services.CreateAcceptor(roles, _services.Directory.Space, Context.System),
+            _services.CreateAcceptor(roles, _services.Directory.Space),
             Routes.GetActorName(Role.Acceptor)
         );
 

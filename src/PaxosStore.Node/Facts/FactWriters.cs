@@ -62,7 +62,7 @@ internal sealed class FactWriters(MemberIdentity identity, Configuration members
     public FactWriter<LostFiles?> LostFiles { get; } = new(null, changes);
 
     /// <summary>For <c>DatabaseMonitor</c>.</summary>
-    public FactWriter<bool> IsDatabaseDown { get; } = new(false, changes);
+    public FactWriter<DatabaseStatus> Database { get; } = new(new(), changes);
 
     /// <summary>For <c>AuthOffRequest</c>.</summary>
     public FactWriter<bool> RequestsAuthOff { get; } = new(false, changes);

@@ -62,7 +62,9 @@ internal sealed class MemberFacts(FactWriters facts) : IProposerInputs, IAccepto
 
     public AcceptorFacts Acceptor => facts.Acceptor.Value;
 
-    public bool IsDatabaseDown => facts.IsDatabaseDown.Value;
+    public DatabaseStatus Database => facts.Database.Value;
+
+    public bool IsDatabaseDown => Database.Error is not null;
 
     public LostFiles? LostFiles => facts.LostFiles.Value;
 

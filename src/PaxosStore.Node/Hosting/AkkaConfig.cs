@@ -23,6 +23,7 @@ internal static class AkkaConfig
     /// <param name="directory">Holds the journal of files.</param>
     /// <param name="metrics">Counts the bytes between members.</param>
     /// <param name="links">Carries the data that Akka.Remote does not.</param>
+    /// <param name="journal">Writes a journal in a database.</param>
     public static ActorSystem Start(
         MemberSettings settings,
         ILogger log,
@@ -30,7 +31,8 @@ internal static class AkkaConfig
         bool throttler = false,
         DataDirectory? directory = null,
         MemberMetrics? metrics = null,
-        PeerLinks? links = null
+        PeerLinks? links = null,
+        IJournalWriter? journal = null
     )
     {
         var config = For(settings, throttler);
@@ -38,9 +40,9 @@ internal static class AkkaConfig
             PeerLinkLog.Hide(new LogFilterBuilder()).Build(),
             new MemberSetup(tls, log, metrics) { Links = links }
         );
-        if (settings.Sql is { } sql)
+        if (journal is not null)
         {
-            (config, setup) = sql.AddPlugin(config, setup);
+            (config, setup) = journal.AddPlugin(config, setup);
         }
 
         if (directory is not null)

@@ -291,7 +291,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     private IActorRef Create(Roles roles)
     {
         var disk = new DiskSpace(TimeProvider.System, () => (0, Volatile.Read(ref _hasDiskSpace) ? 1L << 40 : 0));
-        var acceptor = _parent.ChildActorOf(_bench.Services.CreateAcceptor(roles, disk, Sys));
+        var acceptor = _parent.ChildActorOf(_bench.Services.CreateAcceptor(roles, disk));
         acceptor.Tell(new StartAcceptor());
         return acceptor;
     }

@@ -98,6 +98,13 @@ public sealed class HelpTests
         );
 
     [Fact]
+    public void The_sample_for_SQLite_keeps_its_file_in_the_data_directory()
+    {
+        var member = TestOptions.From("--config-file", Path.Combine(Repository.Root, "config/sqlite.conf")).Member;
+        Assert.True(member.Sql!.IsMissing(member.DataDirectory));
+    }
+
+    [Fact]
     public void The_sample_for_a_database_is_usable_with_its_connection()
     {
         var path = Path.Combine(Repository.Root, "config/postgresql.conf");

@@ -1,35 +1,45 @@
 using Microsoft.Extensions.Logging;
+using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Facts;
 
 namespace PaxosStore.Node.Disk.Journal;
 
-/// <summary>Checks that the journal's database server accepts writes.</summary>
-internal static class DatabaseMonitor
+/// <summary>Logs and publishes what the writer of a journal finds out about its database.</summary>
+internal sealed class DatabaseMonitor(
+    DataDirectory directory,
+    FactWriter<DatabaseStatus> facts,
+    ILogger log,
+    Action<string> fail
+) : IJournalOwner
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
-
-    /// <summary>Keeps <see cref="MemberFacts.IsDatabaseDown"/> current until the member stops.</summary>
-    public static async Task RunAsync(
-        IJournalDatabase sql,
-        FactWriter<bool> isDown,
-        ILogger log,
-        CancellationToken stopping
-    )
+    public void OnChanged(DatabaseStatus status)
     {
-        while (!stopping.IsCancellationRequested)
+        var before = facts.Value;
+        if (status.Error is { MayPass: false } fatal)
         {
-            var error = await sql.FindErrorAsync().ConfigureAwait(false);
-            if (error is not null && !isDown.Value)
-            {
-                log.DatabaseDown(error);
-            }
-            else if (error is null && isDown.Value)
-            {
-                log.DatabaseUp();
-            }
-
-            isDown.Publish(error is not null);
-            await Task.Delay(Interval, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            fail($"the journal's database can't be used ({fatal.Reason}). Mend that, then start the member again");
         }
+        else if (status.Error is { } error && error != before.Error)
+        {
+            log.DatabaseDown(error.Reason);
+        }
+        else if (status.Error is null && before.Error is not null)
+        {
+            log.DatabaseUp();
+        }
+
+        if (status.Risk is { } risk && risk != before.Risk)
+        {
+            log.DatabaseAtRisk(risk);
+        }
+
+        if (status.LostThrough > before.LostThrough)
+        {
+            log.CommitsLost(status.LostThrough);
+        }
+
+        facts.Publish(status);
     }
+
+    public void OnTruncating(long through, long lastWrite) => directory.RecordTruncation(through, lastWrite);
 }

@@ -171,17 +171,8 @@ internal sealed class FileJournal(Config config) : AsyncWriteJournal
         CancellationToken cancellationToken
     )
     {
-        // Record the journal's new extent in the identity file before deleting. Afterward, the last write may hold the
-        // only copy of the acceptor's promise. If that write were damaged, the next start would otherwise drop it as a
-        // torn write, and the member would vote without its promise.
-        _directory.UpdateExtent(extent =>
-            extent with
-            {
-                LastWrite = _log!.Last,
-                DeletedThrough = Math.Max(extent.DeletedThrough, toSequenceNr),
-            }
-        );
-        _log!.Truncate(toSequenceNr);
+        _directory.RecordTruncation(toSequenceNr, _log!.Last);
+        _log.Truncate(toSequenceNr);
         return Task.CompletedTask;
     }
 

@@ -303,6 +303,20 @@ internal sealed class DataDirectory : IDisposable
     public void RecordLastJournalWrite(long number) =>
         UpdateExtent(extent => extent with { LastWrite = Math.Max(extent.LastWrite, number) });
 
+    /// <summary>Durably records the extent that a truncation leaves. Call it before deleting.</summary>
+    /// <remarks>
+    /// Afterward, the last write may hold the only copy of the acceptor's promise. If that write were damaged, the next
+    /// start would otherwise drop it as a torn write, and the member would vote without its promise.
+    /// </remarks>
+    public void RecordTruncation(long through, long lastWrite) =>
+        UpdateExtent(extent =>
+            extent with
+            {
+                LastWrite = lastWrite,
+                DeletedThrough = Math.Max(extent.DeletedThrough, through),
+            }
+        );
+
     /// <summary>
     /// Moves a journal or a snapshot to a name that the member never deletes, and returns the new path.
     /// </summary>

@@ -13,7 +13,7 @@ internal enum JournalKind
 
 /// <summary>The minimum extent of a journal. It detects records lost at either end, where they leave no gap.</summary>
 /// <param name="LastWrite">The last write known to be durable, or 0 for a new journal.</param>
-/// <param name="DeletedThrough">The last write that the member may have deleted from the files.</param>
+/// <param name="DeletedThrough">The last write that the member may have deleted.</param>
 /// <param name="Segment">The first write of the newest file.</param>
 /// <param name="SegmentBytes">The length of that file.</param>
 internal readonly record struct JournalExtent(long LastWrite, long DeletedThrough, long Segment, long SegmentBytes);

@@ -86,6 +86,24 @@ internal static partial class Log
     [LoggerMessage(89, LogLevel.Information, "the journal's database is back")]
     public static partial void DatabaseUp(this ILogger log);
 
+    [LoggerMessage(206, LogLevel.Warning, "the member waits for the journal's database ({Reason})")]
+    public static partial void WaitingForDatabase(this ILogger log, string reason);
+
+    [LoggerMessage(
+        207,
+        LogLevel.Error,
+        "the journal's database runs with {Settings}, so a crash of it can lose acknowledged writes: change that"
+    )]
+    public static partial void DatabaseAtRisk(this ILogger log, string settings);
+
+    [LoggerMessage(
+        208,
+        LogLevel.Error,
+        "the journal's database went back in time, and has lost commits up to write {Write}. The member writes its "
+            + "data again: do not stop it until then, and fail over only to a synchronous replica"
+    )]
+    public static partial void CommitsLost(this ILogger log, long write);
+
     [LoggerMessage(200, LogLevel.Warning, "{Advice}")]
     public static partial void DirectoryLost(this ILogger log, string advice);
 

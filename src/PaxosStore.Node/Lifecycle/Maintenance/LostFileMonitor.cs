@@ -12,7 +12,10 @@ using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Maintenance;
 
-/// <summary>Notices that a file which the next start needs is gone, and writes its data again.</summary>
+/// <summary>
+/// Notices that a file which the next start needs is gone, or that the journal's database has lost commits, and writes
+/// the data again.
+/// </summary>
 /// <remarks>
 /// A running member works from its memory and its open descriptors, so nothing else would notice:
 /// <list type="number">
@@ -42,6 +45,7 @@ internal sealed partial class LostFileMonitor(
     private readonly LogThrottle _logThrottle = new(context.Clock.Time);
     private TimeSpan _missedAt;
     private TimeSpan _retryAt;
+    private long _seenLostWrite;
 
     /// <summary>Runs until the member stops, and then throws <see cref="OperationCanceledException"/>.</summary>
     public async Task RunAsync(CancellationToken stopping)
@@ -75,14 +79,25 @@ internal sealed partial class LostFileMonitor(
             return;
         }
 
-        if (await UseDiskAsync(FindMissing, stopping).ConfigureAwait(false) is not [var first, ..] missing)
+        var missing = await UseDiskAsync(FindMissing, stopping).ConfigureAwait(false);
+        var database = context.Facts.Database;
+        if (database.LostThrough > _seenLostWrite)
+        {
+            // The journal's writer has logged the loss. Report it even if a regular snapshot has closed the gap.
+            _seenLostWrite = database.LostThrough;
+            _missedAt = context.Elapsed;
+            _retryAt = TimeSpan.Zero;
+            findings.Publish(new LostFiles(Example: null, IsRepaired: false));
+        }
+
+        if (missing is [] && !database.HasGap)
         {
             OnComplete();
             return;
         }
 
         _missedAt = context.Elapsed;
-        if (findings.Value is not { IsRepaired: false })
+        if (missing is [var first, ..] && findings.Value is not { IsRepaired: false, Example: not null })
         {
             LogLost(log, directory.PathOf(first), missing.Count - 1);
             findings.Publish(new LostFiles(first, IsRepaired: false));
@@ -116,7 +131,7 @@ internal sealed partial class LostFileMonitor(
         _retryAt = TimeSpan.Zero;
         if (findings.Value is { IsRepaired: false } lost)
         {
-            LogRepaired(log);
+            LogRepaired(log, lost.Example is null ? "journal" : "data directory");
             findings.Publish(lost with { IsRepaired = true });
         }
         else if (context.Elapsed - _missedAt >= ReportTime)
@@ -165,8 +180,8 @@ internal sealed partial class LostFileMonitor(
     )]
     private static partial void LogLost(ILogger log, string path, int count);
 
-    [LoggerMessage(233, LogLevel.Information, "the data directory is complete again")]
-    private static partial void LogRepaired(ILogger log);
+    [LoggerMessage(233, LogLevel.Information, "the {Part} is complete again")]
+    private static partial void LogRepaired(ILogger log, string part);
 
     [LoggerMessage(234, LogLevel.Warning, "the data directory can't be checked or repaired now: {Reason}")]
     private static partial void LogFailed(ILogger log, string reason);

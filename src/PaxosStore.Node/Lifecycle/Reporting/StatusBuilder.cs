@@ -142,6 +142,7 @@ internal sealed class StatusBuilder(
             Level = facts.Acceptor.DiskLevel,
             RefusesData = facts.RefusesData,
             IsDatabaseDown = facts.IsDatabaseDown,
+            DatabaseRisk = facts.Database.Risk,
             IsCopyingHistory = history.IsCopying,
             RepairedValues = repair.Repairs,
             PendingRepairs = facts.PendingRepairs,

@@ -1,5 +1,3 @@
-using System.Data.Common;
-using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using Microsoft.Win32.SafeHandles;
 using PaxosStore.Consensus;
@@ -10,7 +8,6 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Hosting;
 
 namespace PaxosStore.Node.Lifecycle.Startup;
 
@@ -26,7 +23,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
     public SafeFileHandle? BackupFile { get; private init; }
 
     /// <summary>Reads the directory and the journal.</summary>
-    public static DirectorySurvey Read(DataDirectory directory, MemberSettings settings, StartFlags flags, ILogger log)
+    public static DirectorySurvey Read(DataDirectory directory, StartFlags flags, DatabaseSurvey? database, ILogger log)
     {
         var files = new SnapshotFiles(directory.SnapshotPath, directory.Values, log);
         var facts = new DiskFacts
@@ -53,7 +50,7 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
             reading = "a snapshot";
             var member = facts.Identity ?? flags.InitialMember;
             var manifests = facts.Identity is null ? [] : files.List();
-            var journal = OwnThread.RunAsync(() => ReadJournal(settings, member), CancellationToken.None);
+            var journal = OwnThread.RunAsync(() => ReadJournal(directory, member, database), CancellationToken.None);
             try
             {
                 snapshots = SnapshotSurvey.Read(files, manifests, member.Owner.DirectoryId, log);
@@ -86,23 +83,6 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
         return new DirectorySurvey(facts, snapshots).WithBackup(directory, flags.MaxFeatureLevel);
     }
 
-    /// <summary>Starts an ActorSystem that reads a database. Returns null for a file that does not exist.</summary>
-    /// <exception cref="MemberStartupException">The database does not answer.</exception>
-    public static ActorSystem? OpenDatabase(MemberSettings settings, IJournalDatabase database)
-    {
-        if (database.IsMissing(settings.DataDirectory))
-        {
-            return null;
-        }
-
-        return database.FindErrorAsync().GetAwaiter().GetResult() is { } error
-            ? throw new MemberStartupException(
-                $"the journal's database can't be used ({error}): check the database and --storage-connection, then "
-                    + "try again"
-            )
-            : AkkaConfig.StartLocal(settings, database);
-    }
-
     private static ForeignStore FindForeignStore(string directory)
     {
         // "snap/db" is found when the path names etcd's "member" directory itself.
@@ -131,51 +111,19 @@ internal sealed record DirectorySurvey(DiskFacts Facts, SnapshotSurvey Snapshots
 
     private static bool Has(string directory, string entry) => Path.Exists(Path.Combine(directory, entry));
 
-    private static (JournalContents, StoredJournal[]) ReadJournal(MemberSettings settings, DirectoryIdentity identity)
-    {
-        var inFiles = JournalContents.ReadFiles(
-            DataDirectory.GetJournalPath(settings.DataDirectory),
-            identity.Extent.DeletedThrough
-        );
-        if (inFiles.Exists || settings.Sql is null || identity.Storage != JournalKind.Sql)
-        {
-            return (inFiles, []);
-        }
-
-        // The member's ActorSystem depends on the startup decision, so read the database with a temporary one.
-        using var system = OpenDatabase(settings, settings.Sql);
-        if (system is null)
-        {
-            return (new JournalContents(), []);
-        }
-
-        return ReadDatabaseAsync(system, settings, identity.Owner).GetAwaiter().GetResult();
-    }
-
-    private static async Task<(JournalContents, StoredJournal[])> ReadDatabaseAsync(
-        ActorSystem system,
-        MemberSettings settings,
-        MemberIdentity owner
+    private static (JournalContents, StoredJournal[]) ReadJournal(
+        DataDirectory directory,
+        DirectoryIdentity identity,
+        DatabaseSurvey? database
     )
     {
-        // This read also creates the table in a new database.
-        var journal = await JournalReader.ReadAsync(system, owner).ConfigureAwait(false);
-        try
-        {
-            var all = await settings.Sql!.OpenTable(system.Settings.Config).ListAsync().ConfigureAwait(false);
-            ulong?[] addresses = [owner.AddressId, settings.InitialMemberId];
-            var rows = all.Where(row => addresses.Contains(row.Owner?.AddressId)).ToArray();
-            if (owner.ClusterId == 0 && rows is [var newest, ..])
-            {
-                journal = await JournalReader.ReadAsync(system, newest.Owner!).ConfigureAwait(false);
-            }
-
-            return (journal, rows);
-        }
-        catch (DbException e)
-        {
-            throw JournalReader.Unreadable(e.Message);
-        }
+        var inFiles = JournalContents.ReadFiles(
+            DataDirectory.GetJournalPath(directory.Path),
+            identity.Extent.DeletedThrough
+        );
+        return inFiles.Exists || database is null || identity.Storage != JournalKind.Sql
+            ? (inFiles, [])
+            : database.ReadAsync(identity.Owner).GetAwaiter().GetResult();
     }
 
     private static (KvStateMachine State, PendingRestore Restore) ReadBackup(

@@ -35,6 +35,9 @@ internal sealed record StartupState(Roles Roles, KvStateMachine? State, Snapshot
 
     /// <inheritdoc cref="JournalSummary.Oldest"/>
     public Slot? OldestSlot { get; init; }
+
+    /// <inheritdoc cref="JournalSummary.LastWrite"/>
+    public long LastWrite { get; init; }
 }
 
 /// <summary>
@@ -68,12 +71,12 @@ internal sealed class MemberStart
 
     /// <summary>Reads the directory and creates the plan without modifying any file.</summary>
     /// <exception cref="MemberStartupException">The member cannot start. The message gives the remedy.</exception>
-    private MemberStart(MemberSettings settings, DataDirectory directory, ILogger log)
+    private MemberStart(MemberSettings settings, DataDirectory directory, ILogger log, DatabaseSurvey? database)
     {
         _directory = directory;
         _log = log;
         var flags = GetFlags(settings);
-        var survey = Survey(settings, flags);
+        var survey = Survey(flags, database);
         var outcome = StartDecision.Decide(survey.Facts, flags);
         if (outcome is StartRefusal refusal)
         {
@@ -127,9 +130,14 @@ internal sealed class MemberStart
 
     /// <summary>Makes the plan, and only then claims the directory, so that a refusal changes no file.</summary>
     /// <exception cref="MemberStartupException">The member cannot start. The message gives the remedy.</exception>
-    public static MemberStart Begin(MemberSettings settings, DataDirectory directory, ILogger log)
+    public static MemberStart Begin(
+        MemberSettings settings,
+        DataDirectory directory,
+        ILogger log,
+        DatabaseSurvey? database = null
+    )
     {
-        var start = new MemberStart(settings, directory, log);
+        var start = new MemberStart(settings, directory, log, database);
         directory.Claim();
         start.AdoptDirectory();
         return start;
@@ -323,6 +331,7 @@ internal sealed class MemberStart
         return new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.LatestSnapshot)
         {
             OldestSlot = plan.Journal?.Oldest,
+            LastWrite = plan.Journal?.LastWrite ?? 0,
         };
     }
 
@@ -540,11 +549,11 @@ internal sealed class MemberStart
         }
     }
 
-    private DirectorySurvey Survey(MemberSettings settings, StartFlags flags)
+    private DirectorySurvey Survey(StartFlags flags, DatabaseSurvey? database)
     {
         try
         {
-            return DirectorySurvey.Read(_directory, settings, flags, _log);
+            return DirectorySurvey.Read(_directory, flags, database, _log);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -173,7 +173,7 @@ public sealed class OfflineLog : IDisposable
     // compiler trim the ActorSystem from the executable.
     private static ActorSystem? OpenDatabase(MemberSettings? settings) =>
         RuntimeFeature.IsDynamicCodeSupported && settings?.Sql is { } sql
-            ? DirectorySurvey.OpenDatabase(settings, sql)
+            ? DatabaseSurvey.Open(settings, sql)
             : throw new MemberStartupException(
                 "this member keeps its journal in a database: name the member's configuration in --config-file, or set "
                     + "PAXOSSTORE_STORAGE_CONNECTION and PAXOSSTORE_STORAGE_PROVIDER as for the member"

@@ -315,11 +315,6 @@ internal static class StartDecision
             return $"its journal lacks the records after {last}";
         }
 
-        if (identity.Storage == JournalKind.Sql)
-        {
-            return null;
-        }
-
         if (first - 1 > extent.DeletedThrough)
         {
             return $"its journal lacks the records before {first}";

@@ -1,6 +1,5 @@
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Logging.Abstractions;
-using Npgsql;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
@@ -71,7 +70,7 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
             await member.Store.ExecuteAsync(Commands.Put("late", "last"), CancellationToken.None);
         }
 
-        await using (var database = new SqliteConnection(sql.Connection))
+        await using (var database = new SqliteConnection($"{sql.Connection};Pooling=false"))
         {
             await database.OpenAsync();
             await using var damage = database.CreateCommand();
@@ -194,32 +193,23 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
 
     [SkippableFact]
     [Trait("Suite", "Long")]
-    public async Task A_failed_write_stops_the_member_and_its_next_start_has_every_acknowledged_write()
+    public async Task A_write_that_the_database_refuses_is_not_acknowledged_until_the_cause_is_mended()
     {
-        var sql = await DatabaseAsync("PostgreSQL.15");
-        var database = new NpgsqlConnectionStringBuilder(sql.Connection).Database!;
-        var settings = Settings(sql);
-        await using (var member = PaxosMember.Start(settings, NullLogger.Instance))
+        await using var site = new Site(await DatabaseAsync("PostgreSQL.15"));
+        await site.FormAsync("a");
+        Task write;
+        await using (
+            await site.ConfigureAsync("ALTER SCHEMA public RENAME TO hidden", "ALTER SCHEMA hidden RENAME TO public")
+        )
         {
-            await member.Ready.WaitAsync(MaxWait);
-            await member.Store.ExecuteAsync(Commands.Put("before", "1"), CancellationToken.None);
-
-            await server.ExecuteAsync(database, "ALTER SCHEMA public RENAME TO hidden");
-
-            var write = member.Store.ExecuteAsync(Commands.Put("after", "2"), CancellationToken.None).AsTask();
-            var reason = await member.Failed.WaitAsync(MaxWait);
-            Assert.Matches("does not exist(.|\n)*the database, then start the member again", reason);
-            await Assert.ThrowsAsync<KvException>(() => write);
+            write = site.Cluster.PutAsync("a", "key", "value");
+            await site.Cluster.LogsAsync("a", "does not exist");
+            Assert.False(write.IsCompleted);
         }
 
-        await server.ExecuteAsync(database, "ALTER SCHEMA hidden RENAME TO public");
-        await server.CrashAsync();
-        await server.StartAsync();
-        NpgsqlConnection.ClearAllPools();
-        await using var restarted = PaxosMember.Start(settings, NullLogger.Instance);
-        await restarted.Ready.WaitAsync(MaxWait);
-        Assert.Equal("1", Commands.Text(restarted.Store.View.Range(Commands.Range("before"))));
-        await restarted.Store.ExecuteAsync(Commands.Put("after", "2"), CancellationToken.None);
+        await write;
+        await site.RestartAsync("a");
+        Assert.Equal("value", await site.Cluster.GetAsync("a", "key"));
     }
 
     [Fact]
@@ -243,17 +233,27 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
         Assert.Contains(step, error.Message, StringComparison.Ordinal);
     }
 
-    [Theory]
-    [InlineData("Host=127.0.0.1;Port=1;Database=x;Username=x;Password=canary", "refused")]
-    [InlineData("Host=db;Password=x;canary=y", "connection string is invalid")]
-    public void An_unusable_database_is_named_without_revealing_the_password(string connection, string cause)
+    [Fact]
+    public void An_invalid_connection_string_is_refused_without_revealing_the_password()
     {
-        var settings = Settings(new SqlStorage("PostgreSQL.15", connection));
+        var settings = Settings(new SqlStorage("PostgreSQL.15", "Host=db;Password=x;canary=y"));
         var reason = Assert
             .Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance))
             .Message;
-        Assert.Contains(cause, reason, StringComparison.Ordinal);
+        Assert.Contains("connection string is invalid", reason, StringComparison.Ordinal);
         Assert.DoesNotContain("canary", reason + settings, StringComparison.Ordinal);
+    }
+
+    [SkippableTheory]
+    [Trait("Suite", "Long")]
+    [InlineData("Username=unknown")]
+    [InlineData("Database=unknown")]
+    public async Task A_start_does_not_wait_for_a_server_that_refuses_it(string setting)
+    {
+        var sql = await DatabaseAsync("PostgreSQL.15");
+        var settings = Settings(sql with { Connection = $"{sql.Connection};{setting}" });
+        var error = Assert.Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance));
+        Assert.Contains("\"unknown\" does not exist", error.Message, StringComparison.Ordinal);
     }
 
     [SkippableFact]

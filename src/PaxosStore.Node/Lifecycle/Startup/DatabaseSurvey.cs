@@ -1,0 +1,127 @@
+using System.Data.Common;
+using Akka.Actor;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Node.Disk.Journal;
+using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Node.Hosting;
+
+namespace PaxosStore.Node.Lifecycle.Startup;
+
+/// <summary>Waits for the database of a starting member, and locks and reads its journal there.</summary>
+/// <param name="settings">The member's settings, which name a database.</param>
+/// <param name="writer">Keeps the lock for the running member.</param>
+/// <param name="log">The log.</param>
+/// <param name="stopping">Ends the wait.</param>
+internal sealed class DatabaseSurvey(
+    MemberSettings settings,
+    IJournalWriter writer,
+    ILogger log,
+    CancellationToken stopping
+)
+{
+    private const int MaxFailedReads = 3;
+
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
+
+    private readonly IJournalDatabase _database = settings.Sql!;
+
+    /// <summary>
+    /// Starts an ActorSystem that reads a database for an offline command, which neither waits nor locks. Returns null
+    /// for a file that does not exist.
+    /// </summary>
+    /// <exception cref="MemberStartupException">The database does not answer.</exception>
+    public static ActorSystem? Open(MemberSettings settings, IJournalDatabase database)
+    {
+        if (database.IsMissing(settings.DataDirectory))
+        {
+            return null;
+        }
+
+        return database.FindErrorAsync().GetAwaiter().GetResult() is { } error
+            ? throw Unusable(error)
+            : AkkaConfig.StartLocal(settings, database);
+    }
+
+    /// <summary>Returns the member's journal, and all journals with its address.</summary>
+    /// <exception cref="MemberStartupException">Waiting can't help.</exception>
+    public async Task<(JournalContents, StoredJournal[])> ReadAsync(MemberIdentity owner)
+    {
+        if (_database.IsMissing(settings.DataDirectory))
+        {
+            return (new JournalContents(), []);
+        }
+
+        for (var failures = 0; ; )
+        {
+            await WaitForLockAsync(owner).ConfigureAwait(false);
+
+            // The member's ActorSystem depends on the startup decision, so read the database with a temporary one.
+            using var system = AkkaConfig.StartLocal(settings, _database);
+            try
+            {
+                return await ReadAsync(system, owner).ConfigureAwait(false);
+            }
+            catch (MemberStartupException)
+            {
+                // An outage or a dropped connection may have interrupted the read. An error that stays is reported.
+                if (await _database.FindErrorAsync().ConfigureAwait(false) is null && ++failures == MaxFailedReads)
+                {
+                    throw;
+                }
+            }
+        }
+    }
+
+    private static MemberStartupException Unusable(DatabaseError error) =>
+        new(
+            $"the journal's database can't be used ({error.Reason}): check the database and --storage-connection, "
+                + "then try again"
+        );
+
+    private async Task WaitForLockAsync(MemberIdentity owner)
+    {
+        DatabaseError? logged = null;
+        while (await TryLockAsync(owner).WaitAsync(stopping).ConfigureAwait(false) is { } error)
+        {
+            if (!error.MayPass)
+            {
+                throw Unusable(error);
+            }
+
+            if (error != logged)
+            {
+                logged = error;
+                log.WaitingForDatabase(error.Reason);
+            }
+
+            await Task.Delay(RetryDelay, stopping).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>A directory without a cluster has no journal to lock yet.</summary>
+    private async Task<DatabaseError?> TryLockAsync(MemberIdentity owner) =>
+        await _database.FindErrorAsync().ConfigureAwait(false)
+        ?? (owner.ClusterId == 0 ? null : await writer.TryLockAsync(owner.PersistenceId).ConfigureAwait(false));
+
+    private async Task<(JournalContents, StoredJournal[])> ReadAsync(ActorSystem system, MemberIdentity owner)
+    {
+        // This read also creates the table in a new database.
+        var journal = await JournalReader.ReadAsync(system, owner).ConfigureAwait(false);
+        try
+        {
+            var all = await _database.OpenTable(system.Settings.Config).ListAsync().ConfigureAwait(false);
+            ulong?[] addresses = [owner.AddressId, settings.InitialMemberId];
+            var rows = all.Where(row => addresses.Contains(row.Owner?.AddressId)).ToArray();
+            if (owner.ClusterId == 0 && rows is [var newest, ..])
+            {
+                journal = await JournalReader.ReadAsync(system, newest.Owner!).ConfigureAwait(false);
+            }
+
+            return (journal, rows);
+        }
+        catch (DbException e)
+        {
+            throw JournalReader.Unreadable(e.Message);
+        }
+    }
+}

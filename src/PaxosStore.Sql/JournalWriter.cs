@@ -1,0 +1,265 @@
+using System.Data;
+using System.Data.Common;
+using Akka.Actor.Setup;
+using Akka.Configuration;
+using PaxosStore.Node;
+
+namespace PaxosStore.Sql;
+
+/// <summary>Changes a member's journal only through one <see cref="IWriterSession"/> at a time.</summary>
+/// <remarks>
+/// Whatever can go wrong with a database also ends the session: a dropped connection, a restart, a failover, a write
+/// without an answer, or the loss of the lock. So a write needs no check of its own. After a failure, the writer opens
+/// a new session, and compares the journal's last row with its own last write:
+/// <list type="bullet">
+/// <item>They are equal: the interrupted write, if any, has not arrived, and the writer repeats it.</item>
+/// <item>The row is the interrupted write: it has arrived.</item>
+/// <item>The row is older: the database has lost commits. The writer goes on behind the gap, which a start would
+/// detect as damage. The member closes the gap with a snapshot; see <c>LostFileMonitor</c>.</item>
+/// <item>Another process has written the row, or holds the lock: the member stops.</item>
+/// </list>
+/// </remarks>
+internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, JournalTable table) : IJournalWriter
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
+
+    private readonly SemaphoreSlim _gate = new(1);
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Lock _startGate = new();
+    private IJournalOwner? _owner;
+    private DatabaseStatus _status = new();
+    private Task? _started;
+    private Func<Task>? _createTable;
+    private long _lastWriteAtStart;
+    private long _lastWrite;
+
+    // The last row that the open session has found, or null if none is open.
+    private long? _lastRow;
+
+    /// <summary>Gets the ID with which this process marks its rows.</summary>
+    public string Id { get; } = Guid.NewGuid().ToString("N");
+
+    /// <summary>Gets the journal, or null before <see cref="Begin"/>.</summary>
+    public string? PersistenceId { get; private set; }
+
+    /// <summary>Gets the connection for the work that <see cref="AppendAsync"/> runs.</summary>
+    public DbConnection Connection => session.Connection;
+
+    public SqlStorage Storage => storage;
+
+    public CancellationToken Stopping => _stopping.Token;
+
+    public (Config Config, ActorSystemSetup Setup) AddPlugin(Config config, ActorSystemSetup setup) =>
+        storage.AddPlugin(
+            config.WithFallback(ConfigurationFactory.FromResource<SqlStorage>("writer.conf")),
+            setup.And(new WriterSetup(this))
+        );
+
+    public async Task<DatabaseError?> TryLockAsync(string persistenceId)
+    {
+        await _gate.WaitAsync(Stopping).ConfigureAwait(false);
+        try
+        {
+            return await TryAsync(() => session.LockAsync(persistenceId)).ConfigureAwait(false);
+        }
+        finally
+        {
+            _gate.Release();
+        }
+    }
+
+    public void Begin(string persistenceId, long lastWrite, IJournalOwner owner)
+    {
+        _owner = owner;
+        _lastWriteAtStart = lastWrite;
+        _lastWrite = lastWrite;
+        PersistenceId = persistenceId;
+    }
+
+    /// <summary>
+    /// Returns the last write that the member knows of, even if the database has lost it. The first call opens the
+    /// first session, and all calls wait for that.
+    /// </summary>
+    /// <param name="createTable">Creates the table through <see cref="Connection"/>.</param>
+    public async Task<long> GetLastWriteAsync(Func<Task> createTable)
+    {
+        lock (_startGate)
+        {
+            _createTable = createTable;
+            _started ??= Task.Run(StartAsync, Stopping);
+        }
+
+        await _started.ConfigureAwait(false);
+        return Volatile.Read(ref _lastWrite);
+    }
+
+    /// <summary>Completes when a write is durable, however long the database is away.</summary>
+    /// <param name="number">The sequence number of the write.</param>
+    /// <param name="insert">Commits its row through <see cref="Connection"/>.</param>
+    public Task AppendAsync(long number, Func<Task> insert) =>
+        UseSessionAsync(async () =>
+        {
+            if (_lastRow != number)
+            {
+                await insert().ConfigureAwait(false);
+            }
+
+            Volatile.Write(ref _lastWrite, number);
+        });
+
+    /// <summary>Deletes the writes up to a number. If the database refuses that, the votes go on.</summary>
+    public async Task TruncateAsync(long through)
+    {
+        _owner!.OnTruncating(through, Volatile.Read(ref _lastWrite));
+        DbException? refusal = null;
+        await UseSessionAsync(DeleteAsync).ConfigureAwait(false);
+        if (refusal is not null)
+        {
+            throw new IOException(refusal.Message, refusal);
+        }
+
+        async Task DeleteAsync()
+        {
+            try
+            {
+                await table.TruncateAsync(Connection, PersistenceId!, through).ConfigureAwait(false);
+                Report(_status with { DeletedThrough = Math.Max(through, _status.DeletedThrough) });
+            }
+            catch (DbException e) when (Connection.State == ConnectionState.Open)
+            {
+                refusal = e;
+            }
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _gate.WaitAsync().ConfigureAwait(false);
+        session.Dispose();
+        _gate.Release();
+    }
+
+    private async Task StartAsync()
+    {
+        await UseSessionAsync(CheckAsync).ConfigureAwait(false);
+        _ = KeepSessionAsync();
+    }
+
+    /// <summary>Shows the database that this process lives, and notices an outage while the member is idle.</summary>
+    private async Task KeepSessionAsync()
+    {
+        try
+        {
+            while (true)
+            {
+                await Task.Delay(Interval, Stopping).ConfigureAwait(false);
+                await UseSessionAsync(CheckAsync).ConfigureAwait(false);
+            }
+        }
+        catch (Exception e) when (e is OperationCanceledException or SessionException)
+        {
+            // The member stops. If the database is the cause, the owner has heard of it.
+        }
+    }
+
+    private async Task CheckAsync()
+    {
+        var risk = await session.CheckAsync().ConfigureAwait(false);
+        Report(_status with { Risk = risk });
+    }
+
+    /// <summary>Repeats work in new sessions until it succeeds. Other work waits meanwhile.</summary>
+    /// <exception cref="SessionException">The member must stop.</exception>
+    private async Task UseSessionAsync(Func<Task> work)
+    {
+        await _gate.WaitAsync(Stopping).ConfigureAwait(false);
+        try
+        {
+            for (var delay = TimeSpan.Zero; _status.Error is not { MayPass: false }; delay = Interval)
+            {
+                var error = await TryAsync(OpenAndWorkAsync).ConfigureAwait(false);
+                if (error is not null)
+                {
+                    Stopping.ThrowIfCancellationRequested();
+                }
+
+                Report(_status with { Error = error });
+                if (error is null)
+                {
+                    return;
+                }
+
+                await Task.Delay(delay, Stopping).ConfigureAwait(false);
+            }
+
+            throw new SessionException(_status.Error.Reason, mayPass: false);
+        }
+        finally
+        {
+            _gate.Release();
+        }
+
+        async Task OpenAndWorkAsync()
+        {
+            // SQLite's driver blocks, and the caller may be an actor.
+            _lastRow ??= await Task.Run(OpenAsync, Stopping).ConfigureAwait(false);
+            await work().ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Any failure ends the session, because the outcome of the work is unknown.</summary>
+    private async Task<DatabaseError?> TryAsync(Func<Task> work)
+    {
+        try
+        {
+            await work().ConfigureAwait(false);
+            return null;
+        }
+        catch (Exception e)
+        {
+            _lastRow = null;
+            session.Close();
+            return e is SessionException known ? known.Error : session.Describe(e);
+        }
+    }
+
+    /// <summary>Opens a session, finds out what has happened since the last one, and returns the last row.</summary>
+    private async Task<long> OpenAsync()
+    {
+        var journal = PersistenceId!;
+        await session.LockAsync(journal).ConfigureAwait(false);
+        await session.OpenAsync().ConfigureAwait(false);
+        if (!await session.HasTableAsync().ConfigureAwait(false))
+        {
+            await _createTable!().ConfigureAwait(false);
+        }
+
+        var stored = await table.ReadExtentAsync(Connection, journal).ConfigureAwait(false);
+        if (stored.Last > _lastWriteAtStart && stored.LastWriter != Id)
+        {
+            throw new SessionException(
+                $"another process has written to the journal {journal}; run only one copy of a member",
+                mayPass: false
+            );
+        }
+
+        // A lost truncation counts too, because it brings erased values back.
+        if (stored.Last < _lastWrite || (stored.First > 0 && stored.First <= _status.DeletedThrough))
+        {
+            Report(_status with { LostThrough = _lastWrite });
+        }
+
+        await table.ConfirmAsync(Connection, journal).ConfigureAwait(false);
+        return stored.Last;
+    }
+
+    private void Report(DatabaseStatus status)
+    {
+        if (status != _status)
+        {
+            _status = status;
+            _owner!.OnChanged(status);
+        }
+    }
+}

@@ -1,0 +1,107 @@
+using System.Collections.Immutable;
+using System.Diagnostics.CodeAnalysis;
+using Akka.Actor;
+using Akka.Actor.Setup;
+using Akka.Configuration;
+using Akka.Event;
+using Akka.Persistence;
+using Akka.Persistence.Sql.Config;
+using Akka.Persistence.Sql.Db;
+using Akka.Persistence.Sql.Journal;
+using Akka.Persistence.Sql.Journal.Dao;
+using Akka.Streams;
+using LinqToDB;
+using LinqToDB.Data;
+
+namespace PaxosStore.Sql;
+
+/// <summary>Gives the <see cref="MemberJournal"/> its writer.</summary>
+internal sealed class WriterSetup(JournalWriter writer) : Setup
+{
+    public JournalWriter Writer => writer;
+}
+
+/// <summary>
+/// The journal of Akka.Persistence.Sql in a running member. It reads like its base class, through pooled connections,
+/// but writes on the connection of a <see cref="JournalWriter"/>. An outage of the database therefore delays a write,
+/// and does not fail it. Akka.Persistence would stop the acceptor at a failure.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The token source outlives the actor, and its timer ends it.")]
+internal sealed class MemberJournal : SqlWriteJournal
+{
+    private static readonly TimeSpan LastWriteTime = TimeSpan.FromSeconds(1);
+
+    private readonly CancellationTokenSource _stopped = new();
+    private readonly JournalWriter _writer = Context.System.Settings.Setup.Get<WriterSetup>().Value.Writer;
+    private readonly ByteArrayJournalDao _rows;
+
+    public MemberJournal(Config config)
+        : base(config)
+    {
+        var system = (ExtendedActorSystem)Context.System;
+        var (provider, connection) = _writer.Storage;
+        var database = new DataOptions()
+            .UseConnectionFactory(DataConnection.GetDataProvider(provider, connection)!, _ => new BorrowedConnection(
+                _writer.Connection
+            ))
+            .UseProvider(provider);
+        var journal = new JournalConfig(config).WithDataOptions(database);
+        var streams = ActorMaterializerSettings.Create(system).WithDispatcher(journal.MaterializerDispatcher);
+        _rows = new ByteArrayJournalDao(
+            system.Scheduler.Advanced,
+            Context.Materializer(streams, "journal-writer"),
+            new AkkaPersistenceDataConnectionFactory(journal),
+            journal,
+            system.Serialization,
+            Context.GetLogger(),
+            _writer.Id,
+            _writer.Stopping
+        );
+    }
+
+    public override Task<long> ReadHighestSequenceNrAsync(
+        string persistenceId,
+        long fromSequenceNr,
+        CancellationToken cancellationToken
+    ) =>
+        persistenceId == _writer.PersistenceId
+            ? _writer.GetLastWriteAsync(() => _rows.InitializeTables(_writer.Stopping))
+            : base.ReadHighestSequenceNrAsync(persistenceId, fromSequenceNr, cancellationToken);
+
+    /// <summary>
+    /// The stream of the writes ends with this actor, so a write that it has not begun never completes. The writer
+    /// would wait for that write, and keep the journal locked against the next start in this process.
+    /// </summary>
+    protected override void PostStop()
+    {
+        _stopped.CancelAfter(LastWriteTime);
+        base.PostStop();
+    }
+
+    protected override async Task<IImmutableList<Exception>> WriteMessagesAsync(
+        IEnumerable<AtomicWrite> messages,
+        CancellationToken cancellationToken
+    )
+    {
+        // The acceptor has one write in progress at a time.
+        var write = messages.Single();
+        IImmutableList<Exception>? rejections = null;
+        await _writer.AppendAsync(write.HighestSequenceNr, InsertAsync).ConfigureAwait(false);
+        return rejections!;
+
+        async Task InsertAsync()
+        {
+            var now = TimeProvider.System.GetUtcNow().UtcTicks;
+            rejections = await _rows
+                .AsyncWriteMessages([write], cancellationToken, now)
+                .WaitAsync(_stopped.Token)
+                .ConfigureAwait(false);
+        }
+    }
+
+    protected override Task DeleteMessagesToAsync(
+        string persistenceId,
+        long toSequenceNr,
+        CancellationToken cancellationToken
+    ) => Task.Run(() => _writer.TruncateAsync(toSequenceNr), cancellationToken);
+}

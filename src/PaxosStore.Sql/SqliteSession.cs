@@ -1,0 +1,114 @@
+using System.Data.Common;
+using Microsoft.Data.Sqlite;
+using PaxosStore.Node;
+
+namespace PaxosStore.Sql;
+
+/// <summary>A connection to a SQLite file, which members may share, and a lock file for the journal.</summary>
+internal sealed class SqliteSession(string connectionString, string table) : IWriterSession
+{
+    private const int TimeoutSeconds = 10;
+
+    private FileStream? _lock;
+    private SqliteConnection? _connection;
+    private (string Path, FileStatus? Status)[] _files = [];
+
+    public DbConnection Connection => _connection ?? throw new InvalidOperationException("The session is closed.");
+
+    public Task LockAsync(string persistenceId)
+    {
+        var path = $"{SqliteFile.PathOf(connectionString)}-{persistenceId}.lock";
+        if (_lock?.Name != path)
+        {
+            _lock?.Dispose();
+            _lock = null;
+            _lock = TakeLock(path);
+        }
+
+        return Task.CompletedTask;
+    }
+
+    public async Task OpenAsync()
+    {
+        _connection = new SqliteConnection(SqliteFile.WithoutPool(connectionString))
+        {
+            DefaultTimeout = TimeoutSeconds,
+        };
+        await _connection.OpenAsync().ConfigureAwait(false);
+
+        // A write-ahead log needs one fsync for each commit. A process that was killed before that fsync has left a
+        // commit that is visible but not durable, so the checkpoint makes up for it.
+        await _connection
+            .ExecuteAsync($"{SqliteFile.Settings}; PRAGMA journal_mode = WAL; PRAGMA wal_checkpoint(FULL)")
+            .ConfigureAwait(false);
+
+        // The first read creates the log's file.
+        await HasTableAsync().ConfigureAwait(false);
+        string[] paths = [_connection.DataSource, $"{_connection.DataSource}-wal"];
+        _files = [.. paths.Where(File.Exists).Select(path => (path, FileStatus.Of(path)))];
+    }
+
+    public async Task<bool> HasTableAsync() =>
+        await Connection.QueryAsync($"PRAGMA table_info({table})").ConfigureAwait(false) is not [];
+
+    /// <summary>SQLite would go on to commit into a file that a cleanup job has deleted.</summary>
+    public Task<string?> CheckAsync()
+    {
+        foreach (var (path, status) in _files)
+        {
+            if (!File.Exists(path) || (status is { } opened && FileStatus.Of(path)?.IsSameFile(opened) == false))
+            {
+                throw new SessionException($"{path} has been deleted or replaced", mayPass: true);
+            }
+        }
+
+        return Task.FromResult<string?>(null);
+    }
+
+    /// <summary>
+    /// Only the lock of another connection may pass. After a failed fsync, a row can be visible although the disk lacks
+    /// it, so no later session can find out whether the write has arrived.
+    /// </summary>
+    public DatabaseError Describe(Exception failure)
+    {
+        var cause = failure is AggregateException all ? all.InnerExceptions[^1] : failure.GetBaseException();
+        return new DatabaseError(cause.Message, MayPass: cause is SqliteException { SqliteErrorCode: SqliteFile.Busy });
+    }
+
+    public void Close()
+    {
+        _connection?.Dispose();
+        _connection = null;
+    }
+
+    public void Dispose()
+    {
+        using (_lock)
+        {
+            Close();
+        }
+    }
+
+    private static FileStream TakeLock(string path)
+    {
+        try
+        {
+            return new FileStream(
+                path,
+                FileMode.OpenOrCreate,
+                FileAccess.Read,
+                FileShare.None,
+                bufferSize: 0,
+                FileOptions.DeleteOnClose
+            );
+        }
+        catch (IOException e)
+        {
+            throw new SessionException(
+                $"another process writes the journal, or its lock can't be created: {e.Message.TrimEnd('.')}; run only "
+                    + "one copy of a member",
+                mayPass: false
+            );
+        }
+    }
+}

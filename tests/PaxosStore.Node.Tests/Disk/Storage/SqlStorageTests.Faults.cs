@@ -1,0 +1,371 @@
+using System.Text;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Logging.Testing;
+using PaxosStore.Kv;
+using PaxosStore.Node.Tests.Lifecycle.Startup;
+using PaxosStore.Sql;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Node.Tests.Disk.Storage;
+
+// A database is a remote service: it can be set up unsafely, go away, go back in time, and serve a second writer.
+public sealed partial class SqlStorageTests
+{
+    private const string Postgres = "PostgreSQL.15";
+    private const string Sqlite = "SQLite.MS";
+    private const string WentBack = "went back in time";
+
+    private const string EndSessions = """
+        SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity
+        WHERE datname = current_database() AND pid <> pg_backend_pid() AND backend_type = 'client backend'
+        """;
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task Commits_are_synchronous_whatever_the_connection_string_says()
+    {
+        var sql = await DatabaseAsync(Postgres);
+        await using var site = new Site(
+            sql with
+            {
+                Connection = $"{sql.Connection};Options=-c synchronous_commit=off",
+            }
+        );
+        await site.FormAsync("a");
+        await site.ExecuteAsync("ALTER TABLE journal ADD commits text");
+        await site.ExecuteAsync("ALTER TABLE journal ALTER commits SET DEFAULT current_setting('synchronous_commit')");
+
+        await site.Cluster.PutAsync("a", "key", "value");
+
+        Assert.Equal("on", await site.ExecuteAsync("SELECT string_agg(DISTINCT commits, ',') FROM journal"));
+    }
+
+    [SkippableTheory]
+    [Trait("Suite", "Long")]
+    [InlineData("fsync=off", "ALTER SYSTEM SET fsync = off", "ALTER SYSTEM RESET fsync")]
+    [InlineData("full_page_writes=off", "ALTER SYSTEM SET full_page_writes = off", "ALTER SYSTEM RESET ALL")]
+    [InlineData("an unlogged table", "ALTER TABLE journal SET UNLOGGED", "ALTER TABLE journal SET LOGGED")]
+    public async Task A_setting_that_loses_commits_is_logged_and_diagnosed(string risk, string change, string undo)
+    {
+        await using var site = new Site(await DatabaseAsync(Postgres));
+        await site.FormAsync("a");
+        Assert.False(site.IsDiagnosed("a", "runs with"));
+
+        await using (await site.ConfigureAsync(change, undo))
+        {
+            await site.Cluster.LogsAsync("a", $"runs with {risk}");
+            await UntilAsync(() => site.IsDiagnosed("a", $"runs with {risk}"));
+        }
+
+        await UntilAsync(() => !site.IsDiagnosed("a", "runs with"));
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task An_erased_value_leaves_the_log_of_SQLite_while_the_member_runs()
+    {
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+        await site.Cluster.PutAsync("a", "key", Secret);
+        await site.Cluster.FillAsync("a", "more-than-a-page/", 20);
+        await site.Cluster.PutAsync("a", "key", "");
+        Assert.Contains("any.db-wal", await FindFilesAsync());
+
+        await site.Cluster.ExecuteAsync("a", new EraseHistoryCommand());
+
+        await Poll.UntilAsync("no file has the secret", async () => await FindFilesAsync() is []);
+
+        // Another process reads the files, because closing one would release SQLite's locks in this process.
+        async Task<string[]> FindFilesAsync()
+        {
+            var found = await Programs.RunAsync("grep", ["-rl", Secret, _path]);
+            return [.. found.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(Path.GetFileName)!];
+        }
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task Members_outlast_dropped_connections_and_a_crash_of_their_database()
+    {
+        await using var site = new Site(await DatabaseAsync(Postgres));
+        var cluster = site.Cluster;
+        await site.FormAsync(Three);
+
+        var writing = cluster.FillAsync("a", "key/", 100);
+        for (var drops = 0; drops < 5; drops++)
+        {
+            await site.ExecuteAsync(EndSessions);
+            await cluster.PutAsync("b", "between", "drops");
+        }
+
+        await server.CrashAsync();
+        await server.StartAsync();
+        await writing;
+        await cluster.PutAsync("c", "after", "crash");
+
+        Assert.DoesNotContain(cluster.Members, member => member.Failed.IsCompleted);
+        Assert.DoesNotContain(WentBack, cluster.CollectLogs(), StringComparison.Ordinal);
+        await site.RestartAsync(Three);
+        await site.AssertFilledAsync("key/", 100);
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_write_that_has_arrived_counts_only_when_the_synchronous_replica_has_it()
+    {
+        const string Waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+        await using var site = new Site(await DatabaseAsync(Postgres));
+        await site.FormAsync("a");
+        var write = Task.CompletedTask;
+        await using (
+            await site.ConfigureAsync("ALTER SYSTEM SET synchronous_standby_names = 'absent'", "ALTER SYSTEM RESET ALL")
+        )
+        {
+            // The server takes a moment to apply the setting.
+            await Poll.UntilAsync("a commit waits for the replica", async () =>
+            {
+                write = write.IsCompleted ? site.Cluster.PutAsync("a", "key", "value") : write;
+                return await site.ExecuteAsync($"SELECT pid {Waiting}") is not null;
+            });
+            var unconfirmed = site.Cluster.PutAsync("a", "later", "value");
+
+            // The commit is now visible, although no replica has it.
+            await site.ExecuteAsync($"SELECT pg_terminate_backend(pid, 30000) {Waiting}");
+
+            await Poll.UntilAsync("the next session waits for the replica", async () =>
+                await site.ExecuteAsync($"SELECT pid {Waiting} AND query LIKE 'UPDATE%'") is not null
+            );
+            Assert.False(unconfirmed.IsCompleted);
+            write = Task.WhenAll(write, unconfirmed);
+        }
+
+        await write;
+        await site.RestartAsync("a");
+        Assert.Equal("value", await site.Cluster.GetAsync("a", "later"));
+    }
+
+    /// <summary>Takes as long as the timeout of a statement.</summary>
+    [SkippableTheory]
+    [Trait("Suite", "Long")]
+    [Trait("Shard", "Nightly")]
+    [InlineData(Sqlite, "BEGIN IMMEDIATE", "ROLLBACK")]
+    [InlineData(Postgres, "BEGIN; LOCK TABLE journal", "ROLLBACK")]
+    [InlineData(Postgres, "ALTER SYSTEM SET synchronous_standby_names = 'absent'", "ALTER SYSTEM RESET ALL")]
+    public async Task A_write_that_gets_no_answer_sends_no_vote_and_stops_no_member(
+        string provider,
+        string block,
+        string release
+    )
+    {
+        await using var site = new Site(await DatabaseAsync(provider));
+        var cluster = site.Cluster;
+        await site.FormAsync("a");
+        var write = Task.CompletedTask;
+        await using (await site.ConfigureAsync(block, release))
+        {
+            await UntilAsync(() =>
+            {
+                write = write.IsCompleted ? cluster.PutAsync("a", "key", "value") : write;
+                return cluster["a"].Store.Status.IsDatabaseDown;
+            });
+        }
+
+        await write;
+        await site.RestartAsync("a");
+        Assert.Equal("value", await cluster.GetAsync("a", "key"));
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_that_starts_before_its_database_waits_and_says_so()
+    {
+        var settings = Settings(await DatabaseAsync(Postgres));
+        var log = new FakeLogger();
+        await server.CrashAsync();
+        var start = Task.Run(() => PaxosMember.Start(settings, log));
+        try
+        {
+            await UntilAsync(() => log.Lines().Any(IsWaiting));
+        }
+        finally
+        {
+            await server.StartAsync();
+        }
+
+        await using var member = await start.WaitAsync(MaxWait);
+        await member.Ready.WaitAsync(MaxWait);
+    }
+
+    [Fact]
+    public async Task A_stop_ends_the_wait_for_the_database_and_the_log_has_no_password()
+    {
+        var settings = Settings(new SqlStorage(Postgres, "Host=127.0.0.1;Port=1;Username=x;Password=canary"));
+        var log = new FakeLogger();
+        using var stop = new CancellationTokenSource();
+        var start = Task.Run(() => PaxosMember.Start(settings, log, cancellation: stop.Token));
+        await UntilAsync(() => log.Lines().Any(IsWaiting));
+
+        await stop.CancelAsync();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => start.WaitAsync(MaxWait));
+        Assert.DoesNotContain("canary", string.Concat(log.Lines()), StringComparison.Ordinal);
+        Assert.Empty(Directory.GetFileSystemEntries(_path));
+    }
+
+    [SkippableTheory]
+    [Trait("Suite", "Long")]
+    [InlineData("DELETE FROM journal WHERE sequence_number > 5")]
+    [InlineData("DROP TABLE journal")]
+    public async Task Members_write_lost_commits_again_and_report_the_loss(string loss)
+    {
+        await using var site = new Site(await DatabaseAsync(Postgres));
+        var cluster = site.Cluster;
+        await site.FormAsync(Three);
+        await cluster.FillAsync("a", "key/", 20);
+        await Poll.UntilAsync("all journals have the last key", async () =>
+            (await site.FindAsync("key/19")).Length == 3
+        );
+
+        // As in a failover, no session sees the loss before it has ended.
+        await site.ExecuteAsync($"BEGIN; LOCK TABLE journal; {loss}; {EndSessions}; COMMIT");
+
+        foreach (var name in Three)
+        {
+            await cluster.LogsAsync(name, WentBack);
+            await cluster.LogsAsync(name, "the journal is complete again", TimeSpan.FromMinutes(1));
+            await UntilAsync(() => site.IsDiagnosed(name, WentBack));
+        }
+
+        await site.RestartAsync(Three);
+        await site.AssertFilledAsync("key/", 20);
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_writes_a_deleted_SQLite_file_again()
+    {
+        Skip.If(OperatingSystem.IsWindows(), "Windows deletes no open file");
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+        await site.Cluster.FillAsync("a", "key/", 20);
+
+        Array.ForEach(["any.db-shm", "any.db-wal", "any.db"], name => File.Delete(Path.Combine(_path, name)));
+
+        await site.Cluster.LogsAsync("a", "the journal is complete again");
+        await site.RestartAsync("a");
+        await site.AssertFilledAsync("key/", 20);
+    }
+
+    /// <summary>A gap at the beginning is what remains if a truncation deletes the rows before lost commits.</summary>
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_start_notices_that_the_first_rows_are_missing()
+    {
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+        await site.Cluster.FillAsync("a", "key/", 5);
+        await site.Cluster.ExecuteAsync("a", new EraseHistoryCommand());
+        await Poll.UntilAsync("a truncation", async () => (await site.ReadRowsAsync())[0].Number > 1);
+        await site.Cluster.StopAsync("a");
+        var first = (await site.ReadRowsAsync())[0].Number;
+        DiskDamage.SetIdentityField(site.Cluster.DirectoryOf("a"), "deleted-through", first - 2);
+
+        var refusal = Assert.Throws<MemberStartupException>(() => site.Start("a", ["a"]));
+
+        Assert.Contains($"lacks the records before {first}", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [SkippableTheory]
+    [Trait("Suite", "Long")]
+    [InlineData(Sqlite)]
+    [InlineData(Postgres)]
+    public async Task A_second_process_is_refused_and_changes_nothing(string provider)
+    {
+        await using var site = new Site(await DatabaseAsync(provider));
+        var cluster = site.Cluster;
+        await site.FormAsync("a");
+        await cluster.StopAsync("a");
+        var copy = cluster.DirectoryOf("copy");
+        DiskDamage.Copy(cluster.DirectoryOf("a"), copy);
+        await site.FormAsync("a");
+        await cluster.PutAsync("a", "key", "value");
+        var before = await DescribeAsync();
+
+        var refusal = Assert.Throws<MemberStartupException>(() =>
+            cluster.Start("a", ["a"], adjust: settings => settings with { Sql = site.Sql, DataDirectory = copy })
+        );
+
+        Assert.Contains("run only one copy of a member", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(before, await DescribeAsync());
+        await cluster.PutAsync("a", "key", "later");
+
+        // The rightful member may write meanwhile, so this lists the writers instead of the rows.
+        async Task<object?[]> DescribeAsync() =>
+            [
+                await site.ExecuteAsync("SELECT count(DISTINCT writer_uuid) FROM journal"),
+                .. Directory
+                    .GetFiles(copy, "*", SearchOption.AllDirectories)
+                    .Order()
+                    .Select(file => $"{file} {File.ReadAllText(file, Encoding.Latin1)}"),
+            ];
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_stops_if_another_process_has_written_while_it_had_no_session()
+    {
+        const string Append = """
+            INSERT INTO journal (deleted, persistence_id, sequence_number, created, message, writer_uuid)
+            SELECT deleted, persistence_id, sequence_number + 1, created, message, 'other' FROM journal
+            ORDER BY sequence_number DESC LIMIT 1
+            """;
+        await using var site = new Site(await DatabaseAsync(Postgres));
+        await site.FormAsync("a");
+
+        await site.ExecuteAsync($"BEGIN; LOCK TABLE journal; {Append}; {EndSessions}; COMMIT");
+
+        var reason = await site.Cluster.FailureAsync("a");
+        Assert.Contains("another process has written", reason, StringComparison.Ordinal);
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_does_not_wait_for_the_lock_of_its_own_broken_session()
+    {
+        var sql = await DatabaseAsync(Postgres);
+        using var network = new SocketRelay(sql.Connection);
+        await using var site = new Site(sql with { Connection = network.Connection });
+        await site.FormAsync("a");
+
+        network.Abandon();
+
+        await site.Cluster.PutAsync("a", "key", "value");
+        Assert.DoesNotContain("has locked the journal", site.Cluster.CollectLogs(), StringComparison.Ordinal);
+    }
+
+    /// <summary>Takes as long as PostgreSQL keeps a silent session.</summary>
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    [Trait("Shard", "Nightly")]
+    public async Task A_member_starts_again_after_a_crash_of_its_host_has_left_the_lock_behind()
+    {
+        var sql = await DatabaseAsync(Postgres);
+        using var network = new SocketRelay(sql.Connection);
+        var settings = Settings(sql);
+        var remote = settings with { Sql = sql with { Connection = network.Connection } };
+        await using (var member = PaxosMember.Start(remote, NullLogger.Instance))
+        {
+            await member.Ready.WaitAsync(MaxWait);
+            network.Crash();
+        }
+
+        var log = new FakeLogger();
+        using var minute = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        await using var restarted = PaxosMember.Start(settings, log, cancellation: minute.Token);
+        await restarted.Ready.WaitAsync(MaxWait);
+        Assert.Contains(log.Lines(), line => line.Contains("has locked the journal", StringComparison.Ordinal));
+    }
+
+    private static bool IsWaiting(string line) =>
+        line.Contains("waits for the journal's database", StringComparison.Ordinal);
+}
