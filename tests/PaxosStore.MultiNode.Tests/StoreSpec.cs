@@ -24,9 +24,19 @@ public abstract class StoreSpec(ITestOutputHelper output, string commonConfig = 
 
     private string[] InitialNames => [.. InitialParticipants.Select(role => role.Name)];
 
-    protected override Task SetUpAsync() => Cluster.BootstrapAsync(InitialNames);
+    protected override async Task SetUpAsync()
+    {
+        Cluster.Journals = await Journals.StartAsync(Journals.Parse(TestEnvironment.Journal), InitialNames.Length);
+        await Cluster.BootstrapAsync(InitialNames);
+    }
 
-    protected override Task TearDownAsync() => Cluster.DisposeAsync().AsTask();
+    protected override async Task TearDownAsync()
+    {
+        await using (Cluster.Journals)
+        {
+            await Cluster.DisposeAsync();
+        }
+    }
 
     protected override ActorSystem? FindSystem(RoleName node) => Cluster.Find(node.Name)?.System;
 

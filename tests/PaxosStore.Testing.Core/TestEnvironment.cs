@@ -17,6 +17,9 @@ internal static class TestEnvironment
     /// <summary>Gets a value indicating whether the cluster tests run etcd, to check the harness itself.</summary>
     public static bool TargetsEtcd => ReadChoice("PAXOSTEST_TARGET", "paxosstore", "etcd") == "etcd";
 
+    /// <summary>Gets where the members of the multi-node scenarios keep their journals.</summary>
+    public static string Journal => ReadChoice("PAXOSTEST_JOURNAL", "files", "sqlite", "postgres", "postgres-each");
+
     /// <summary>Gets the name that scripts/sandbox.sh has given to the sandbox, or null outside of one.</summary>
     public static string? Sandbox => Read("PAXOSTEST_SANDBOX");
 

@@ -8,6 +8,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Sql;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing;
@@ -33,6 +34,9 @@ internal sealed class InProcessCluster : IAsyncDisposable
 
     /// <summary>Whether the members run with Akka's throttler, which can cut their links.</summary>
     public bool HasThrottler { get; init; }
+
+    /// <summary>Gets or sets where the members that start from now on keep their journals.</summary>
+    public Journals Journals { get; set; } = Journals.Files;
 
     /// <summary>Cancelled when the scenario takes too long.</summary>
     public CancellationToken End => _end.Token;
@@ -112,6 +116,11 @@ internal sealed class InProcessCluster : IAsyncDisposable
                 """
             )
         );
+        if (Journals.Find(name, DirectoryOf(name)) is var (provider, connection))
+        {
+            settings = settings with { Sql = new SqlStorage(provider, connection) };
+        }
+
         var log = _logs.GetOrAdd(name, _ => new FakeLogger());
         var backups = _backups[name] = schedule is null ? null : new ScheduledBackups(schedule, log);
         var member = PaxosMember.Start(adjust?.Invoke(settings) ?? settings, log, HasThrottler, backups: backups);
@@ -339,7 +348,10 @@ internal sealed class InProcessCluster : IAsyncDisposable
         );
 
     /// <summary>Whether the member has truncated the beginning of its journal.</summary>
-    public bool IsTruncated(string name) => !File.Exists(Path.Combine(JournalOf(name), "0000000000000001.votes"));
+    public bool IsTruncated(string name) =>
+        Journals.UsesSql
+            ? !File.ReadLines(Path.Combine(DirectoryOf(name), DataDirectory.IdentityName)).Contains("deleted-through=0")
+            : !File.Exists(Path.Combine(JournalOf(name), "0000000000000001.votes"));
 
     public string JournalOf(string name) => DataDirectory.GetJournalPath(DirectoryOf(name));
 

@@ -14,6 +14,10 @@ public sealed class PostgresServer : IAsyncLifetime
     private string _folder = "";
     private BackgroundProcess? _process;
     private int _databases;
+    private int _failovers;
+
+    /// <summary>Gets the data directory of the current primary.</summary>
+    private string Data => Path.Combine(_folder, $"data{_failovers}");
 
     /// <summary>Skips the test if PostgreSQL is missing; fails it if PAXOSSTORE_REQUIRE_ALL=1.</summary>
     public static void Require() => Programs.Require(Path.Combine(Binaries, "initdb"));
@@ -36,7 +40,7 @@ public sealed class PostgresServer : IAsyncLifetime
             .. AsUser,
             Path.Combine(Binaries, "initdb"),
             "-D",
-            Path.Combine(_folder, "data"),
+            Data,
             "-U",
             "postgres",
             "-A",
@@ -53,22 +57,45 @@ public sealed class PostgresServer : IAsyncLifetime
     public async Task StartAsync()
     {
         _process?.Dispose();
-        _process = Start([
-            .. AsUser,
-            Path.Combine(Binaries, "postgres"),
-            "-D",
-            Path.Combine(_folder, "data"),
-            "-k",
-            _folder,
-            "-c",
-            "listen_addresses=",
-            "-c",
-            "shared_buffers=16MB",
-        ]);
+        _process = Start(Data, socketFolder: _folder);
         await Poll.RetryAsync(
             () => ExecuteAsync("postgres", "SELECT 1"),
             e => e is NpgsqlException && !_process.HasExited
         );
+    }
+
+    /// <summary>Closes all connections, as a proxy or a maintenance job does.</summary>
+    public Task DropConnectionsAsync() =>
+        ExecuteAsync(
+            "postgres",
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+                + "WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()"
+        );
+
+    /// <summary>
+    /// Adds a synchronous replica, and crashes the server. The next <see cref="StartAsync"/> promotes that replica, at
+    /// the same address.
+    /// </summary>
+    public async Task FailOverAsync()
+    {
+        var replica = Path.Combine(_folder, $"data{_failovers + 1}");
+        string[] copy = ["-h", _folder, "-U", "postgres", "--checkpoint=fast", "--no-sync", "-R", "-D", replica];
+        await RunAsync([.. AsUser, Path.Combine(Binaries, "pg_basebackup"), .. copy]);
+        using var standby = Start(replica, socketFolder: replica);
+        await ExecuteAsync("postgres", "ALTER SYSTEM SET synchronous_standby_names = '*'");
+        await ExecuteAsync("postgres", "SELECT pg_reload_conf()");
+        await Poll.UntilAsync("the replica is synchronous", async () =>
+            await ExecuteAsync("postgres", "SELECT pid FROM pg_stat_replication WHERE sync_state = 'sync'") is not null
+        );
+
+        // The checkpointer applies the setting for all sessions. The replica confirms the next commit only after the
+        // earlier ones, which did not wait for it.
+        await ExecuteAsync("postgres", "CHECKPOINT");
+        await ExecuteAsync("postgres", $"CREATE TABLE failover{_failovers} ()");
+        await CrashAsync();
+        await standby.StopAsync(Signals.Interrupt);
+        File.Delete(Path.Combine(replica, "standby.signal"));
+        _failovers++;
     }
 
     public async Task DisposeAsync()
@@ -95,7 +122,8 @@ public sealed class PostgresServer : IAsyncLifetime
         return Connection(name);
     }
 
-    public async Task ExecuteAsync(string database, string sql)
+    /// <summary>Returns the first value of the result, or null.</summary>
+    public async Task<object?> ExecuteAsync(string database, string sql)
     {
         await using var connection = new NpgsqlConnection(Connection(database) + ";Pooling=false");
         await connection.OpenAsync();
@@ -103,12 +131,17 @@ public sealed class PostgresServer : IAsyncLifetime
 #pragma warning disable CA2100 // constants of these tests
         command.CommandText = sql;
 #pragma warning restore CA2100
-        await command.ExecuteNonQueryAsync();
+        return await command.ExecuteScalarAsync();
     }
 
-    private BackgroundProcess Start(string[] command) => new(Path.Combine(_folder, "log"), command);
+    /// <summary>Returns the connection string of a database.</summary>
+    public string Connection(string database) => $"Host={_folder};Database={database};Username=postgres";
 
-    private string Connection(string database) => $"Host={_folder};Database={database};Username=postgres";
+    private BackgroundProcess Start(string data, string socketFolder)
+    {
+        string[] options = ["-D", data, "-k", socketFolder, "-c", "listen_addresses=", "-c", "shared_buffers=16MB"];
+        return new(Path.Combine(_folder, "log"), [.. AsUser, Path.Combine(Binaries, "postgres"), .. options]);
+    }
 
     /// <summary>PostgreSQL refuses to run as root.</summary>
     private static string[] AsUser =>

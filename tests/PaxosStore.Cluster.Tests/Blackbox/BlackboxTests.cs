@@ -15,16 +15,16 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 public class BlackboxTests(ITestOutputHelper output)
 {
     [SkippableTheory]
-    [InlineData("kill", "leader", "one-way", "leader", 0, false)]
-    [InlineData("pause", "leader", "reset", "all", 200, false)]
-    [InlineData("isolate", "leader", "restart-cluster", "all", 0, true)]
+    [InlineData("kill", "leader", "one-way", "leader", 0, JournalChoice.Files)]
+    [InlineData("pause", "leader", "reset", "all", 200, JournalChoice.Files)]
+    [InlineData("isolate", "leader", "restart-cluster", "all", 0, JournalChoice.Sqlite)]
     public async Task A_short_run_shows_no_violation(
         string first,
         string firstTarget,
         string second,
         string secondTarget,
         int compactEvery,
-        bool usesSql
+        JournalChoice journal
     )
     {
         Skip.If(Target.UnderTest.IsEtcd, "the runs compare hashes and logs that differ in etcd");
@@ -32,7 +32,7 @@ public class BlackboxTests(ITestOutputHelper output)
         {
             Seed = 1,
             Nodes = 3,
-            UsesSql = usesSql,
+            Journal = journal,
             Flags = ["--snapshot-count", "500"],
             Before = 2,
             Faulty = 6,
@@ -55,6 +55,18 @@ public class BlackboxTests(ITestOutputHelper output)
             )
         );
     }
+
+    [SkippableTheory]
+    [Trait("Shard", "Nightly")]
+    [InlineData("database-restart", "all", "database-drop", "all", JournalChoice.Postgres)]
+    [InlineData("database-failover", "leader", "kill", "follower", JournalChoice.PostgresEach)]
+    public Task A_short_run_on_PostgreSQL_shows_no_violation(
+        string first,
+        string firstTarget,
+        string second,
+        string secondTarget,
+        JournalChoice journal
+    ) => A_short_run_shows_no_violation(first, firstTarget, second, secondTarget, compactEvery: 0, journal);
 
     [SkippableFact]
     public async Task A_cluster_replaces_its_leader_while_disks_and_links_stay_slow()
@@ -153,6 +165,7 @@ public class BlackboxTests(ITestOutputHelper output)
             "pause" => "SIGSTOP",
             "reset" => "connections reset",
             "isolate" => "partition",
-            _ => "one-way cut",
+            "one-way" => "one-way cut",
+            _ => kind,
         };
 }

@@ -1,4 +1,5 @@
 using PaxosStore.Cluster.Tests.Checkers;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.History;
@@ -23,7 +24,12 @@ public class PlanTests
     public void Every_kind_of_fault_is_planned_by_some_seed() =>
         Assert.Empty(
             FaultTable.Kinds.Except(
-                Enumerable.Range(0, 500).SelectMany(s => BlackboxRun.PlanOf(s).Faults).Select(f => f.Kind)
+                Enumerable
+                    .Range(0, 500)
+                    .SelectMany(s =>
+                        BlackboxRun.PlanOf(s).Faults.Concat(BlackboxRun.PlanOf(s, JournalChoice.Postgres).Faults)
+                    )
+                    .Select(f => f.Kind)
             )
         );
 

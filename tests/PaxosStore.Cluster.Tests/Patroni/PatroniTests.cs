@@ -38,6 +38,46 @@ public sealed class EtcdPatroniTests(ITestOutputHelper output) : PatroniScenario
     }
 }
 
+/// <summary>Runs Patroni on a store whose journals are in another PostgreSQL.</summary>
+[Trait("Suite", "Long")]
+[Trait("Shard", "Nightly")]
+public sealed class SqlPatroniTests(ITestOutputHelper output) : PatroniScenario(output)
+{
+    [SkippableFact]
+    public async Task Patroni_keeps_its_primary_while_the_database_of_the_members_restarts()
+    {
+        PatroniCluster.RequirePrograms();
+        await using var journals = await Journals.StartAsync(JournalChoice.Postgres, members: 3);
+        await using var store = await TestCluster.StartAsync(new ClusterPlan("patroni-sql", 3) { Journals = journals });
+        await store.RunAsync(async () =>
+        {
+            var hosts = string.Join(',', store.Members.Select(member => $"127.0.0.1:{member.Ports.Client}"));
+            await using var patroni = new PatroniCluster("etcd3", (_, _) => [$"hosts: {hosts}"]);
+            await patroni.RunAsync(async () =>
+            {
+                await patroni.StartAsync();
+                await AssertReplicatesAsync(patroni);
+                var leader = await patroni.WaitHealthyAsync(RecoveryTimeout);
+
+                // Patroni demotes its primary if the store fails it for retry_timeout. This is Patroni's default.
+                await leader.ConfigureAsync("""{ "ttl": 30, "retry_timeout": 10 }""");
+                await PatroniCluster.StaysLeaderAsync(leader, TimeSpan.FromSeconds(5));
+
+                var writing = PatroniCluster.StaysLeaderAsync(leader, TimeSpan.FromSeconds(35));
+                var database = journals.FindServer(store.Members[0].Name)!;
+                await database.CrashAsync();
+                await database.StartAsync();
+                await writing;
+
+                Assert.Equal(leader, await patroni.WaitHealthyAsync(RecoveryTimeout));
+                Assert.All(store.Members, member =>
+                    Assert.Contains("the journal's database is back", member.LogSinceStart, StringComparison.Ordinal)
+                );
+            });
+        });
+    }
+}
+
 /// <summary>Runs Patroni on the Consul and ZooKeeper APIs.</summary>
 [Trait("Suite", "Long")]
 public sealed class OtherPatroniTests(ITestOutputHelper output) : PatroniScenario(output)

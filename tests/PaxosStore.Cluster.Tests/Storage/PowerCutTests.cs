@@ -21,45 +21,21 @@ public sealed class PowerCutTests(ITestOutputHelper output)
     // A peer or the journal may make up for a lost file, so a member's complaint counts as a loss too.
     private static readonly string[] Complaints = ["snapshot is damaged", "its checksum", "is damaged (", "repair"];
 
-    /// <summary>
-    /// Every other round begins with a kill. The next process then finds files that only the page cache holds, and the
-    /// power fails after it has built on them.
-    /// </summary>
     [SkippableFact]
-    public async Task Power_cuts_of_all_members_lose_nothing()
-    {
-        var rounds = Profile.Choose(ci: 2, full: 40);
-        await using var site = await Site.StartAsync("power-cut", size: 3);
-        await site.Cluster.RunAsync(async () =>
-        {
-            for (var round = 1; round <= rounds; round++)
-            {
-                if (round % 2 == 0)
-                {
-                    await site.KillUnderLoadAsync(awaitsSnapshot: false);
-                    await site.Cluster.StartAllAsync();
-                }
+    public Task Power_cuts_of_all_members_lose_nothing() =>
+        CutPowerAsync(Journals.Files, Profile.Choose(ci: 2, full: 40));
 
-                if (round % 4 == 3)
-                {
-                    await site.EraseHistoryAsync();
-                }
-
-                await site.KillUnderLoadAsync(awaitsSnapshot: true);
-                await site.CutPowerAsync();
-                await site.AssertNothingIsLostAsync();
-            }
-
-            Measurements.Report(output, $"{rounds} power cuts and {rounds / 2} kills of three members lost nothing");
-        });
-    }
+    [SkippableFact]
+    [Trait("Shard", "Nightly")]
+    public Task Power_cuts_of_all_members_lose_nothing_in_SQLite() =>
+        CutPowerAsync(Journals.Sqlite, Profile.Choose(ci: 3, full: 20));
 
     /// <summary>The control: strace skips the fsync of the value files, and of nothing else.</summary>
     [SkippableFact]
     public async Task A_power_cut_exposes_a_skipped_fsync()
     {
         Programs.Require("strace");
-        await using var site = await Site.StartAsync("power-cut-control", size: 1);
+        await using var site = await Site.StartAsync("power-cut-control", size: 1, Journals.Files);
         await site.Cluster.RunAsync(async () =>
         {
             var member = site.Cluster.Members[0];
@@ -84,6 +60,37 @@ public sealed class PowerCutTests(ITestOutputHelper output)
         });
     }
 
+    /// <summary>
+    /// Every other round begins with a kill. The next process then finds files that only the page cache holds, and the
+    /// power fails after it has built on them.
+    /// </summary>
+    private async Task CutPowerAsync(Journals journals, int rounds)
+    {
+        await using var site = await Site.StartAsync("power-cut", size: 3, journals);
+        await site.Cluster.RunAsync(async () =>
+        {
+            for (var round = 1; round <= rounds; round++)
+            {
+                if (round % 2 == 0)
+                {
+                    await site.KillUnderLoadAsync(awaitsSnapshot: false);
+                    await site.Cluster.StartAllAsync();
+                }
+
+                if (round % 4 == 3)
+                {
+                    await site.EraseHistoryAsync();
+                }
+
+                await site.KillUnderLoadAsync(awaitsSnapshot: true);
+                await site.CutPowerAsync();
+                await site.AssertNothingIsLostAsync();
+            }
+
+            Measurements.Report(output, $"{rounds} power cuts and {rounds / 2} kills of three members lost nothing");
+        });
+    }
+
     /// <summary>A cluster whose members each have an ext4.</summary>
     private sealed class Site(TestCluster cluster) : IAsyncDisposable
     {
@@ -92,10 +99,12 @@ public sealed class PowerCutTests(ITestOutputHelper output)
 
         public TestCluster Cluster => cluster;
 
-        public static async Task<Site> StartAsync(string purpose, int size)
+        public static async Task<Site> StartAsync(string purpose, int size, Journals journals)
         {
             Skip.If(Target.UnderTest.IsEtcd, "etcd uses different data files");
-            var site = new Site(TestCluster.Prepare(new ClusterPlan(purpose, size, "--snapshot-count=40")));
+            var site = new Site(
+                TestCluster.Prepare(new ClusterPlan(purpose, size, "--snapshot-count=40") { Journals = journals })
+            );
             try
             {
                 foreach (var member in site.Cluster.Members)

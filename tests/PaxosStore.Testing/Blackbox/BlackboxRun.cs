@@ -35,8 +35,9 @@ public sealed class BlackboxRun
         _options = options;
     }
 
-    /// <summary>Generates the plan for a seed.</summary>
-    public static RunPlan PlanOf(int seed) => PlanGenerator.FromSeed(seed);
+    /// <summary>Generates the plan for a seed. Without a journal, the seed chooses files or SQLite.</summary>
+    public static RunPlan PlanOf(int seed, JournalChoice? journal = null) =>
+        journal is { } chosen ? PlanGenerator.FromSeed(seed, chosen) : PlanGenerator.FromSeed(seed);
 
     /// <summary>Gets descriptions of the faults that this machine cannot inject.</summary>
     public static IReadOnlyList<string> Missing => [.. FaultTools.Missing()];
@@ -48,10 +49,11 @@ public sealed class BlackboxRun
     private async Task<RunOutcome> RunAsync()
     {
         using var network = new PeerNetwork(_counts);
+        await using var journals = await Journals.StartAsync(_plan.Journal, _plan.Nodes);
         TestCluster? cluster = null;
         try
         {
-            cluster = TestCluster.Prepare(ClusterPlan(network));
+            cluster = TestCluster.Prepare(ClusterPlan(network) with { Journals = journals });
             var started = cluster;
             network.Serve(() => started.Created);
             var recording = await RunClusterAsync(cluster, network);
@@ -71,7 +73,6 @@ public sealed class BlackboxRun
         {
             Ports = network.NewPorts,
             FlagsOf = index => _ports.Allocate($"n{index + 1}"),
-            UsesSql = _plan.UsesSql,
             Token = () => _credentials.Token,
             Wrapper = member =>
                 [

@@ -21,7 +21,8 @@ internal sealed class FaultContext(
     private readonly ConcurrentQueue<FaultMark> _marks = [];
     private readonly ConcurrentQueue<string> _violations = [];
     private readonly Random _random = new(seed);
-    private readonly Lock _memberChangesGate = new();
+    private readonly Lock _gate = new();
+    private Task _databaseFaults = Task.CompletedTask;
     private Task _memberChanges = Task.CompletedTask;
 
     public TestCluster Cluster => cluster;
@@ -44,18 +45,21 @@ internal sealed class FaultContext(
     /// <summary>Gets the violations that the harness observed on members, even if no client noticed them.</summary>
     public IReadOnlyCollection<string> Violations => _violations;
 
+    /// <summary>Runs a fault of a database after the earlier ones, because each needs a server that runs.</summary>
+    public Task DisturbDatabaseAsync(Func<Task> fault)
+    {
+        lock (_gate)
+        {
+            return _databaseFaults = RunAfterAsync(_databaseFaults, fault);
+        }
+    }
+
     /// <summary>Runs a change of the members after the earlier ones. Two at once could cost the quorum.</summary>
     public Task ChangeMembersAsync(Func<Task> change)
     {
-        lock (_memberChangesGate)
+        lock (_gate)
         {
-            return _memberChanges = RunAfterAsync(_memberChanges);
-        }
-
-        async Task RunAfterAsync(Task earlier)
-        {
-            await earlier.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-            await change();
+            return _memberChanges = RunAfterAsync(_memberChanges, change);
         }
     }
 
@@ -153,6 +157,12 @@ internal sealed class FaultContext(
     /// <summary>Waits for a time, or until all faults are healed.</summary>
     public static async Task WaitAsync(TimeSpan time, CancellationToken heal) =>
         await Task.WhenAny(Task.Delay(time, heal));
+
+    private static async Task RunAfterAsync(Task earlier, Func<Task> work)
+    {
+        await earlier.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        await work();
+    }
 }
 
 /// <summary>The credentials of the clients.</summary>

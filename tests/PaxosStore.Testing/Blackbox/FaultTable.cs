@@ -33,6 +33,9 @@ internal static class FaultTable
         ["kill-at-sync"] = (DiskFaults.KillAtSyncAsync, () => FaultTools.Strace),
         ["slow-disk"] = (DiskFaults.SlowAsync, () => FaultTools.Strace),
         ["full-disk"] = (DiskFaults.FillAsync, () => FaultTools.Sandbox),
+        ["database-drop"] = (DatabaseFaults.DropConnectionsAsync, Always),
+        ["database-restart"] = (DatabaseFaults.RestartAsync, Always),
+        ["database-failover"] = (DatabaseFaults.FailOverAsync, Always),
     };
 
     /// <summary>Gets the names of all kinds.</summary>

@@ -4,6 +4,7 @@ namespace PaxosStore.Testing.Blackbox;
 internal static class PlanGenerator
 {
     private static readonly string[] SingleMemberTargets = ["leader", "leader", "follower", "n1", "n2", "n3"];
+    private static readonly string[] DatabaseTargets = ["leader", "leader", "follower", "majority", "all"];
     private static readonly int[] SnapshotCounts = [50, 500, 5_000];
 
     /// <summary>The kinds of faults with their relative frequencies.</summary>
@@ -64,9 +65,34 @@ internal static class PlanGenerator
             AbandonsConsulSession = faulty >= 7,
 
             // Disk faults aim at the system calls of the file journal.
-            UsesSql = random.Next(4) == 0 && !faults.Any(IsDiskFault),
+            Journal = random.Next(4) == 0 && !faults.Any(IsDiskFault) ? JournalChoice.Sqlite : JournalChoice.Files,
             IsOld = random.Next(3) == 0,
         };
+    }
+
+    /// <summary>Adapts the plan of a seed to a journal. A database gets its own faults, and none of disks.</summary>
+    public static RunPlan FromSeed(int seed, JournalChoice journal)
+    {
+        var plan = FromSeed(seed) with { Journal = journal };
+        if (journal == JournalChoice.Files)
+        {
+            return plan;
+        }
+
+        var random = new Random(~seed);
+        string[] kinds =
+            journal == JournalChoice.Sqlite
+                ? ["restart-cluster"]
+                : ["database-drop", "database-restart", "database-failover"];
+        var added = Enumerable
+            .Range(0, random.Next(1, kinds.Length + 1))
+            .Select(_ => new PlannedFault(
+                At: Math.Round(random.NextDouble() * plan.Faulty * 0.6, 1),
+                Kind: kinds[random.Next(kinds.Length)],
+                Target: journal == JournalChoice.PostgresEach ? random.GetItems(DatabaseTargets, 1)[0] : "all",
+                Seconds: Math.Round(0.1 + random.NextDouble() * 3, 1)
+            ));
+        return plan with { Faults = [.. plan.Faults.Where(f => !IsDiskFault(f)).Concat(added).OrderBy(f => f.At)] };
     }
 
     private static bool IsDiskFault(PlannedFault fault) =>

@@ -25,6 +25,7 @@ public sealed record RunPlan
         WriteIndented = true,
         DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault,
         PropertyNamingPolicy = JsonNamingPolicy.CamelCase,
+        Converters = { new JsonStringEnumConverter() },
     };
 
     /// <summary>The seed of the plan, and of the clients' random choices.</summary>
@@ -37,8 +38,8 @@ public sealed record RunPlan
     /// <summary>Gets the flags of all members.</summary>
     public required IReadOnlyList<string> Flags { get; init; }
 
-    /// <summary>Gets whether each member keeps its journal in a SQLite database.</summary>
-    public bool UsesSql { get; init; }
+    /// <summary>Gets where the members keep their journals.</summary>
+    public JournalChoice Journal { get; init; }
 
     /// <summary>Gets whether the cluster starts from an <see cref="OldBackup"/>.</summary>
     public bool IsOld { get; init; }

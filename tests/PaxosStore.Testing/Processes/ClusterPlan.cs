@@ -16,8 +16,8 @@ internal sealed record ClusterPlan(string Purpose, int Size, params string[] Fla
     /// <summary>Gets a function that returns additional flags for a member, given its zero-based index.</summary>
     public Func<int, string[]> FlagsOf { get; init; } = _ => [];
 
-    /// <summary>Whether each member keeps its journal in a SQLite database in its data directory.</summary>
-    public bool UsesSql { get; init; }
+    /// <summary>Gets where the members keep their journals.</summary>
+    public Journals Journals { get; init; } = Journals.Files;
 
     /// <summary>Provides the ports of the next member.</summary>
     public Func<MemberPorts> Ports { get; init; } = MemberPorts.Allocate;

@@ -23,7 +23,7 @@ internal sealed class MemberProcess : IDisposable
         IEnumerable<string> extraFlags
     )
     {
-        _target = plan.UsesSql ? Target.Managed : plan.Target;
+        _target = plan.Journals.UsesSql ? Target.Managed : plan.Target;
         _clientScheme = plan.ClientScheme;
         _peerScheme = plan.PeerScheme;
         _securePort = plan.SecurePort;
@@ -31,7 +31,7 @@ internal sealed class MemberProcess : IDisposable
         Ports = ports;
         DataDirectory = Path.Combine(directory, name + ".data");
         LogFile = Path.Combine(directory, name + ".log");
-        _flags = [.. OwnFlags(), .. plan.UsesSql ? SqlFlags() : [], .. extraFlags];
+        _flags = [.. OwnFlags(), .. plan.Journals.FlagsOf(name, DataDirectory), .. extraFlags];
         AppDomain.CurrentDomain.ProcessExit += OnHarnessExit;
     }
 
@@ -186,12 +186,6 @@ internal sealed class MemberProcess : IDisposable
     }
 
     public override string ToString() => Name;
-
-    private string[] SqlFlags() =>
-        [
-            "--storage-provider=SQLite.MS",
-            $"--storage-connection=Data Source={Path.Combine(DataDirectory, "journal.sqlite")}",
-        ];
 
     private string[] OwnFlags() =>
         [

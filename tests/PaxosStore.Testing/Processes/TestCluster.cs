@@ -34,6 +34,8 @@ internal sealed class TestCluster : IAsyncDisposable
 
     public Target Target => _plan.Target;
 
+    public Journals Journals => _plan.Journals;
+
     /// <summary>Gets the scheme of peer URLs: http or https.</summary>
     public string PeerScheme => _plan.PeerScheme;
 

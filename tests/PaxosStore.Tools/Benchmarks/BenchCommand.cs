@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Tools.Benchmarks;
@@ -19,6 +20,7 @@ internal static class BenchCommand
           scripts/bench.sh --profile growth                                 100,000 keys beside a million
           scripts/bench.sh --against consul                                 small requests
           scripts/bench.sh --loads put:100 --before old/paxosstore          the effect of a change
+          scripts/bench.sh --loads put:100 --journals                       files, PostgreSQL and SQLite
 
         Beside etcd, both systems run as in production: with mutual TLS on all ports, and with users. Beside Consul and
         ZooKeeper, they run without.
@@ -89,6 +91,13 @@ internal static class BenchCommand
         var before = Flags.Text("--before", "FILE", "Also measures this other build: an executable or an assembly.");
         var charts = Flags.Text("--charts", "DIR", "Writes the ratios of speed to an SVG file in this directory.");
         var plain = new Option<bool>("--plain") { Description = "Runs without TLS and users, also beside etcd." };
+        var journals = new Option<bool>("--journals")
+        {
+            Description = """
+                Compares the journals of the managed build instead: PostgreSQL and SQLite beside files. The members
+                share one PostgreSQL, whose CPU time and memory are not counted.
+                """,
+        };
         var command = new Command("bench", Description)
         {
             against,
@@ -102,6 +111,7 @@ internal static class BenchCommand
             before,
             charts,
             plain,
+            journals,
         };
         command.SetAction(async parsed =>
         {
@@ -118,6 +128,7 @@ internal static class BenchCommand
                     Keys = parsed.GetValue(keys),
                     Objects = parsed.GetValue(objects),
                     Before = parsed.GetValue(before),
+                    ComparesJournals = parsed.GetValue(journals),
                     Charts = parsed.GetValue(charts),
                     Security = security,
                 }
@@ -137,11 +148,10 @@ internal static class BenchCommand
     private static async Task<int> RunAsync(Options options)
     {
         var profile = SelectProfile(options);
-        var systems = new Contestants(
-            await ReferenceSystem.FindAsync(options.Against),
-            new PaxosStoreSystem("PaxosStore", Target.PaxosStore.Executable, options.Against),
-            options.Before is null ? null : new PaxosStoreSystem("before", options.Before, options.Against)
-        );
+        await using var postgres = options.ComparesJournals
+            ? await Journals.StartAsync(JournalChoice.Postgres, members: 3)
+            : null;
+        var systems = postgres is null ? await SelectSystemsAsync(options) : SelectJournals(options, postgres);
         var charts = options.Charts is null ? null : Directory.CreateDirectory(options.Charts);
 
         var results = new Results();
@@ -182,6 +192,23 @@ internal static class BenchCommand
                 results.AddError($"{title}: the run ended early: {e.Message}");
             }
         }
+    }
+
+    private static async Task<Contestants> SelectSystemsAsync(Options options) =>
+        new(
+            await ReferenceSystem.FindAsync(options.Against),
+            new PaxosStoreSystem("PaxosStore", Target.PaxosStore.Executable, options.Against),
+            options.Before is null ? null : new PaxosStoreSystem("before", options.Before, options.Against)
+        );
+
+    private static Contestants SelectJournals(Options options, Journals postgres)
+    {
+        return options is { Profile: "local", Before: null, Charts: null }
+            ? new(With("files", Journals.Files), With("PostgreSQL", postgres), With("SQLite", Journals.Sqlite))
+            : throw new FormatException("--journals takes no --profile, --before or --charts");
+
+        PaxosStoreSystem With(string name, Journals journals) =>
+            new(name, Target.Managed.Executable, options.Against) { Journals = journals };
     }
 
     private static IProfile SelectProfile(Options options) =>

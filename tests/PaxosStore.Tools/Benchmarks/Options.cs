@@ -26,6 +26,9 @@ internal sealed record Options
 
     public string? Before { get; init; }
 
+    /// <summary>Gets whether the run compares the journals of the managed build, instead of two systems.</summary>
+    public bool ComparesJournals { get; init; }
+
     public string? Charts { get; init; }
 
     /// <summary>Parses a positive integer.</summary>

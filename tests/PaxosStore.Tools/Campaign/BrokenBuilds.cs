@@ -64,7 +64,7 @@ internal sealed class BrokenBuilds(Options options)
         var result = new BrokenResult(Results.Stamp(), name, bug.Description, null, runs);
         var plans = Enumerable
             .Range(options.Seed ?? 1, 1_000_000)
-            .Select(BlackboxRun.PlanOf)
+            .Select(seed => BlackboxRun.PlanOf(seed))
             .Where(p => Fits(p, bug.Faults));
         foreach (var (plan, run) in plans.Take(runs).Select((p, i) => (p, i + 1)))
         {

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
 
 namespace PaxosStore.Tools.Campaign;
@@ -29,10 +30,30 @@ internal static class CampaignCommand
     {
         var time = Time(ArgumentArity.ZeroOrOne);
         var plan = Flags.Text("--plan", "FILE", "Runs a saved plan, such as that of a failed run.");
-        var command = new Command("blackbox", "Runs real processes under faults.") { time, Seed, Runs, plan, Keep };
+        var journal = new Option<string>("--journal")
+        {
+            Description = """
+                The journal of all runs; otherwise each seed chooses files or SQLite. PostgreSQL is shared, or each
+                member has its own. It also restarts, drops its connections and fails over.
+                """,
+        }.AcceptOnlyFromAmong("files", "sqlite", "postgres", "postgres-each");
+        var command = new Command("blackbox", "Runs real processes under faults.")
+        {
+            time,
+            Seed,
+            Runs,
+            plan,
+            journal,
+            Keep,
+        };
         command.SetAction(async parsed =>
         {
-            var options = ReadOptions(parsed) with { Time = parsed.GetValue(time), Plan = parsed.GetValue(plan) };
+            var options = ReadOptions(parsed) with
+            {
+                Time = parsed.GetValue(time),
+                Plan = parsed.GetValue(plan),
+                Journal = parsed.GetValue(journal) is { } name ? Journals.Parse(name) : null,
+            };
             return await new BlackboxCampaign(options).RunAsync() ? 0 : 1;
         });
         return command;

@@ -1,3 +1,5 @@
+using PaxosStore.Testing;
+
 namespace PaxosStore.Tools.Campaign;
 
 /// <summary>The options of black-box runs. Null selects the default of the command.</summary>
@@ -10,6 +12,8 @@ internal sealed record Options
     public TimeSpan? Time { get; init; }
 
     public string? Plan { get; init; }
+
+    public JournalChoice? Journal { get; init; }
 
     public string? Name { get; init; }
 

@@ -109,7 +109,7 @@ internal sealed class ThreeMemberProfile : IProfile
         string[] rows = [.. cold, .. warm];
         var table = new Table<string>("load", rows)
             .Add($"{reference.Name} per s", "N0", row => Median(reference, row, s => s.PerSecond))
-            .Add("PaxosStore per s", "N0", row => Median(ours, row, s => s.PerSecond))
+            .Add($"{ours.Name} per s", "N0", row => Median(ours, row, s => s.PerSecond))
             .Add("throughput", "F2", Throughput)
             .Add("p50", "F2", row => Ratio(ours, row, s => s.P50))
             .Add("p99", "F2", P99)
@@ -120,9 +120,9 @@ internal sealed class ThreeMemberProfile : IProfile
         if (before is not null)
         {
             table
-                .Add("throughput before", "F2", row => Ratio(before, row, s => s.PerSecond))
-                .Add("p99 before", "F2", row => Ratio(before, row, s => s.P99))
-                .Add("CPU before", "F2", row => Ratio(before, row, s => s.CpuMicroseconds));
+                .Add($"throughput {before.Name}", "F2", row => Ratio(before, row, s => s.PerSecond))
+                .Add($"p99 {before.Name}", "F2", row => Ratio(before, row, s => s.P99))
+                .Add($"CPU {before.Name}", "F2", row => Ratio(before, row, s => s.CpuMicroseconds));
         }
 
         string Worst(string phase, string[] candidates) =>

@@ -1,5 +1,6 @@
 using System.Net.Http.Json;
 using System.Text.Json;
+using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Tools.Benchmarks;
@@ -7,6 +8,8 @@ namespace PaxosStore.Tools.Benchmarks;
 /// <summary>A build of PaxosStore that serves the API <paramref name="api"/>: etcd, consul or zookeeper.</summary>
 internal sealed class PaxosStoreSystem(string name, string program, string api) : StoreSystem(name, Describe(program))
 {
+    public Journals Journals { get; init; } = Journals.Files;
+
     public override string[] Prepare(MemberPlan member, IReadOnlyList<MemberPlan> members)
     {
         string[] apiFlags = api switch
@@ -15,7 +18,13 @@ internal sealed class PaxosStoreSystem(string name, string program, string api) 
             "zookeeper" => [$"--zookeeper-listen-urls=tcp://127.0.0.1:{member.ClientPort}"],
             _ => [],
         };
-        return [.. Programs.GetCommand(program), .. EtcdFlags(member, members, EtcdPort(member)), .. apiFlags];
+        return
+        [
+            .. Programs.GetCommand(program),
+            .. EtcdFlags(member, members, EtcdPort(member)),
+            .. apiFlags,
+            .. Journals.FlagsOf(member.Name, member.DataDirectory),
+        ];
     }
 
     public override async Task<double> ReadAllocatedBytesAsync(MemberPlan member)
