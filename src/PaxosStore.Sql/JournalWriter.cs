@@ -47,7 +47,7 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
 
     public SqlStorage Storage => storage;
 
-    public CancellationToken Stopping => _stopping.Token;
+    private CancellationToken Stopping => _stopping.Token;
 
     public (Config Config, ActorSystemSetup Setup) AddPlugin(Config config, ActorSystemSetup setup) =>
         storage.AddPlugin(

@@ -29,7 +29,9 @@ internal sealed class WriterSetup(JournalWriter writer) : Setup
 [SuppressMessage("Design", "CA1001", Justification = "The token source outlives the actor, and its timer ends it.")]
 internal sealed class MemberJournal : SqlWriteJournal
 {
-    private static readonly TimeSpan LastWriteTime = TimeSpan.FromSeconds(1);
+    // A stop cancels no statement, because Npgsql can throw inside the cancellation. A write that has begun ends within
+    // this time, by the timeout of its session.
+    private static readonly TimeSpan LastWriteTime = TimeSpan.FromSeconds(15);
 
     private readonly CancellationTokenSource _stopped = new();
     private readonly JournalWriter _writer = Context.System.Settings.Setup.Get<WriterSetup>().Value.Writer;
@@ -55,7 +57,7 @@ internal sealed class MemberJournal : SqlWriteJournal
             system.Serialization,
             Context.GetLogger(),
             _writer.Id,
-            _writer.Stopping
+            CancellationToken.None
         );
     }
 
@@ -65,7 +67,7 @@ internal sealed class MemberJournal : SqlWriteJournal
         CancellationToken cancellationToken
     ) =>
         persistenceId == _writer.PersistenceId
-            ? _writer.GetLastWriteAsync(() => _rows.InitializeTables(_writer.Stopping))
+            ? _writer.GetLastWriteAsync(() => _rows.InitializeTables(CancellationToken.None))
             : base.ReadHighestSequenceNrAsync(persistenceId, fromSequenceNr, cancellationToken);
 
     /// <summary>
@@ -93,7 +95,7 @@ internal sealed class MemberJournal : SqlWriteJournal
         {
             var now = TimeProvider.System.GetUtcNow().UtcTicks;
             rejections = await _rows
-                .AsyncWriteMessages([write], cancellationToken, now)
+                .AsyncWriteMessages([write], CancellationToken.None, now)
                 .WaitAsync(_stopped.Token)
                 .ConfigureAwait(false);
         }

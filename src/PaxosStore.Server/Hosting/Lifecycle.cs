@@ -307,8 +307,10 @@ internal static class Lifecycle
 
         try
         {
-            // Transfer leadership while the APIs are still open, so that clients see only a short delay.
-            if (code == Success && app.Services.GetService<PaxosMember>() is { } member)
+            // Transfer leadership while the APIs are still open, so that clients see only a short delay. Before the
+            // host has started, the member may not exist, and asking for it would start it.
+            var hasStarted = app.Lifetime.ApplicationStarted.IsCancellationRequested;
+            if (code == Success && hasStarted && app.Services.GetService<PaxosMember>() is { } member)
             {
                 await member.HandOverAsync();
             }

@@ -2,6 +2,7 @@ using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Tests.Lifecycle.Startup;
 using PaxosStore.Sql;
 using PaxosStore.Testing.Processes;
@@ -173,6 +174,29 @@ public sealed partial class SqlStorageTests
         await write;
         await site.RestartAsync("a");
         Assert.Equal("value", await cluster.GetAsync("a", "key"));
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_that_stops_during_a_write_releases_its_journal()
+    {
+        await using var site = new Site(await DatabaseAsync(Postgres));
+        var cluster = site.Cluster;
+        await site.FormAsync("a");
+        var member = cluster["a"];
+        await using (await site.ConfigureAsync("BEGIN; LOCK TABLE journal", "ROLLBACK"))
+        {
+            var write = member.Store.ExecuteAsync(Commands.Put("key", "value"), cluster.End).AsTask();
+            await Poll.UntilAsync("the write waits", async () =>
+                await site.ExecuteAsync("SELECT pid FROM pg_locks WHERE NOT granted") is not null
+            );
+
+            await member.DisposeAsync();
+
+            await Assert.ThrowsAsync<KvException>(() => write);
+        }
+
+        await site.RestartAsync("a");
     }
 
     [SkippableFact]
