@@ -35,6 +35,7 @@ internal sealed class DatabaseMonitor(
 
         if (status.LostThrough > before.LostThrough)
         {
+            RecordLoss(status.LostThrough);
             log.CommitsLost(status.LostThrough);
         }
 
@@ -42,4 +43,21 @@ internal sealed class DatabaseMonitor(
     }
 
     public void OnTruncating(long through, long lastWrite) => directory.RecordTruncation(through, lastWrite);
+
+    /// <summary>
+    /// A journal that has lost its end has no gap until the next write, and without a majority that write may never
+    /// come. If the member crashed meanwhile, its next start would find an intact journal, and vote without the lost
+    /// votes. So the identity file gets the number of the last write, which the start then misses.
+    /// </summary>
+    private void RecordLoss(long lastWrite)
+    {
+        try
+        {
+            directory.RecordLastJournalWrite(lastWrite);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            fail($"the journal's database has lost commits, and {directory.Path} can't record that: {e.Message}");
+        }
+    }
 }

@@ -264,6 +264,26 @@ public sealed partial class SqlStorageTests
         await site.AssertFilledAsync("key/", 20);
     }
 
+    /// <summary>Without a majority, the member can't write its data again. A crash must not hide the loss.</summary>
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task Lost_commits_are_recorded_for_the_next_start_as_soon_as_they_are_noticed()
+    {
+        await using var site = new Site(await DatabaseAsync(Postgres));
+        await site.FormAsync(Three);
+        await site.Cluster.FillAsync("a", "key/", 20);
+        await site.Cluster.StopAsync("b");
+        await site.Cluster.StopAsync("c");
+        var journal = site.JournalOf("a");
+        var last = (await site.ReadRowsAsync()).Last(row => row.Journal == journal).Number;
+
+        var loss = $"DELETE FROM journal WHERE sequence_number >= {last}";
+        await site.ExecuteAsync($"BEGIN; LOCK TABLE journal; {loss}; {EndSessions}; COMMIT");
+
+        await site.Cluster.LogsAsync("a", WentBack);
+        Assert.InRange(site.ReadIdentity("a").Extent.LastWrite, last, long.MaxValue);
+    }
+
     [SkippableFact]
     [Trait("Suite", "Long")]
     public async Task A_member_writes_a_deleted_SQLite_file_again()

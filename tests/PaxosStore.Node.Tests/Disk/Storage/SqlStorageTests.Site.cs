@@ -73,6 +73,9 @@ public sealed partial class SqlStorageTests
             Directory.Move(Cluster.DirectoryOf($"{name}.volume"), Cluster.DirectoryOf(name));
         }
 
+        public DirectoryIdentity ReadIdentity(string name) =>
+            IdentityFile.Decode(File.ReadAllText(Path.Combine(Cluster.DirectoryOf(name), DataDirectory.IdentityName)))!;
+
         public string JournalOf(string name) => ReadIdentity(name).Owner.PersistenceId;
 
         /// <summary>
@@ -174,9 +177,6 @@ public sealed partial class SqlStorageTests
                 await ExecuteAsync(connection, "SELECT pg_reload_conf()");
             }
         }
-
-        private DirectoryIdentity ReadIdentity(string name) =>
-            IdentityFile.Decode(File.ReadAllText(Path.Combine(Cluster.DirectoryOf(name), DataDirectory.IdentityName)))!;
 
         private async Task<DbConnection> OpenAsync()
         {
