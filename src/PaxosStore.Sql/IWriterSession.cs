@@ -11,7 +11,7 @@ internal sealed class SessionException(string message, bool mayPass) : Exception
 
 /// <summary>
 /// The one connection of a <see cref="JournalWriter"/>, and its lock on the journal. While a session stays open, its
-/// commits are durable, no other process writes the journal, and the database can't go back in time.
+/// commits are durable, and no other member's process writes the journal.
 /// </summary>
 internal interface IWriterSession : IDisposable
 {

@@ -11,7 +11,8 @@ namespace PaxosStore.Sql;
 /// <param name="First">The sequence number of the first row.</param>
 /// <param name="Last">The sequence number of the last row.</param>
 /// <param name="LastWriter">The process that has written the last row.</param>
-internal readonly record struct StoredExtent(long First, long Last, string? LastWriter);
+/// <param name="HasKnown">Whether the row exists that the caller has asked for.</param>
+internal readonly record struct StoredExtent(long First, long Last, string? LastWriter, bool HasKnown);
 
 /// <summary>Runs plain SQL on the table of Akka.Persistence.Sql, with the names from its configuration.</summary>
 internal sealed class JournalTable : IJournalTable
@@ -76,14 +77,15 @@ internal sealed class JournalTable : IJournalTable
     public Task TruncateAsync(DbConnection connection, string persistenceId, long through) =>
         EraseAsync(connection, $"{_number} <= @p1", persistenceId, through);
 
-    public async Task<StoredExtent> ReadExtentAsync(DbConnection connection, string persistenceId)
+    public async Task<StoredExtent> ReadExtentAsync(DbConnection connection, string persistenceId, long known)
     {
         var sql = $"""
-            SELECT (SELECT min({_number}) FROM {Name} WHERE {_id} = @p0), {_number}, {_writer} FROM {Name}
-            WHERE {_id} = @p0 AND {_number} = {LastWrite}
+            SELECT (SELECT min({_number}) FROM {Name} WHERE {_id} = @p0), {_number}, {_writer},
+                (SELECT count(*) FROM {Name} WHERE {_id} = @p0 AND {_number} = @p1)
+            FROM {Name} WHERE {_id} = @p0 AND {_number} = {LastWrite}
             """;
-        return await connection.QueryAsync(sql, persistenceId).ConfigureAwait(false) is [var row, ..]
-            ? new StoredExtent((long)row[0], (long)row[1], row[2] as string)
+        return await connection.QueryAsync(sql, persistenceId, known).ConfigureAwait(false) is [var row, ..]
+            ? new StoredExtent((long)row[0], (long)row[1], row[2] as string, HasKnown: (long)row[3] > 0)
             : default;
     }
 

@@ -8,15 +8,15 @@ namespace PaxosStore.Sql;
 
 /// <summary>Changes a member's journal only through one <see cref="IWriterSession"/> at a time.</summary>
 /// <remarks>
-/// Whatever can go wrong with a database also ends the session: a dropped connection, a restart, a failover, a write
-/// without an answer, or the loss of the lock. So a write needs no check of its own. After a failure, the writer opens
-/// a new session, and compares the journal's last row with its own last write:
+/// A dropped connection, a restart, a failover, a write without an answer and the loss of the lock all end the session,
+/// and the writer opens a new one. It compares the journal's rows with what it knows of them in each new session, and
+/// after each write, because an operator can restore a backup without ending any session:
 /// <list type="bullet">
-/// <item>They are equal: the interrupted write, if any, has not arrived, and the writer repeats it.</item>
-/// <item>The row is the interrupted write: it has arrived.</item>
-/// <item>The row is older: the database has lost commits. The writer goes on behind the gap, which a start would
-/// detect as damage. The member closes the gap with a snapshot; see <c>LostFileMonitor</c>.</item>
-/// <item>Another process has written the row, or holds the lock: the member stops.</item>
+/// <item>The last row is the known one: an interrupted write has not arrived, and the writer repeats it.</item>
+/// <item>The last row is the current write: it has arrived.</item>
+/// <item>The known row is missing: the database has lost commits. The writer goes on behind the gap, which a start
+/// would detect as damage. The member closes the gap with a snapshot; see <c>LostFileMonitor</c>.</item>
+/// <item>Another process has written the last row, or holds the lock: the member stops.</item>
 /// </list>
 /// </remarks>
 internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, JournalTable table) : IJournalWriter
@@ -32,9 +32,11 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
     private Func<Task>? _createTable;
     private long _lastWriteAtStart;
     private long _lastWrite;
+    private bool _isOpen;
 
-    // The last row that the open session has found, or null if none is open.
-    private long? _lastRow;
+    // The rows that the database had at the last comparison. After a loss, they end before the last write.
+    private long _firstRow;
+    private long _lastRow;
 
     /// <summary>Gets the ID with which this process marks its rows.</summary>
     public string Id { get; } = Guid.NewGuid().ToString("N");
@@ -73,6 +75,7 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
         _owner = owner;
         _lastWriteAtStart = lastWrite;
         _lastWrite = lastWrite;
+        _lastRow = lastWrite;
         PersistenceId = persistenceId;
     }
 
@@ -102,6 +105,12 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
             if (_lastRow != number)
             {
                 await insert().ConfigureAwait(false);
+                await CompareAsync().ConfigureAwait(false);
+            }
+
+            if (_lastRow != number)
+            {
+                throw new SessionException($"it has confirmed write {number}, but does not have it", mayPass: true);
             }
 
             Volatile.Write(ref _lastWrite, number);
@@ -123,9 +132,10 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
             try
             {
                 await table.TruncateAsync(Connection, PersistenceId!, through).ConfigureAwait(false);
+                _firstRow = Math.Max(_firstRow, through + 1);
                 Report(_status with { DeletedThrough = Math.Max(through, _status.DeletedThrough) });
             }
-            catch (DbException e) when (Connection.State == ConnectionState.Open)
+            catch (DbException e) when (Connection.State == ConnectionState.Open && session.Describe(e).MayPass)
             {
                 refusal = e;
             }
@@ -167,6 +177,7 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
     {
         var risk = await session.CheckAsync().ConfigureAwait(false);
         Report(_status with { Risk = risk });
+        await CompareAsync().ConfigureAwait(false);
     }
 
     /// <summary>Repeats work in new sessions until it succeeds. Other work waits meanwhile.</summary>
@@ -202,8 +213,12 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
 
         async Task OpenAndWorkAsync()
         {
-            // SQLite's driver blocks, and the caller may be an actor.
-            _lastRow ??= await Task.Run(OpenAsync, Stopping).ConfigureAwait(false);
+            if (!_isOpen)
+            {
+                // SQLite's driver blocks, and the caller may be an actor.
+                await Task.Run(OpenAsync, Stopping).ConfigureAwait(false);
+            }
+
             await work().ConfigureAwait(false);
         }
     }
@@ -218,14 +233,14 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
         }
         catch (Exception e)
         {
-            _lastRow = null;
+            _isOpen = false;
             session.Close();
             return e is SessionException known ? known.Error : session.Describe(e);
         }
     }
 
-    /// <summary>Opens a session, finds out what has happened since the last one, and returns the last row.</summary>
-    private async Task<long> OpenAsync()
+    /// <summary>Opens a session, and finds out what has happened since the last one.</summary>
+    private async Task OpenAsync()
     {
         var journal = PersistenceId!;
         await session.LockAsync(journal).ConfigureAwait(false);
@@ -235,7 +250,19 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
             await _createTable!().ConfigureAwait(false);
         }
 
-        var stored = await table.ReadExtentAsync(Connection, journal).ConfigureAwait(false);
+        await CompareAsync().ConfigureAwait(false);
+        await table.ConfirmAsync(Connection, journal).ConfigureAwait(false);
+        _isOpen = true;
+    }
+
+    /// <summary>Compares the journal's rows with those of the previous comparison, and reports a loss.</summary>
+    private async Task CompareAsync()
+    {
+        var journal = PersistenceId!;
+
+        // The row of a write in progress may still vanish, in a failover that loses nothing which was confirmed.
+        var known = Math.Min(_lastRow, _lastWrite);
+        var stored = await table.ReadExtentAsync(Connection, journal, known).ConfigureAwait(false);
         if (stored.Last > _lastWriteAtStart && stored.LastWriter != Id)
         {
             throw new SessionException(
@@ -245,13 +272,13 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
         }
 
         // A lost truncation counts too, because it brings erased values back.
-        if (stored.Last < _lastWrite || (stored.First > 0 && stored.First <= _status.DeletedThrough))
+        if ((known > 0 && !stored.HasKnown) || stored.First < _firstRow)
         {
             Report(_status with { LostThrough = _lastWrite });
         }
 
-        await table.ConfirmAsync(Connection, journal).ConfigureAwait(false);
-        return stored.Last;
+        _firstRow = stored.First;
+        _lastRow = stored.Last;
     }
 
     private void Report(DatabaseStatus status)

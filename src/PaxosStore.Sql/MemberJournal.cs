@@ -87,17 +87,22 @@ internal sealed class MemberJournal : SqlWriteJournal
     {
         // The acceptor has one write in progress at a time.
         var write = messages.Single();
-        IImmutableList<Exception>? rejections = null;
         await _writer.AppendAsync(write.HighestSequenceNr, InsertAsync).ConfigureAwait(false);
-        return rejections!;
+
+        // To Akka.Persistence, null means that the journal has rejected nothing.
+        return null!;
 
         async Task InsertAsync()
         {
             var now = TimeProvider.System.GetUtcNow().UtcTicks;
-            rejections = await _rows
+            var rejections = await _rows
                 .AsyncWriteMessages([write], CancellationToken.None, now)
                 .WaitAsync(_stopped.Token)
                 .ConfigureAwait(false);
+            if (rejections?.FirstOrDefault(rejection => rejection is not null) is { } cause)
+            {
+                throw new SessionException($"a write can't be serialized: {cause.Message}", mayPass: false);
+            }
         }
     }
 

@@ -7,18 +7,25 @@ namespace PaxosStore.Sql;
 /// <summary>A session of PostgreSQL that holds an advisory lock for a journal.</summary>
 internal sealed class PostgresSession(string connectionString, string table) : IWriterSession
 {
-    /// <summary>Makes commits wait for the disk and the synchronous replicas. A stronger setting stays.</summary>
+    /// <summary>
+    /// Makes commits wait for the disk and the synchronous replicas, also if the server's default changes later. A
+    /// stronger setting stays.
+    /// </summary>
     public const string DurableCommits = """
-        SELECT set_config('synchronous_commit', 'on', false)
-        WHERE current_setting('synchronous_commit') <> 'remote_apply'
+        SELECT set_config('synchronous_commit',
+            CASE current_setting('synchronous_commit') WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END, false)
         """;
 
     // The host of a member may crash without closing the connection. PostgreSQL would then keep the session, and so the
-    // lock, until TCP gives up after hours. A member that lives sends a query twice a second.
+    // lock, until TCP gives up after hours. A member that lives sends a query twice a second. If the host crashes in
+    // the middle of a statement, the session does not count as idle, and only TCP's probes end it.
     private const string EndIfSilent = """
         SET idle_session_timeout = '20s';
         SET idle_in_transaction_session_timeout = '20s';
-        SET tcp_user_timeout = '20s'
+        SET tcp_user_timeout = '20s';
+        SET tcp_keepalives_idle = '10s';
+        SET tcp_keepalives_interval = '2s';
+        SET tcp_keepalives_count = 5
         """;
 
     private const string LockHolder = """
@@ -128,7 +135,10 @@ internal sealed class PostgresSession(string connectionString, string table) : I
         };
         _connection = new NpgsqlConnection(settings.ConnectionString);
         await _connection.OpenAsync().ConfigureAwait(false);
-        await _connection.ExecuteAsync($"{EndIfSilent}; {DurableCommits}").ConfigureAwait(false);
+
+        // A truncation has more time for its work, but all votes wait while it waits for a lock.
+        var limitWaits = $"SET lock_timeout = '{TimeoutSeconds}s'";
+        await _connection.ExecuteAsync($"{EndIfSilent}; {limitWaits}; {DurableCommits}").ConfigureAwait(false);
     }
 
     /// <summary>A holder that has sent a query since the previous attempt lives. Any other may have crashed.</summary>

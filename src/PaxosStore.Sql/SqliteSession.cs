@@ -37,9 +37,10 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
         await _connection.OpenAsync().ConfigureAwait(false);
 
         // A write-ahead log needs one fsync for each commit. A process that was killed before that fsync has left a
-        // commit that is visible but not durable, so the checkpoint makes up for it.
+        // commit that is visible but not durable, so the checkpoint makes up for it. It also empties the log, which
+        // still holds erased values if that process was killed during a truncation.
         await _connection
-            .ExecuteAsync($"{SqliteFile.Settings}; PRAGMA journal_mode = WAL; PRAGMA wal_checkpoint(FULL)")
+            .ExecuteAsync($"{SqliteFile.Settings}; PRAGMA journal_mode = WAL; PRAGMA wal_checkpoint(TRUNCATE)")
             .ConfigureAwait(false);
 
         // The first read creates the log's file.

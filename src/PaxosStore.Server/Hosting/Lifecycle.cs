@@ -124,6 +124,8 @@ internal static class Lifecycle
                 Ports.RequireFreeSocket(url);
             }
 
+            using var waiting = options.Member.Sql is null ? null : ExtendStart(manager);
+
             // A self-signed certificate is stored in the data directory, so the member must validate that directory
             // first.
             if (options.ClientTls.Settings.IsSelfSigned)
@@ -166,6 +168,15 @@ internal static class Lifecycle
         await member.Released;
         return signals.HasArrived ? Success : Restart;
     }
+
+    /// <summary>A member waits for its database as long as it takes, but systemd would kill it after 90 s.</summary>
+    private static Timer ExtendStart(ServiceManager manager) =>
+        new(
+            _ => manager.Starting("waiting for the journal's database, or reading it", ReportInterval * 2),
+            state: null,
+            dueTime: TimeSpan.Zero,
+            period: ReportInterval
+        );
 
     /// <summary>Returns the message of an expected startup failure, or null for any other exception.</summary>
     private static string? GetExpectedFailureMessage(Exception failure) =>

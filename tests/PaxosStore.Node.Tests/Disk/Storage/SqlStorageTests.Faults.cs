@@ -264,6 +264,26 @@ public sealed partial class SqlStorageTests
         await site.AssertFilledAsync("key/", 20);
     }
 
+    /// <summary>An operator restores a backup of the table, which ends no session.</summary>
+    [SkippableTheory]
+    [Trait("Suite", "Long")]
+    [InlineData(Sqlite)]
+    [InlineData(Postgres)]
+    public async Task Commits_lost_during_a_session_are_noticed_before_the_next_write_is_acknowledged(string provider)
+    {
+        await using var site = new Site(await DatabaseAsync(provider));
+        await site.FormAsync("a");
+        await site.Cluster.FillAsync("a", "key/", 20);
+
+        await site.ExecuteAsync("DELETE FROM journal WHERE sequence_number > 3");
+        await site.Cluster.PutAsync("a", "after", "loss");
+
+        Assert.Contains(WentBack, site.Cluster.CollectLogs(), StringComparison.Ordinal);
+        await site.Cluster.LogsAsync("a", "the journal is complete again");
+        await site.RestartAsync("a");
+        await site.AssertFilledAsync("key/", 20);
+    }
+
     /// <summary>Without a majority, the member can't write its data again. A crash must not hide the loss.</summary>
     [SkippableFact]
     [Trait("Suite", "Long")]
