@@ -42,8 +42,12 @@ install_packages() {
   $sudo apt-get update -q
   $sudo apt-get install -y -q --no-install-recommends "$@" || code=$?
   for link in $(comm -13 <(echo "$services") <(list_services)); do
-    $sudo rm "$link"
-    echo "test tools: removed $link, so that its service does not start at boot"
+    # SysV disables a service by renaming its links. Without them, "systemctl enable" would fail.
+    case $link in
+      /etc/rc?.d/S*) $sudo mv "$link" "${link/.d\/S/.d/K}" ;;
+      *) $sudo rm "$link" ;;
+    esac
+    echo "test tools: disabled $link, so that its service does not start at boot"
   done
   return $code
 }

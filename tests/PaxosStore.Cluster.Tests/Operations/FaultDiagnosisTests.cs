@@ -72,11 +72,19 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
         ([new(At: 0, "resize", "follower", Amount: 4), new(At: 0, "restore", "all")], Healthy),
     ];
 
+    // Each of three members has a PostgreSQL of its own. A member replaces a dropped connection at once.
+    private static readonly (PlannedFault[] Faults, Expectation Expected)[] DatabaseCases =
+    [
+        ([Fault("database-drop", "n2")], Healthy),
+        ([Fault("database-restart", "n2")], new(["n2"], DatabaseDown("n2"))),
+        ([Fault("database-failover", "n3")], new(["n3"], DatabaseDown("n3"))),
+    ];
+
     [Fact]
     public void Every_fault_of_the_black_box_has_a_diagnosis() =>
         Assert.Equal(
             FaultTable.Kinds.Order(),
-            Cases.SelectMany(row => row.Faults).Select(fault => fault.Kind).Distinct().Order()
+            Cases.Concat(DatabaseCases).SelectMany(row => row.Faults).Select(fault => fault.Kind).Distinct().Order()
         );
 
     [SkippableFact]
@@ -87,21 +95,38 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
         Programs.Require("strace");
         Programs.Require(FaultTools.FakeTime is not null, "libfaketime");
         Programs.RequireSandbox();
+        var plan = new ClusterPlan("diagnosis", 5)
+        {
+            Wrapper = member =>
+                member.Name switch
+                {
+                    "n2" => MemberFaults.ClockWrapper(member),
+                    "n3" => SmallDisk.Wrapper(member),
+                    _ => [],
+                },
+        };
+        await DiagnoseAllAsync(plan, Cases);
+    }
+
+    [SkippableFact]
+    [Trait("Shard", "Nightly")]
+    public async Task Doctor_names_the_member_whose_database_is_down()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd has no health report");
+        await using var journals = await Journals.StartAsync(JournalChoice.PostgresEach, members: 3);
+        await DiagnoseAllAsync(new ClusterPlan("database-diagnosis", 3) { Journals = journals }, DatabaseCases);
+    }
+
+    private async Task DiagnoseAllAsync(ClusterPlan plan, (PlannedFault[] Faults, Expectation Expected)[] cases)
+    {
         var counts = new FaultCounts();
         var credentials = new Credentials();
         using var network = new PeerNetwork(counts);
         await using var cluster = TestCluster.Prepare(
-            new ClusterPlan("diagnosis", 5)
+            plan with
             {
                 Ports = network.NewPorts,
                 Token = () => credentials.Token,
-                Wrapper = member =>
-                    member.Name switch
-                    {
-                        "n2" => MemberFaults.ClockWrapper(member),
-                        "n3" => SmallDisk.Wrapper(member),
-                        _ => [],
-                    },
             }
         );
         network.Serve(() => cluster.Created);
@@ -117,7 +142,7 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
             var load = Task.WhenAll(context.Leaders.RunAsync(cluster, stop.Token), WriteAsync(cluster, stop.Token));
             try
             {
-                foreach (var (faults, expected) in Cases)
+                foreach (var (faults, expected) in cases)
                 {
                     await DiagnoseAsync(context, faults, expected);
                 }
@@ -137,6 +162,8 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
 
     private static Problem Stopped(string name) =>
         new($"member {name} does not answer on its peer port", "It has stopped");
+
+    private static Problem DatabaseDown(string name) => new($"the database of {name} is down", "Start the database");
 
     private static Problem CutOff(string name) =>
         new($"member {name} does not answer on its peer port", "It runs, so check the network");
@@ -160,27 +187,12 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
         }
     }
 
-    private static async Task InjectAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
-    {
-        if (fault.Kind != "full-disk")
-        {
-            await FaultTable.InjectAsync(context, fault, heal);
-            return;
-        }
-
-        // The black box mounts its small disks only in namespaces of its own.
-        var member = context.Find(fault.Target)[0];
-        await SmallDisk.FillAsync(member);
-        await FaultContext.WaitAsync(fault, heal);
-        SmallDisk.Free(member);
-    }
-
     private async Task DiagnoseAsync(FaultContext context, PlannedFault[] faults, Expectation expected)
     {
         var kinds = string.Join(", ", faults.Select(fault => fault.Kind));
         var clock = Stopwatch.StartNew();
         using var heal = new CancellationTokenSource();
-        var injected = Task.WhenAll(faults.Select(fault => InjectAsync(context, fault, heal.Token)));
+        var injected = Task.WhenAll(faults.Select(fault => FaultTable.InjectAsync(context, fault, heal.Token)));
         try
         {
             // These procedures end by themselves, and must leave no problem behind.
