@@ -154,6 +154,11 @@ public sealed class NonVoterScenarios
         await cluster.PutAsync("a", Guid.NewGuid().ToString(), "v");
         var view = cluster["a"].Store.View;
         Assert.Equal(before.CompactRevision, view.CompactRevision);
-        Assert.Equal(before.Cluster.Settings with { QuotaMember = 0 }, view.Cluster.Settings with { QuotaMember = 0 });
+
+        // Among voters with equal limits, the order of their random IDs decides which one the settings name.
+        Assert.Equal(
+            before.Cluster.Settings with { QuotaMember = 0, MemoryMember = 0 },
+            view.Cluster.Settings with { QuotaMember = 0, MemoryMember = 0 }
+        );
     }
 }
