@@ -27,7 +27,8 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
         var settings = EmbeddedSettings.From(options, databases, buckets);
         var log = loggers.CreateLogger("PaxosStore.Node");
         _backups = settings.Backups is { } schedule ? new ScheduledBackups(schedule, log) : null;
-        _member = PaxosMember.Start(settings.Member, log, meters, _backups, stopping);
+        var trace = loggers.CreateLogger(PaxosMember.TraceCategory);
+        _member = PaxosMember.Start(settings.Member, log, meters, _backups, trace, stopping);
         _backups?.Start(_member);
         _api = new ApiApplication(_member, settings, options.User, loggers);
         _stop = new Lazy<Task>(() => Task.Run(StopCoreAsync));

@@ -101,6 +101,15 @@ internal sealed record EmbeddedSettings(
 
     private static string FindOption(string name)
     {
+        if (name.Split('.', ':', '_')[0].Equals("akka", StringComparison.OrdinalIgnoreCase))
+        {
+            throw new MemberStartupException(
+                $"Settings:{name} can't work: the member has an ActorSystem and a transport of its own, which take no "
+                    + "settings of Akka. Set its address with Members or ListenPeerUrl, and its TLS with "
+                    + "Settings:peer-cert-file."
+            );
+        }
+
         // Accept underscores, because the names of environment variables can't contain dashes.
         var flag = name.Replace('_', '-');
         var known = OptionFile.Reference.Values.Where(option => !option.IsServerOnly).Select(option => option.Name);

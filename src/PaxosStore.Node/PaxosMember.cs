@@ -27,6 +27,9 @@ namespace PaxosStore.Node;
 /// <summary>A running member, which owns a data directory, an ActorSystem and the Paxos actors.</summary>
 public sealed class PaxosMember : IAsyncDisposable
 {
+    /// <summary>The log category that has a line for each Paxos message, at the level <c>Trace</c>.</summary>
+    public const string TraceCategory = "PaxosStore.Paxos";
+
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
 
     private readonly MemberSettings _settings;
@@ -65,7 +68,8 @@ public sealed class PaxosMember : IAsyncDisposable
         bool throttler,
         IMeterFactory? meters,
         TimeProvider time,
-        IBackupSchedule? backups
+        IBackupSchedule? backups,
+        ILogger? trace
     )
     {
         _settings = start.Settings;
@@ -75,7 +79,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _hasThrottler = throttler;
 
         _writers = new FactWriters(start.Identity, MemberIdentity.FirstConfiguration(_settings), new FactChanges(time));
-        _context = new MemberContext(_settings, new MemberFacts(_writers), new MemberClock(time), meters);
+        _context = new MemberContext(_settings, new MemberFacts(_writers), new MemberClock(time), meters, trace);
         _store = new PaxosKvStore(_context, _state, _writers.HasCaughtUp, () =>
             directory.Bytes + directory.Values.Bytes
         );
@@ -150,7 +154,8 @@ public sealed class PaxosMember : IAsyncDisposable
 
     /// <summary>
     /// Reads the data directory and starts a member. The member accepts requests when a quorum is running; see
-    /// <see cref="Ready"/>. If the journal's database is down, this method waits for it.
+    /// <see cref="Ready"/>. If the journal's database is down, this method waits for it. <c>trace</c> is a
+    /// logger of the <see cref="TraceCategory"/>.
     /// </summary>
     /// <exception cref="MemberStartupException">The member can't start.</exception>
     /// <exception cref="OperationCanceledException">The token has ended the wait for the database.</exception>
@@ -159,8 +164,9 @@ public sealed class PaxosMember : IAsyncDisposable
         ILogger log,
         IMeterFactory? meters = null,
         IBackupSchedule? backups = null,
+        ILogger? trace = null,
         CancellationToken cancellation = default
-    ) => Start(settings, log, throttler: false, meters, tick: null, backups, cancellation);
+    ) => Start(settings, log, throttler: false, meters, tick: null, backups, trace, cancellation);
 
     /// <summary>Returns whether a member has already started in a data directory.</summary>
     public static bool HasMember(string dataDirectory) =>
@@ -173,10 +179,12 @@ public sealed class PaxosMember : IAsyncDisposable
         IMeterFactory? meters = null,
         SharedTick? tick = null,
         IBackupSchedule? backups = null,
+        ILogger? trace = null,
         CancellationToken cancellation = default
     )
     {
         ArgumentNullException.ThrowIfNull(settings);
+        AkkaConfig.Check(settings, throttler);
         var directory = DataDirectory.Open(settings.DataDirectory);
         IJournalWriter? writer = null;
         try
@@ -185,7 +193,7 @@ public sealed class PaxosMember : IAsyncDisposable
             var database = writer is null ? null : new DatabaseSurvey(settings, writer, log, cancellation);
             var start = MemberStart.Begin(settings, directory, log, database);
             var time = tick ?? TimeProvider.System;
-            return new PaxosMember(start, log, directory, writer, throttler, meters, time, backups);
+            return new PaxosMember(start, log, directory, writer, throttler, meters, time, backups, trace);
         }
         catch
         {
@@ -295,6 +303,14 @@ public sealed class PaxosMember : IAsyncDisposable
             throw new MemberStartupException(
                 $"can't listen for peers on {_settings.ListenPeerUrl} ({socket.Message}): is another member "
                     + "running there? Choose another port with --listen-peer-urls"
+            );
+        }
+        catch (Exception e) when (e is not MemberStartupException && _settings.AkkaOverrides.HasPath("akka"))
+        {
+            _tls?.Dispose();
+            throw new MemberStartupException(
+                $"Akka can't start ({e.GetBaseException().Message}): correct or remove the section 'akka' of the "
+                    + "configuration"
             );
         }
     }

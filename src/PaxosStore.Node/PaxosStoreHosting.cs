@@ -23,6 +23,7 @@ public static class PaxosStoreHosting
                 provider.GetService<IMeterFactory>(),
                 provider.GetService<SharedTick>(),
                 provider.GetService<IBackupSchedule>(),
+                provider.GetRequiredService<ILoggerFactory>().CreateLogger(PaxosMember.TraceCategory),
                 provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default
             )
         );

@@ -35,6 +35,9 @@ internal sealed class InProcessCluster : IAsyncDisposable
     /// <summary>Whether the members run with Akka's throttler, which can cut their links.</summary>
     public bool HasThrottler { get; init; }
 
+    /// <summary>Gets the Paxos messages of all members, or null for no trace.</summary>
+    public FakeLogger? Trace { get; init; }
+
     /// <summary>Gets or sets where the members that start from now on keep their journals.</summary>
     public Journals Journals { get; set; } = Journals.Files;
 
@@ -123,7 +126,13 @@ internal sealed class InProcessCluster : IAsyncDisposable
 
         var log = _logs.GetOrAdd(name, _ => new FakeLogger());
         var backups = _backups[name] = schedule is null ? null : new ScheduledBackups(schedule, log);
-        var member = PaxosMember.Start(adjust?.Invoke(settings) ?? settings, log, HasThrottler, backups: backups);
+        var member = PaxosMember.Start(
+            adjust?.Invoke(settings) ?? settings,
+            log,
+            HasThrottler,
+            backups: backups,
+            trace: Trace
+        );
         backups?.Start(member);
         return _members[name] = member;
     }

@@ -98,7 +98,7 @@ internal sealed class AcceptorActor(
     {
         // A stop records the last write, which must cover every vote that has left.
         facts.Publish(rules.Facts);
-        routes.Send(effects.Messages);
+        routes.Send(effects.Messages, Role.Acceptor);
 
         var work = rules.TakeJournalWork(clock.Elapsed);
         facts.Publish(rules.Facts);

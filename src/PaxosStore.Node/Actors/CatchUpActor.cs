@@ -54,7 +54,7 @@ internal sealed class CatchUpActor(IActorRef journal, string persistenceId, Rout
             log.JournalReadFailed(failure);
         }
 
-        routes.Send((failure is null ? read.Complete() : null) ?? FallBackToSnapshot(read));
+        routes.Send((failure is null ? read.Complete() : null) ?? FallBackToSnapshot(read), Role.Acceptor);
         _read = null;
         _damage = null;
     }

@@ -70,7 +70,7 @@ internal sealed class KvFacadeActor(
         }
 
         inbox.Drain(rules, now);
-        routes.Send(rules.Flush(now));
+        routes.Send(rules.Flush(now), Role.Facade);
         rejectedHandOvers.Publish(rules.RejectedHandOvers);
     }
 

@@ -53,10 +53,10 @@ internal sealed partial class LearnerActor : ISnapshotHost
         );
     }
 
-    void ISnapshotHost.Send(Outgoing message) => routes.Send(message);
+    void ISnapshotHost.Send(Outgoing message) => routes.Send(message, Role.Learner);
 
     void ISnapshotHost.TruncateLog(LogBase through) =>
-        routes.Send(new Outgoing(disk.Self, Role.Acceptor, new Truncate(through)));
+        routes.Send(new Outgoing(disk.Self, Role.Acceptor, new Truncate(through)), Role.Learner);
 
     void ISnapshotHost.RenewJournal() => routes.Forward(new RenewJournal(), Role.Acceptor);
 

@@ -89,7 +89,7 @@ internal sealed partial class LearnerActor(
         }
 
         applier.RecordChosen(roles.Learner.HighestChosenSlot);
-        routes.Send(output.MessagesToSend);
+        routes.Send(output.MessagesToSend, Role.Learner);
         if (output.ValuesToApply.Count > 0)
         {
             _snapshots.TakeSnapshotIfDue();
@@ -121,7 +121,7 @@ internal sealed partial class LearnerActor(
 
     private void Perform(ChecksumEffects effects)
     {
-        routes.Send(effects.Messages);
+        routes.Send(effects.Messages, Role.Learner);
         foreach (var peer in effects.CorruptPeers)
         {
             _supervisor.Tell(new PeerDiffers(peer));

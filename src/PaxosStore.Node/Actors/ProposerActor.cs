@@ -56,7 +56,7 @@ internal sealed class ProposerActor(
 
     private void Perform(ProposerEffects effects)
     {
-        routes.Send(effects.Messages);
+        routes.Send(effects.Messages, Role.Proposer);
         facts.Publish(rules.Facts);
         if (effects.TickAt is { } time)
         {

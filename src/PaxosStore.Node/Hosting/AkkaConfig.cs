@@ -73,7 +73,19 @@ internal static class AkkaConfig
         ActorSystem.Create(AkkaNames.SystemName, setup.And(BootstrapSetup.Create().WithConfig(config)));
 
     /// <summary>Combines the user's overrides, the keys that follow from the settings, and <c>akka.conf</c>.</summary>
-    internal static Config For(MemberSettings settings, bool throttler)
+    internal static Config For(MemberSettings settings, bool throttler) =>
+        settings.AkkaOverrides.WithFallback(GetOwn(settings, throttler));
+
+    /// <inheritdoc cref="AkkaOverrides.Check"/>
+    public static void Check(MemberSettings settings, bool throttler)
+    {
+        if (settings.AkkaOverrides.HasPath("akka"))
+        {
+            AkkaOverrides.Check(settings.AkkaOverrides, GetOwn(settings, throttler));
+        }
+    }
+
+    private static Config GetOwn(MemberSettings settings, bool throttler)
     {
         var tickMs = Math.Clamp((int)(settings.ElectionTimeout / 3).TotalMilliseconds, 10, 500);
         var checksMessages = settings.AkkaOverrides.GetBoolean("akka.actor.serialize-messages");
@@ -93,8 +105,8 @@ internal static class AkkaConfig
             }
             akka.persistence.journal.plugin = "akka.persistence.journal.{{(settings.Sql is null ? "files" : "sql")}}"
             """;
-        return settings
-            .AkkaOverrides.WithFallback(ConfigurationFactory.ParseString(derived))
+        return ConfigurationFactory
+            .ParseString(derived)
             .WithFallback(ConfigurationFactory.FromResource<MemberSettings>("akka.conf"));
     }
 }

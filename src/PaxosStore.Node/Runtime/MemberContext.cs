@@ -1,5 +1,7 @@
 using System.Collections.Immutable;
 using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv.Machine;
@@ -15,7 +17,8 @@ internal sealed class MemberContext(
     MemberSettings settings,
     MemberFacts facts,
     MemberClock clock,
-    IMeterFactory? meters = null
+    IMeterFactory? meters = null,
+    ILogger? trace = null
 )
 {
     public MemberSettings Settings { get; } = settings;
@@ -26,7 +29,12 @@ internal sealed class MemberContext(
 
     public MemberMetrics Metrics { get; } = new(meters);
 
-    public Routes Routes { get; } = new(facts, MemberSettings.FormatUrl(settings.AdvertisePeerUrl));
+    public Routes Routes { get; } =
+        new(
+            facts,
+            MemberSettings.FormatUrl(settings.AdvertisePeerUrl),
+            new PaxosTrace(trace ?? NullLogger.Instance, settings, facts)
+        );
 
     /// <inheritdoc cref="AppliedState.View"/>
     public KvView View => Facts.Applied.View;

@@ -13,7 +13,7 @@ namespace PaxosStore.Node.Runtime;
 /// reaches a restarted process. A role actor must never be recreated within one ActorSystem, because the receiver
 /// caches the resolved path.
 /// </summary>
-internal sealed class Routes(MemberFacts facts, string ownUrl)
+internal sealed class Routes(MemberFacts facts, string ownUrl, PaxosTrace trace)
 {
     // Bounds the routes to senders that no known configuration lists.
     private const int MaxRoutes = 1024;
@@ -103,13 +103,22 @@ internal sealed class Routes(MemberFacts facts, string ownUrl)
     /// Safety needs this order too: the local proposer must receive its acceptor's vote before a peer can act on it, or
     /// a linearizable read could miss a write that the peer has acknowledged.
     /// </remarks>
-    public void Send(IReadOnlyList<Outgoing> messages)
+    public void Send(IReadOnlyList<Outgoing> messages, Role? sender = null)
     {
+        // Trace all messages first. A local role answers on this thread, and its lines would come between them.
+        if (messages.Count > 0 && trace.IsEnabled)
+        {
+            foreach (var message in messages)
+            {
+                trace.Write(sender, message);
+            }
+        }
+
         for (var i = 0; i < messages.Count; i++)
         {
             if (messages[i].To == Self)
             {
-                Send(messages[i]);
+                Deliver(messages[i], Wrap(messages[i].Message));
             }
         }
 
@@ -128,11 +137,20 @@ internal sealed class Routes(MemberFacts facts, string ownUrl)
                 last = Wrap(message.Message);
             }
 
-            Send(message, last!);
+            Deliver(message, last!);
         }
     }
 
-    public void Send(Outgoing message) => Send(message, Wrap(message.Message));
+    /// <summary>Sends one message, from a role or from another part of the member.</summary>
+    public void Send(Outgoing message, Role? sender = null)
+    {
+        if (trace.IsEnabled)
+        {
+            trace.Write(sender, message);
+        }
+
+        Deliver(message, Wrap(message.Message));
+    }
 
     /// <summary>Tells the proposer that the process at an address seems to have ended.</summary>
     public void OnPeerDown(Address address)
@@ -236,7 +254,7 @@ internal sealed class Routes(MemberFacts facts, string ownUrl)
         }
     }
 
-    private void Send(Outgoing message, PeerMessage wrapped)
+    private void Deliver(Outgoing message, PeerMessage wrapped)
     {
         if (Target(message) is not { } target)
         {

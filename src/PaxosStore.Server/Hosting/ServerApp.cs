@@ -151,6 +151,7 @@ internal static class ServerApp
         var asJson = values.Get<string>("log-format") == "json";
         var level = values.Get<string>("log-level") switch
         {
+            "trace" => LogLevel.Trace,
             "debug" => LogLevel.Debug,
             "info" => LogLevel.Information,
             "warn" => LogLevel.Warning,
@@ -161,7 +162,7 @@ internal static class ServerApp
         // Libraries log warnings only, so that an idle server logs nothing but the member's own messages.
         var libraryLevel = level switch
         {
-            LogLevel.Debug => LogLevel.Information,
+            <= LogLevel.Debug => LogLevel.Information,
             > LogLevel.Warning => level,
             _ => LogLevel.Warning,
         };

@@ -17,7 +17,7 @@ public sealed class SecretsTests : IDisposable
     public Task Backups_are_in_the_audit_log_and_no_log_holds_a_token()
     {
         var path = Path.Combine(_files.FullName, "audit.log");
-        return AllApisCluster.RunAsync(1, ["--log-level=debug", $"--audit-log={path}"], async member =>
+        return AllApisCluster.RunAsync(1, ["--log-level=trace", $"--audit-log={path}"], async member =>
         {
             await member.Consul.GetByteArrayAsync($"snapshot?token={Token}");
             using var call = member.Cluster.Clients[0].Maintenance.Snapshot(new());

@@ -30,7 +30,7 @@ public sealed class BadInputTests
     [InlineData(
         "--log-level",
         "loud",
-        "--log-level: 'loud' is invalid; expected debug or info or warn or error or dpanic or panic or fatal"
+        "--log-level: 'loud' is invalid; expected trace or debug or info or warn or error or dpanic or panic or fatal"
     )]
     [InlineData(
         "--grpc-keepalive-timeout",
@@ -118,7 +118,10 @@ public sealed class BadInputTests
     [InlineData("name = x", "'name' must be inside paxosstore { ... }")]
     [InlineData("raft { }", "unknown section 'raft'")]
     [InlineData("paxosstore = 5", "'paxosstore' must be a section")]
-    [InlineData("paxosstore {\n  log-level = loud\n}", "paxosstore.log-level: 'loud' is invalid; expected debug or")]
+    [InlineData(
+        "paxosstore {\n  log-level = loud\n}",
+        "paxosstore.log-level: 'loud' is invalid; expected trace or debug or"
+    )]
     [InlineData("paxosstore {\n  name { a = 1 }\n}", "paxosstore.name must be one value")]
     [InlineData(
         "paxosstore {\n\n  listen-peer-urls = http://127.0.0.1:2380\n}",
