@@ -28,18 +28,6 @@ internal sealed class PostgresSession(string connectionString, string table) : I
         SET tcp_keepalives_count = 5
         """;
 
-    // The session prepares its statements, and PostgreSQL then keeps their plans. A plan that it has made for the small
-    // table after a truncation would read the whole table for each write, however the table grows.
-    //
-    // PostgreSQL also compresses each large row, by default with its slow algorithm.
-    private const string FastWrites = """
-        SET enable_seqscan = off;
-        SET enable_bitmapscan = off;
-        SET jit = off;
-        SELECT set_config(name, 'lz4', false) FROM pg_settings
-        WHERE name = 'default_toast_compression' AND 'lz4' = ANY (enumvals)
-        """;
-
     private const string LockHolder = """
         FROM pg_locks JOIN pg_stat_activity USING (pid)
         WHERE locktype = 'advisory' AND granted AND objsubid = 1 AND datname = current_database()
@@ -140,7 +128,6 @@ internal sealed class PostgresSession(string connectionString, string table) : I
             Multiplexing = false,
             Enlist = false,
             CommandTimeout = TimeoutSeconds,
-            MaxAutoPrepare = 8,
 
             // At a timeout, the driver would cancel the statement and await its result. PostgreSQL answers a cancelled
             // wait for a synchronous replica with success, so the vote would leave. Break the connection instead.
@@ -151,9 +138,7 @@ internal sealed class PostgresSession(string connectionString, string table) : I
 
         // A truncation has more time for its work, but all votes wait while it waits for a lock.
         var limitWaits = $"SET lock_timeout = '{TimeoutSeconds}s'";
-        await _connection
-            .ExecuteAsync($"{EndIfSilent}; {limitWaits}; {DurableCommits}; {FastWrites}")
-            .ConfigureAwait(false);
+        await _connection.ExecuteAsync($"{EndIfSilent}; {limitWaits}; {DurableCommits}").ConfigureAwait(false);
     }
 
     /// <summary>A holder that has sent a query since the previous attempt lives. Any other may have crashed.</summary>

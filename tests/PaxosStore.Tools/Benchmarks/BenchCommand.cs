@@ -156,17 +156,17 @@ internal static class BenchCommand
 
         var results = new Results();
         var stopwatch = Stopwatch.StartNew();
+        await RunAsync("warming up the load generator", () => profile.RehearseAsync(systems.Reference, results));
         for (var round = 1; round <= options.Rounds; round++)
         {
             // The order alternates, so that a drift of the machine's speed affects all systems alike.
             foreach (var system in round % 2 == 1 ? systems.All : systems.All.Reverse())
             {
-                if (system.Name == Environment.GetEnvironmentVariable("ONLY")) await RunAsync($"round {round}, {system.Title}", () => profile.MeasureAsync(system, results));
+                await RunAsync($"round {round}, {system.Title}", () => profile.MeasureAsync(system, results));
             }
         }
 
         await Console.Error.WriteLineAsync($"[{stopwatch.Elapsed:mm\\:ss}] done");
-        if (results is not null) return 0;
         var report = profile.CreateReport(systems, results);
         Console.Write(report.ToMarkdown(systems, options, results.Errors));
         if (charts is not null)

@@ -81,7 +81,8 @@ internal sealed class ThreeMemberProfile : IProfile
             new(cluster, _api, error => results.AddError($"{system.Name}, {phase}, {error}"));
 
         await cluster.StartAsync();
-        foreach (var load in _cold.Take(0))
+        await EverydayRows.MeasureAsync(system, cluster, Meter("everyday"), _cold[0].Operation, results);
+        foreach (var load in _cold)
         {
             results.Add(system, ColdRow(load), await Meter("cold").RunAsync(load, _duration));
         }
@@ -89,7 +90,6 @@ internal sealed class ThreeMemberProfile : IProfile
         await WarmUpAsync(cluster, Meter("warm-up"), _warm, _warmUp);
         foreach (var load in _warm)
         {
-            using var perf = System.Diagnostics.Process.Start("perf", "record -a -g -F 499 -o /tmp/perf.data -- sleep 3");
             results.Add(system, $"{load}", await Meter("warm").RunAsync(load, _duration, RampUp));
         }
     }
