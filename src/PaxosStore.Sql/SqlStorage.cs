@@ -10,7 +10,7 @@ namespace PaxosStore.Sql;
 /// <summary>A database that stores the journal through Akka.Persistence.Sql.</summary>
 /// <param name="Provider"><c>PostgreSQL.15</c> or <c>SQLite.MS</c>.</param>
 /// <param name="Connection">The connection string; may hold a password.</param>
-public sealed record SqlStorage(string Provider, string Connection) : IJournalDatabase
+internal sealed record SqlStorage(string Provider, string Connection) : IJournalDatabase
 {
     internal const string PluginId = "akka.persistence.journal.sql";
 

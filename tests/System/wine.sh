@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the win-x64 builds of the server, paxosctl, the client and an embedded member under Wine, which enforces Windows'
+# Runs the win-x64 builds of the server, paxosctl, the client and the sample Tour under Wine, which enforces Windows'
 # rules for renaming and deleting open files. It needs curl and Wine (Debian: apt-get install wine wine64).
 #   tests/System/wine.sh [first of four free ports, default 23890]
 # WINDOWS_BUILD names a directory that keeps the builds. The script builds only those that are missing there.
@@ -52,7 +52,8 @@ publish() {
   dotnet publish "$2" --configuration Release --runtime win-x64 --self-contained --output "$build/$1" \
     -p:PublishReadyToRun=false --nologo --verbosity quiet
 
-  # Wine 8 crashes when .NET frees dynamic code. Windows needs no such setting.
+  # Wine 8 crashes when .NET frees dynamic code. Windows needs no such setting. The tour avoids that in another way.
+  [ "$1" != tour ] || return 0
   local feature=System.Runtime.CompilerServices.RuntimeFeature.IsDynamicCodeSupported
   sed -i "/$feature/d; s/\"configProperties\": {/&\n\"$feature\": false,/" "$build/$1/$3.runtimeconfig.json"
 }
@@ -89,7 +90,7 @@ has_no_file_with() { ! grep -rqF "$(value_of "$2")" "$1"; }
 
 step "build for win-x64"
 mkdir "$work/guest"
-cp "$root/tests/System/wine/Guest.cs" "$root/global.json" "$work/guest"
+cp "$root"/tests/System/wine/*.cs "$root/global.json" "$work/guest"
 cat >"$work/guest/Guest.csproj" <<EOF
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
@@ -106,8 +107,18 @@ EOF
 publish server "$root/src/PaxosStore.Server" PaxosStore.Server
 publish cli "$root/src/PaxosStore.Cli" paxosctl
 publish guest "$work/guest" Guest
+publish tour "$root/samples/Tour" Tour
 cd "$work"
 WINEDLLOVERRIDES='mscoree,mshtml=' wine winecfg -v win10 >/dev/null 2>&1
+
+step "the tour"
+# It needs dynamic code, because its members refuse each other's first connections; see ReflectionFault.cs. With a young
+# generation of 1 GB, it ends before .NET frees any.
+DOTNET_GCgen0size=40000000 run "$build/tour/Tour.exe" | tee tour.log
+grep -q "GetReply: hello" tour.log || fail "The tour has not read its value after the crash."
+
+step "Wine's fault with exceptions in calls by reflection"
+run "$build/guest/Guest.exe" --reflection-fault
 
 step "writes and snapshots"
 backups=(--backup-dir backups --backup-keep 1)
@@ -146,7 +157,7 @@ step "the client and an embedded member"
 run "$build/guest/Guest.exe" "$(client_url a)"
 
 step "a second member catches up from a snapshot"
-# The member adds itself. If it were added first, "a" would dial it in vain, and under Wine it then stops dialing.
+# The member adds itself. If it were added first, "a" would dial it in vain, and meet Wine's fault with reflection.
 start b --join "$(peer_url a)"
 await "b has a snapshot" has_snapshot b
 await "b is promoted" ctl member promote b

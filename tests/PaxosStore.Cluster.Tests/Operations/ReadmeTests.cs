@@ -16,9 +16,11 @@ namespace PaxosStore.Cluster.Tests.Operations;
 public sealed partial class ReadmeTests : IDisposable
 {
     private const string Server = "dotnet run --project src/PaxosStore.Server";
+    private const string Tour = "dotnet run --project samples/Tour";
     private const string AllTests = "dotnet test";
+    private const int ScreenLines = 35;
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(Profile.Choose(quick: 14, ci: 4, full: 14));
-    private static readonly int[] Ports = [2379, 2380, 4053, 4054];
+    private static readonly int[] Ports = [2379, 2380];
 
     // CI has built every project, and another build would replace files that other tests use.
     private static readonly string SkipBuilds = $$"""
@@ -49,7 +51,8 @@ public sealed partial class ReadmeTests : IDisposable
         // CI runs all tests anyway, so only the full profile repeats them here.
         var testRuns = commands.FindAll(command => command.Text.StartsWith(AllTests, StringComparison.Ordinal));
         Assert.All(testRuns.Skip(1), AssertFilterNamesTests);
-        await RunAsync(commands.Where(command => Profile.IsFull || !testRuns.Contains(command)));
+        var outputs = await RunAsync(commands.Where(command => Profile.IsFull || !testRuns.Contains(command)));
+        AssertExcerptIsFrom(outputs[Tour]);
     }
 
     [SkippableFact]
@@ -59,6 +62,29 @@ public sealed partial class ReadmeTests : IDisposable
             .. ReadCommands("docs/use/http.md"),
             .. ReadCommands("docs/use/http-locks.md"),
         ]);
+
+    /// <summary>
+    /// Each step of the tour must print the lines that the README shows for it. Their order is left open, because the
+    /// members run side by side.
+    /// </summary>
+    private static void AssertExcerptIsFrom(string output)
+    {
+        var readme = File.ReadAllText(Path.Combine(Repository.Root, "README.md"));
+        var shown = ReadSteps(readme.Split("```text\n")[1].Split("```")[0]);
+        var printed = ReadSteps(output);
+
+        Assert.Equal(printed.Count, shown.Count);
+        Assert.All(shown.Zip(printed), step => Assert.Subset(step.Second, step.First));
+        Assert.InRange(output.Trim().Split('\n').Length, 1, ScreenLines);
+
+        static List<HashSet<string>> ReadSteps(string text) =>
+            [
+                .. StepNumber()
+                    .Split(text.ReplaceLineEndings("\n").Trim())
+                    .Skip(1)
+                    .Select(step => Varying().Replace(step.Trim(), "_").Split('\n').ToHashSet()),
+            ];
+    }
 
     /// <summary>Looks for the class, method or trait of <c>dotnet test PROJECT --filter FILTER</c>.</summary>
     private static void AssertFilterNamesTests(PageCommand command)
@@ -72,7 +98,8 @@ public sealed partial class ReadmeTests : IDisposable
         Assert.Contains(files, file => Regex.IsMatch(File.ReadAllText(file), declaration, RegexOptions.Singleline));
     }
 
-    private async Task RunAsync(IEnumerable<PageCommand> commands)
+    /// <summary>Returns the output of each command.</summary>
+    private async Task<Dictionary<string, string>> RunAsync(IEnumerable<PageCommand> commands)
     {
         Programs.Require("curl");
 
@@ -82,13 +109,16 @@ public sealed partial class ReadmeTests : IDisposable
             TimeSpan.FromSeconds(20)
         );
         Programs.Require(arePortsFree, $"the ports {string.Join(", ", Ports)}");
+        var outputs = new Dictionary<string, string>();
         foreach (var command in commands)
         {
             var output = command.RunsUntilStopped ? await StartAsync(command) : await CompleteAsync(command);
             Assert.True(output.Contains(command.Prints, StringComparison.Ordinal), $"{command} printed:\n{output}");
+            outputs[command.Text] = output;
         }
 
         Assert.All(_running, process => Assert.False(process.HasExited, process.Log));
+        return outputs;
     }
 
     private async Task<string> StartAsync(PageCommand command)
@@ -150,6 +180,16 @@ public sealed partial class ReadmeTests : IDisposable
 
     [GeneratedRegex(@"```sh\n(?<lines>.*?)\n```|\| `(?<lines>(dotnet|curl) [^`]*)`", RegexOptions.Singleline)]
     private static partial Regex Commands();
+
+    [GeneratedRegex(@"^\d\. ", RegexOptions.Multiline)]
+    private static partial Regex StepNumber();
+
+    /// <summary>
+    /// Matches what differs between runs: the members, numbers, IDs, the votes in a promise, and whether a learner
+    /// hears first from the leader's acceptor or from its proposer.
+    /// </summary>
+    [GeneratedRegex(@"\w+(?= -> ./learner)|(?<=/learner )\w+|\b[abc]\b|(?<=acceptor-)\w+|slots? [\d-]+( votes \d+)?|\d+")]
+    private static partial Regex Varying();
 
     /// <summary>A line such as <c>curl -N URL  # until Ctrl+C; prints: TEXT</c>.</summary>
     private sealed record PageCommand(string Text, bool RunsUntilStopped, string Prints)

@@ -26,9 +26,8 @@ public sealed class PowerCutTests(ITestOutputHelper output)
         CutPowerAsync(Journals.Files, Profile.Choose(ci: 2, full: 40));
 
     [SkippableFact]
-    [Trait("Shard", "Nightly")]
     public Task Power_cuts_of_all_members_lose_nothing_in_SQLite() =>
-        CutPowerAsync(Journals.Sqlite, Profile.Choose(ci: 3, full: 20));
+        CutPowerAsync(Journals.Sqlite, Profile.Choose(ci: 2, full: 20));
 
     /// <summary>The control: strace skips the fsync of the value files, and of nothing else.</summary>
     [SkippableFact]

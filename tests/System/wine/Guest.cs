@@ -3,6 +3,12 @@ using PaxosStore.Client;
 using PaxosStore.Embedded;
 using PaxosStore.Platform;
 
+if (args[0] == "--reflection-fault")
+{
+    ReflectionFault.Show();
+    return;
+}
+
 using (var client = new PaxosStoreClient(args[0]))
 {
     await UseAsync(client);

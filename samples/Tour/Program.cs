@@ -1,0 +1,83 @@
+using System.Text.RegularExpressions;
+using Microsoft.Data.Sqlite;
+using Tour;
+
+// Without arguments, this program starts three copies of itself as the nodes, and leads the tour.
+if (args.Length > 0)
+{
+    await Node.RunAsync(args);
+    return;
+}
+
+Console.WriteLine("Starting three nodes. Each embeds a member of the store, which keeps its votes in SQLite...");
+using var cluster = new LocalCluster("a", "b", "c");
+
+var nodes = await cluster.AskAsync("a", "count");
+Console.WriteLine($"1. {nodes} nodes have formed an Akka cluster. Their members elect a leader over Akka.Remote:");
+var leader = PrintElection(await cluster.TakeLogAsync());
+var writer = cluster.Running.First(name => name != leader);
+
+Console.WriteLine($"2. Node {writer} sends Put(\"greeting\", \"hello\") to its facade actor:");
+var revision = await cluster.AskAsync(writer, "put greeting hello");
+leader = PrintWrite(await cluster.TakeLogAsync(), writer);
+Console.WriteLine($"   PutReply: revision {revision}");
+
+var reader = cluster.Running.First(name => name != leader && name != writer);
+using var http = new HttpClient();
+var url = new Uri($"{cluster.UrlOf(reader)}/kv/greeting");
+Console.WriteLine($"3. Node {reader} serves the value over HTTP:");
+Console.WriteLine($"   GET {url}: {await http.GetStringAsync(url)}");
+
+Console.WriteLine("4. Each acceptor has stored its vote through Akka.Persistence.Sql, in the table journal:");
+Array.ForEach(cluster.Running, PrintRow);
+
+Console.WriteLine($"5. The leader {leader} is killed. The others elect a new one, with a higher ballot:");
+cluster.Crash(leader);
+var value = await cluster.AskAsync(reader, "get greeting");
+PrintElection(await cluster.TakeLogAsync());
+Console.WriteLine($"6. Node {reader} sends Get(\"greeting\") to its facade actor:");
+Console.WriteLine($"   GetReply: {value}");
+
+// Prints phase 1 of the ballot that has won, and returns its owner. Ballot 2.b is round 2 of member b.
+static string PrintElection(string[] log)
+{
+    var ballot = Find(log, @"Promise ballot (\S+)").Last().Groups[1].Value;
+    Print(log, $@"(Prepare|Promise) ballot {ballot}\b");
+    return ballot.Split('.')[1];
+}
+
+// Prints a node's last proposal, and phase 2 for the slot that the proposal has got. Returns the leader.
+static string PrintWrite(string[] log, string node)
+{
+    log = log[Array.FindLastIndex(log, line => Regex.IsMatch(line, $@" {node}/facade -> \S+ Propose$"))..];
+    var accept = Find(log, @"Accept ballot \S+ (slots? \S+)").First();
+    Print(log, $@"(Propose$|(Accept|Accepted|ChosenUpTo) ballot \S+ {accept.Groups[1]}$)");
+    return accept.Groups["from"].Value;
+}
+
+// A member may repeat a message.
+static void Print(string[] log, string message)
+{
+    foreach (var line in Find(log, message).Select(match => match.Value).Distinct())
+    {
+        Console.WriteLine($"   {line}");
+    }
+}
+
+// Finds messages between two members. The log also has those between the actors of one member.
+static IEnumerable<Match> Find(string[] log, string message) =>
+    log.Select(line => Regex.Match(line, $@"(?<from>\w+)/\w+ -> (?!\k<from>/)\S+ {message}.*"))
+        .Where(match => match.Success);
+
+void PrintRow(string name)
+{
+    using var database = new SqliteConnection(cluster.DatabaseOf(name));
+    database.Open();
+    using var query = database.CreateCommand();
+    query.CommandText = """
+        SELECT format('%.13s..., sequence number %d, %d bytes that contain "hello"',
+            persistence_id, sequence_number, length(message))
+        FROM journal WHERE instr(message, CAST('hello' AS BLOB))
+        """;
+    Console.WriteLine($"   {name}.db: {query.ExecuteScalar() ?? "its vote is on the way; a majority is enough"}");
+}
